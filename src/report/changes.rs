@@ -1,4 +1,4 @@
-//! The words for changes of the state.
+//! The sentences that describe state changes in the list of events.
 
 use crate::facts::quorum::VoterChange;
 use crate::findings::sentence::{Argument, Sentence, say};
@@ -6,128 +6,113 @@ use crate::state::State;
 use crate::state::changes::{BrokerChange, Change, ElectionRound, GroupChange};
 use crate::state::process::BrokerProcess;
 
-/// The sentence that tells a change, unless a rule does.
-pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
+/// The sentence for a change. Returns `None` if a rule reports the change instead, or if its process was evicted.
+pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
     use Change::*;
-    Some(match change {
-        RegistrationRequested(process) => {
-            let BrokerProcess {
-                broker: id,
-                listener,
-                incarnation,
-                cluster,
-                ..
-            } = *state.processes.get(process)?;
-            let host = listener.is_known().then(|| say!(", host {listener}", listener));
-            let process = incarnation.map(|id| say!(", process {process}", process = Argument::Process(id)));
-            let cluster = cluster.map(|cluster| say!(", cluster {cluster}", cluster));
-            say!(
-                "Broker {id} requested registration{host}{process}{cluster}",
-                id,
-                host,
-                process,
-                cluster
-            )
-        }
+    let sentence = match change {
+        RegistrationRequested(process) => describe_registration_request(state.processes.get(process)?),
         RegistrationAccepted(process) => {
-            let BrokerProcess {
-                broker: id, accepted, ..
-            } = *state.processes.get(process)?;
+            let process = state.processes.get(process)?;
+            let epoch = process.accepted.map_or(-1, |(_, epoch)| epoch);
             say!(
                 "Broker {id} was accepted with epoch {epoch}",
-                id,
-                epoch = accepted.map_or(-1, |(_, epoch)| epoch)
-            )
-        }
-        RegistrationRejected { process, error } => {
-            let BrokerProcess {
-                broker: id,
-                incarnation,
-                ..
-            } = *state.processes.get(process)?;
-            let process = incarnation.map(|id| say!(" (process {process})", process = Argument::Process(id)));
-            say!(
-                "Broker {id}{process} was rejected: {error}",
-                id,
-                process,
-                error = Argument::Error(error)
-            )
-        }
-        Broker(id, change) => say!("Broker {id} {does}", id, does = of_broker(change)),
-        Group(group, GroupChange::Joined(client)) => say!("{client} joined group {group}", client, group),
-        Group(group, GroupChange::Left(client)) => say!("{client} left group {group}", client, group),
-        Group(group, GroupChange::Rebalanced) => {
-            say!("Group {group} rebalanced", group)
-        }
-        VoteRequested(round) => say!(
-            "Node {node} requested {kind}s in epoch {epoch}",
-            node = round.candidate,
-            kind = kind(round),
-            epoch = round.epoch
-        ),
-        VoteCast {
-            vote: round @ ElectionRound { candidate, epoch, .. },
-            voter,
-            granted,
-        } => {
-            let voter = voter.map_or(say!("A node"), |voter| say!("Node {voter}", voter));
-            let does = if granted { "granted" } else { "rejected" };
-            say!(
-                "{voter} {does} node {candidate} a {kind} in epoch {epoch}",
-                voter,
-                does,
-                candidate,
-                kind = kind(round),
+                id = process.broker,
                 epoch
             )
         }
+        RegistrationRejected { process, error } => describe_rejection(state.processes.get(process)?, error),
+        Broker(id, change) => say!("Broker {id} {does}", id, does = describe_broker_change(change)),
+        Group(group, GroupChange::Joined(client)) => say!("{client} joined group {group}", client, group),
+        Group(group, GroupChange::Left(client)) => say!("{client} left group {group}", client, group),
+        Group(group, GroupChange::Rebalanced) => say!("Group {group} rebalanced", group),
+        VoteRequested(round) => {
+            let node = round.candidate;
+            let kind = vote_kind(round);
+            say!(
+                "Node {node} requested {kind}s in epoch {epoch}",
+                node,
+                kind,
+                epoch = round.epoch
+            )
+        }
+        VoteCast { vote, voter, granted } => describe_vote(vote, voter, granted),
         LeaderElected { node, epoch, before } => {
             let after = before.map(|before| say!(", after node {before}", before));
             say!("Node {node} is the leader of epoch {epoch}{after}", node, epoch, after)
         }
         LeaderResigned { .. } => return None,
         VoterChangeRequested { node, change } => {
-            say!(
-                "Request to {change}",
-                change = of_voters(node, change, ["add", "remove", "update"])
-            )
+            let change = describe_voter_change(node, change, ["add", "remove", "update"]);
+            say!("Request to {change}", change)
         }
-        VotersChanged {
-            node,
-            change: VoterChange::Add,
-        } => say!("Node {node} was added to the voters", node),
-        VotersChanged {
-            node,
-            change: VoterChange::Remove,
-        } => say!("Node {node} was removed from the voters", node),
-        VotersChanged {
-            node,
-            change: VoterChange::Update,
-        } => say!("The voter entry of node {node} was updated", node),
+        VotersChanged { node, change } => match change {
+            VoterChange::Add => say!("Node {node} was added to the voters", node),
+            VoterChange::Remove => say!("Node {node} was removed from the voters", node),
+            VoterChange::Update => say!("The voter entry of node {node} was updated", node),
+        },
         VoterChangeRejected { node, change, error } => {
-            say!(
-                "{change} failed: {error}",
-                change = of_voters(node, change, ["Adding", "Removing", "Updating"]),
-                error = Argument::Error(error)
-            )
+            let change = describe_voter_change(node, change, ["Adding", "Removing", "Updating"]);
+            say!("{change} failed: {error}", change, error = Argument::Error(error))
         }
-        SnapshotRequested { node, end } => {
-            say!(
-                "Node {node} requested the metadata snapshot that ends at offset {end}",
-                node,
-                end
-            )
-        }
+        SnapshotRequested { node, end } => say!(
+            "Node {node} requested the metadata snapshot that ends at offset {end}",
+            node,
+            end
+        ),
         DuplicateFetchStarted { node } => say!("A second process with node.id {node} reads the metadata log", node),
         FetchStarted { node, offset } => say!("Node {node} reads the metadata log from offset {offset}", node, offset),
-    })
+    };
+    Some(sentence)
 }
 
-const fn kind(round: ElectionRound) -> &'static str {
+fn describe_registration_request(process: &BrokerProcess) -> Sentence {
+    let id = process.broker;
+    let listener = process.listener;
+    let host = listener.is_known().then(|| say!(", host {listener}", listener));
+    let cluster = process.cluster.map(|cluster| say!(", cluster {cluster}", cluster));
+    let process = process
+        .incarnation
+        .map(|id| say!(", process {process}", process = Argument::Process(id)));
+    say!(
+        "Broker {id} requested registration{host}{process}{cluster}",
+        id,
+        host,
+        process,
+        cluster
+    )
+}
+
+fn describe_rejection(process: &BrokerProcess, error: i64) -> Sentence {
+    let id = process.broker;
+    let process = process
+        .incarnation
+        .map(|id| say!(" (process {process})", process = Argument::Process(id)));
+    let error = Argument::Error(error);
+    say!("Broker {id}{process} was rejected: {error}", id, process, error)
+}
+
+fn describe_vote(round: ElectionRound, voter: Option<i32>, granted: bool) -> Sentence {
+    let voter = match voter {
+        Some(voter) => say!("Node {voter}", voter),
+        None => say!("A node"),
+    };
+    let does = if granted { "granted" } else { "rejected" };
+    say!(
+        "{voter} {does} node {candidate} a {kind} in epoch {epoch}",
+        voter,
+        does,
+        candidate = round.candidate,
+        kind = vote_kind(round),
+        epoch = round.epoch
+    )
+}
+
+const fn vote_kind(round: ElectionRound) -> &'static str {
     if round.pre_vote { "pre-vote" } else { "vote" }
 }
 
-fn of_voters(node: i32, change: VoterChange, [add, remove, update]: [&'static str; 3]) -> Sentence {
+/// Describes a change of the voters, with the verb for its kind.
+fn describe_voter_change(node: i32, change: VoterChange, [add, remove, update]: [&'static str; 3]) -> Sentence {
     match change {
         VoterChange::Add => say!("{add} node {node} to the voters", add, node),
         VoterChange::Remove => say!("{remove} node {node} from the voters", remove, node),
@@ -135,7 +120,8 @@ fn of_voters(node: i32, change: VoterChange, [add, remove, update]: [&'static st
     }
 }
 
-fn of_broker(change: BrokerChange) -> Sentence {
+/// The rest of a sentence that starts with `Broker 3`.
+fn describe_broker_change(change: BrokerChange) -> Sentence {
     use BrokerChange::*;
     let logged = |does: &'static str, offset: i64| say!("{does} at offset {offset} of the metadata log", does, offset);
     match change {

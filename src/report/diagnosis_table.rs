@@ -1,9 +1,10 @@
-//! The report as the table *Story* of Wireshark's window: first what is wrong at the end, then what happened.
+//! The report as a table for Wireshark's statistics window: first the diagnosis, then the events.
 
 use super::entry::{Entry, with_severity_prefix};
+use super::events::Event;
 use super::rows::{Cell, ColumnType, TableSection};
 use super::text::report::{participants, verdict_text};
-use super::{CaptureSummary, Report, Verdict};
+use super::{NotRead, Report, Verdict};
 use crate::bytes::name::{RedactableText, TextSink};
 use crate::bytes::time::Timestamp;
 
@@ -16,65 +17,105 @@ const COLUMNS: [(&str, ColumnType); 6] = [
     ("Filter", ColumnType::Text),
 ];
 
-/// The sections. A window of Wireshark sorts them by their titles, so the titles are numbered.
+/// The sections of the table. Wireshark's window sorts them by title, so the titles are numbered.
 pub fn sections(report: Report) -> Vec<TableSection> {
     let start = report.capture.start.unwrap_or_default();
-    let row = |(time, frame): (Timestamp, u32), count: u64, last: u32, text: RedactableText, filter: String| {
-        let numbers = [frame.into(), count as i64, last.into()].map(Cell::Number);
-        let texts = [text, filter.into()].map(Cell::from);
-        [Cell::Seconds((time - start).as_secs_f64())]
-            .into_iter()
-            .chain(numbers)
-            .chain(texts)
-            .collect()
-    };
-    let of_entry = |entry: Entry| {
-        let text = with_remedy(with_severity_prefix(entry.severity, &entry.text), &entry.remedy);
-        row(
-            (entry.first_time, entry.first_frame),
-            entry.count,
-            entry.last_frame,
-            text,
-            entry.filter,
-        )
-    };
-    let plain = |text: RedactableText, count| row((start, 0), count, 0, text, String::new());
-    let head = head(&report).map(|head| plain(head.into(), 0));
-    let not_read = report
-        .not_read
+    let verdict_row = verdict_line(&report).map(|line| DiagnosisRow::without_frame(line.into(), 0));
+    let problems = report
+        .problems
         .into_iter()
-        .map(|it| plain(with_remedy(it.text, &it.remedy.into()), it.count));
-    let events = report.events.into_iter().map(|it| {
-        row(
-            (it.time, it.frame),
-            it.count.into(),
-            it.last_frame,
-            it.text,
-            String::new(),
-        )
-    });
-    let section = |name, title, rows| TableSection {
+        .map(DiagnosisRow::from_entry)
+        .chain(verdict_row);
+    let resolved = report.resolved.into_iter().map(DiagnosisRow::from_entry);
+    let not_read = report.not_read.into_iter().map(DiagnosisRow::from_not_read);
+    let notes = report.notes.into_iter().map(DiagnosisRow::from_entry);
+    let events = report.events.into_iter().map(DiagnosisRow::from_event);
+    vec![
+        section("problems", "1. Problems", problems, start),
+        section("resolved", "2. Resolved", resolved, start),
+        section("not_read", "3. Not read", not_read, start),
+        section("notes", "4. Notes", notes, start),
+        section("events", "5. Timeline", events, start),
+    ]
+}
+
+fn section(
+    name: &'static str,
+    title: &'static str,
+    rows: impl Iterator<Item = DiagnosisRow>,
+    capture_start: Timestamp,
+) -> TableSection {
+    TableSection {
         name,
         title,
         columns: COLUMNS.into(),
-        rows,
+        rows: rows.map(|row| row.into_cells(capture_start)).collect(),
         omitted_rows: 0,
-    };
-    vec![
-        section(
-            "problems",
-            "1. Problems",
-            report.problems.into_iter().map(of_entry).chain(head).collect(),
-        ),
-        section(
-            "resolved",
-            "2. Resolved",
-            report.resolved.into_iter().map(of_entry).collect(),
-        ),
-        section("not_read", "3. Not read", not_read.collect()),
-        section("notes", "4. Notes", report.notes.into_iter().map(of_entry).collect()),
-        section("events", "5. Timeline", events.collect()),
-    ]
+    }
+}
+
+/// The values for [`COLUMNS`].
+struct DiagnosisRow {
+    /// `None` is shown as the start of the capture.
+    time: Option<Timestamp>,
+    frame: u32,
+    count: u64,
+    last_frame: u32,
+    description: RedactableText,
+    filter: String,
+}
+
+impl DiagnosisRow {
+    fn from_entry(entry: Entry) -> DiagnosisRow {
+        let text = with_severity_prefix(entry.severity, &entry.text);
+        DiagnosisRow {
+            time: Some(entry.first_time),
+            frame: entry.first_frame,
+            count: entry.count,
+            last_frame: entry.last_frame,
+            description: with_remedy(text, &entry.remedy),
+            filter: entry.filter,
+        }
+    }
+
+    fn from_event(event: Event) -> DiagnosisRow {
+        DiagnosisRow {
+            time: Some(event.time),
+            frame: event.frame,
+            count: event.count.into(),
+            last_frame: event.last_frame,
+            description: event.text,
+            filter: String::new(),
+        }
+    }
+
+    fn from_not_read(not_read: NotRead) -> DiagnosisRow {
+        let description = with_remedy(not_read.text, &not_read.remedy.into());
+        DiagnosisRow::without_frame(description, not_read.count)
+    }
+
+    fn without_frame(description: RedactableText, count: u64) -> DiagnosisRow {
+        DiagnosisRow {
+            time: None,
+            frame: 0,
+            count,
+            last_frame: 0,
+            description,
+            filter: String::new(),
+        }
+    }
+
+    fn into_cells(self, capture_start: Timestamp) -> Vec<Cell> {
+        let relative_time = self.time.unwrap_or(capture_start) - capture_start;
+        vec![
+            Cell::Seconds(relative_time.as_secs_f64()),
+            Cell::Number(self.frame.into()),
+            Cell::Number(self.count as i64),
+            Cell::Number(self.last_frame.into()),
+            Cell::from(self.description),
+            Cell::from(RedactableText::from(self.filter)),
+        ]
+    }
 }
 
 fn with_remedy(mut text: RedactableText, remedy: &RedactableText) -> RedactableText {
@@ -85,22 +126,15 @@ fn with_remedy(mut text: RedactableText, remedy: &RedactableText) -> RedactableT
     text
 }
 
-/// `No trouble found: 3 controllers, 2 brokers, 18 s`.
-fn head(report: &Report) -> Option<String> {
-    let answer = verdict_text(report.verdict)?;
-    let CaptureSummary { start, end, .. } = report.capture;
+/// The row for a report without problems: `No problems detected: 3 controllers, 2 brokers, 18 s`.
+fn verdict_line(report: &Report) -> Option<String> {
+    let verdict = verdict_text(report.verdict)?;
     if report.verdict == Verdict::NoKafka {
-        return Some(answer.to_owned());
+        return Some(verdict.to_owned());
     }
-    let length = format!(
-        "{:.0} s",
-        (end.unwrap_or_default() - start.unwrap_or_default()).as_secs_f64()
-    );
-    Some(format!(
-        "{answer}: {}",
-        participants(&report.capture)
-            .chain([length])
-            .collect::<Vec<_>>()
-            .join(", ")
-    ))
+    let capture = &report.capture;
+    let duration = capture.end.unwrap_or_default() - capture.start.unwrap_or_default();
+    let mut details = participants(capture);
+    details.push(format!("{:.0} s", duration.as_secs_f64()));
+    Some(format!("{verdict}: {}", details.join(", ")))
 }

@@ -1,4 +1,5 @@
-//! What happened, in order, with one sentence for each event. Repeated events are told once, with their count and the last frame.
+//! The chronological list of events, with one sentence each. A repeated event is listed once, with its count and its
+//! last frame.
 
 use std::hash::BuildHasher;
 
@@ -11,321 +12,405 @@ use super::rows::Rows;
 use super::selection::{Selection, TappedPdu};
 use crate::analysis::Analysis;
 use crate::bytes::name::RedactableText;
-use crate::bytes::pdu::FrameRef;
+use crate::bytes::pdu::{FrameRef, PduId};
 use crate::bytes::time::Timestamp;
 use crate::facts::errors::TopicPartition;
 use crate::findings::journal::Journal;
 use crate::findings::problem::{Explanation, Finding, Problem, ProblemId};
 use crate::findings::rule::{Evidence, Rule, Tier};
 use crate::findings::sentence::{Sentence, say};
-use crate::findings::subject::{Party, Subject, Who};
+use crate::findings::subject::{Party, Who};
+use crate::state::changes::{BrokerChange, Change, ChangeId};
 use crate::state::occurrences::Occurrences;
 
-use crate::state::changes::{BrokerChange, Change, ChangeId};
-
-/// Something that happened.
+/// Something that happened during the capture, once or repeatedly.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Event {
-    /// The first time.
+    /// The time of the first occurrence.
     pub time: Timestamp,
-    /// The frame of that.
+    /// The frame of the first occurrence.
     pub frame: u32,
-    /// How often it happened.
+    /// The number of occurrences.
     pub count: u32,
-    /// The frame of the last time.
+    /// The frame of the last occurrence.
     pub last_frame: u32,
-    /// The sentence.
+    /// The description.
     pub text: RedactableText,
 }
 
-/// What a rule has said of a trouble.
+/// The events for a report.
+pub(crate) struct EventList {
+    /// The events, sorted by their first frame.
+    pub(crate) events: Vec<Event>,
+    /// The number of further events that were evicted.
+    pub(crate) evicted: u64,
+}
+
+/// Refers to one rule's explanation of a problem in the journal.
 #[derive(Clone, Copy, Debug)]
-struct ExplanationRef(ProblemId, &'static Rule);
+struct ExplanationRef {
+    problem: ProblemId,
+    rule: &'static Rule,
+}
 
 impl ExplanationRef {
-    /// The trouble and the words, unless it had to make room.
-    fn find(self, journal: &Journal) -> Option<(&Problem, &Explanation)> {
-        let trouble = journal.problem(self.0)?;
-        Some((trouble, trouble.explanation_by(self.1)?))
+    /// The problem and its explanation. Returns `None` if the problem was evicted.
+    fn lookup(self, journal: &Journal) -> Option<(&Problem, &Explanation)> {
+        let problem = journal.problem(self.problem)?;
+        Some((problem, problem.explanation_by(self.rule)?))
     }
 }
 
 impl From<&Finding> for ExplanationRef {
     fn from(finding: &Finding) -> ExplanationRef {
-        ExplanationRef(finding.problem, finding.rule)
+        ExplanationRef {
+            problem: finding.problem,
+            rule: finding.rule,
+        }
     }
 }
 
-/// What a sentence tells.
+/// Where the text of an event comes from.
 #[derive(Clone, Copy, Debug)]
 enum EventSource {
-    /// A change, with the reason if it is a refusal.
-    Change(Change, Option<ExplanationRef>),
-    /// A finding.
+    /// A state change. A rejected registration may have a reason.
+    Change {
+        change: Change,
+        reason: Option<ExplanationRef>,
+    },
     Finding(ExplanationRef),
-    /// A client can use what was refused to it.
-    Served(ProblemId),
-    /// Nothing: the refusal that it foretold tells it.
+    /// A client can now use a topic or partition for which it got errors.
+    Recovered(ProblemId),
+    /// A finding that is not shown, because the rejection that it predicted says the same.
     Hidden,
 }
 
-/// Events with the same key are told once.
+/// Events with the same key are merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum EventKey {
     Change(ChangeId),
-    /// A hash of what is said, and who has it, unless that is a client that it does not name.
-    Finding(u64, Option<Party>),
-    /// What is told each time is numbered.
-    Single(u64),
+    Finding {
+        /// A hash of the cause, its topic or partition, and the remedy.
+        text_hash: u64,
+        /// `None` for a client that the text does not name.
+        party: Option<Party>,
+    },
+    /// A serial number, for an event that is never merged.
+    Unique(u64),
 }
 
-/// A sentence before it is written.
+impl EventKey {
+    fn for_finding(problem: &Problem, explanation: &Explanation) -> EventKey {
+        let who = problem.subject.who;
+        let is_unnamed_client = matches!(who, Who::Client(_)) && !explanation.cause.names_party();
+        let text = (&explanation.cause, explanation.cause.target(), &explanation.remedy);
+        EventKey::Finding {
+            text_hash: FixedState::default().hash_one(text),
+            party: if is_unnamed_client { None } else { Some(who.party()) },
+        }
+    }
+}
+
+/// An event whose text has not been rendered yet.
 #[derive(Debug)]
 struct PendingEvent {
-    told: EventSource,
-    streak: Occurrences,
+    source: EventSource,
+    occurrences: Occurrences,
 }
 
-/// The events in the PDUs that were counted. Like a table, it counts them as they pass, so that they can be forgotten.
+impl PendingEvent {
+    /// Returns `None` if the event is hidden, or if the data for its text was evicted.
+    fn render(&self, analysis: &Analysis) -> Option<Event> {
+        Some(Event {
+            time: self.occurrences.first.time,
+            frame: self.occurrences.first.frame,
+            count: self.occurrences.count,
+            last_frame: self.occurrences.last.frame,
+            text: render_text(self.source, analysis)?.compact(),
+        })
+    }
+}
+
+/// For each rule and text, the key of its latest connection event.
+type LatestConnectionEvents = HashMap<(&'static str, EventKey), EventKey>;
+
+/// Collects the events in PDUs. Like a table, it processes each PDU as it passes, so that PDUs can be evicted.
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
-    lines: Rows<EventKey, PendingEvent>,
-    singles: u64,
+    events: Rows<EventKey, PendingEvent>,
+    last_serial: u64,
 }
 
 impl EventLog {
-    /// Counts a PDU.
-    pub(crate) fn add_pdu(&mut self, seen: &TappedPdu, Analysis { state, journal, .. }: &Analysis) {
-        let pdu = seen.id;
-        let at = seen.frame_ref;
-        let findings = journal.findings_of(pdu);
-        let mut reason = None;
-        for (number, change) in state.changes.caused_by(pdu) {
+    /// Records the state changes, findings and recoveries in a PDU.
+    pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        let journal = &analysis.journal;
+        let frame = pdu.frame_ref;
+        let findings = journal.findings_of(pdu.id);
+
+        let mut rejection_reason = None;
+        for (id, change) in analysis.state.changes.caused_by(pdu.id) {
             if let Change::RegistrationRejected { error, .. } = change {
-                reason = findings.iter().find(|finding| finding.is_reason());
-                self.tell_refusal((number, change, error), reason.map(ExplanationRef::from), seen, journal);
-            } else if !is_found(change, findings, journal) {
-                self.tell(Some(EventKey::Change(number)), EventSource::Change(change, None), at);
+                rejection_reason = findings.iter().find(|finding| finding.is_reason());
+                self.add_rejection(
+                    id,
+                    change,
+                    error,
+                    rejection_reason.map(ExplanationRef::from),
+                    pdu,
+                    journal,
+                );
+            } else if !is_covered_by_finding(change, findings, journal) {
+                self.record(
+                    EventKey::Change(id),
+                    EventSource::Change { change, reason: None },
+                    frame,
+                );
             }
         }
-        let repeated = journal.repeated_in(pdu).filter_map(|id| {
-            let said = journal
-                .problem(id)?
-                .explanations
-                .iter()
-                .rfind(|said| said.at.frame <= at.frame)?;
-            Some(ExplanationRef(id, said.rule))
-        });
-        let shown = findings
-            .iter()
-            .filter(|finding| Some(*finding) != reason)
-            .map(ExplanationRef::from);
-        shown
-            .chain(repeated)
-            .for_each(|said| self.tell_finding(said, at, journal));
-        let mut targets = HashSet::default();
-        for id in journal.ended_in(pdu) {
-            if journal
-                .problem(id)
-                .is_some_and(|trouble| targets.insert(trouble.subject.target))
-            {
-                self.tell(None, EventSource::Served(id), at);
+
+        for finding in findings {
+            if Some(finding) != rejection_reason {
+                self.add_finding(finding.into(), frame, journal);
             }
         }
+        for problem in journal.repeated_in(pdu.id) {
+            if let Some(explanation) = explanation_as_of(problem, frame, journal) {
+                self.add_finding(explanation, frame, journal);
+            }
+        }
+        self.add_recoveries(pdu, journal);
     }
 
-    /// The events, with those of the connections that have passed the filter, and the number of those for which there was no room.
-    pub(crate) fn events(&self, analysis: &Analysis, selection: &Selection) -> (Vec<Event>, u64) {
-        let mut of_connections = EventLog::default();
-        let mut last_lines = HashMap::default();
+    /// Renders the events, including those of the connections that have passed the filter.
+    pub(crate) fn events(&self, analysis: &Analysis, selection: &Selection) -> EventList {
+        let mut connection_log = EventLog::default();
+        let mut latest = LatestConnectionEvents::default();
         for finding in selection.connection_findings(&analysis.journal) {
-            of_connections.tell_connection(finding.into(), &mut last_lines, &analysis.journal);
+            connection_log.add_connection_finding(finding.into(), &mut latest, &analysis.journal);
         }
-        let event = |PendingEvent { told, streak }: &PendingEvent| {
-            let Occurrences {
-                first: FrameRef { frame, time },
-                last,
-                count,
-                ..
-            } = *streak;
-            Some(Event {
-                time,
-                frame,
-                count,
-                last_frame: last.frame,
-                text: write(*told, analysis)?.compact(),
-            })
-        };
-        let mut lines: Vec<&PendingEvent> = self.lines.in_order().chain(of_connections.lines.in_order()).collect();
-        lines.sort_by_key(|line| line.streak.first.frame);
-        let mut events = Vec::with_capacity(lines.len());
-        events.extend(lines.into_iter().filter_map(event));
-        (events, self.lines.evicted() + of_connections.lines.evicted())
-    }
 
-    fn tell(&mut self, key: Option<EventKey>, told: EventSource, at: FrameRef) -> &mut PendingEvent {
-        self.singles += 1;
-        let new = || PendingEvent {
-            told,
-            streak: Occurrences::empty_at(at),
-        };
-        let line = self
-            .lines
-            .get_or_insert_with(key.unwrap_or(EventKey::Single(self.singles)), new);
-        line.streak.count = line.streak.count.saturating_add(1);
-        line.streak.last = at;
-        line
-    }
-
-    fn tell_finding(&mut self, found @ ExplanationRef(_, rule): ExplanationRef, at: FrameRef, journal: &Journal) {
-        // A retry is counted with the registration.
-        let is_event = !matches!(rule.tier, Tier::Detail) && rule.evidence != Evidence::RetryOf;
-        let Some((trouble, said)) = found.find(journal).filter(|_| is_event) else {
-            return;
-        };
-        // Each metadata record is different, so its findings are always told.
-        let line = self.tell(
-            (!rule.is_about_log).then(|| key(said, trouble.subject.who)),
-            EventSource::Finding(found),
-            at,
-        );
-        if matches!(line.told, EventSource::Finding(first) if first.find(journal).is_none()) {
-            line.told = EventSource::Finding(found);
+        let mut pending: Vec<&PendingEvent> = self.events.in_order().chain(connection_log.events.in_order()).collect();
+        pending.sort_by_key(|event| event.occurrences.first.frame);
+        let mut events = Vec::with_capacity(pending.len());
+        events.extend(pending.into_iter().filter_map(|event| event.render(analysis)));
+        EventList {
+            events,
+            evicted: self.events.evicted() + connection_log.events.evicted(),
         }
     }
 
-    /// Only the most serious thing that was said of connections counts them. What several hosts have at the same time is one event.
-    /// `last_lines` has the last line for each thing that is said.
-    fn tell_connection(
-        &mut self,
-        found: ExplanationRef,
-        last_lines: &mut HashMap<(&'static str, EventKey), EventKey>,
-        journal: &Journal,
-    ) {
-        let Some((trouble, said)) = found.find(journal) else {
+    fn unique_key(&mut self) -> EventKey {
+        self.last_serial += 1;
+        EventKey::Unique(self.last_serial)
+    }
+
+    /// Counts an occurrence of an event. `source` is used only if the event is new.
+    fn record(&mut self, key: EventKey, source: EventSource, frame: FrameRef) -> &mut PendingEvent {
+        let event = self.events.get_or_insert_with(key, || PendingEvent {
+            source,
+            occurrences: Occurrences::empty_at(frame),
+        });
+        event.occurrences.count = event.occurrences.count.saturating_add(1);
+        event.occurrences.last = frame;
+        event
+    }
+
+    fn add_finding(&mut self, finding: ExplanationRef, frame: FrameRef, journal: &Journal) {
+        let rule = finding.rule;
+        // A retry is counted with its registration.
+        if matches!(rule.tier, Tier::Detail) || rule.evidence == Evidence::RetryOf {
+            return;
+        }
+        let Some((problem, explanation)) = finding.lookup(journal) else {
             return;
         };
-        let is_last = trouble.explanation().is_some_and(|last| last.rule == said.rule);
-        let (count, last) = if is_last {
-            (trouble.occurrences.count, trouble.occurrences.last)
+
+        // Each metadata record is different, so its findings are never merged.
+        let key = if rule.is_about_log {
+            self.unique_key()
         } else {
-            (1, said.at)
+            EventKey::for_finding(problem, explanation)
         };
-        let key = (said.rule.name, key(said, trouble.subject.who));
-        let before = last_lines.get(&key).and_then(|line| self.lines.get_mut(line));
-        if let Some(PendingEvent { streak, .. }) =
-            before.filter(|line| line.streak.last.frame >= trouble.occurrences.first.frame)
-        {
-            streak.count = streak.count.saturating_add(count);
-            streak.last = std::cmp::max_by_key(streak.last, last, |at| at.frame);
-        } else {
-            self.tell(None, EventSource::Finding(found), said.at).streak = Occurrences::new(said.at, last, count);
-            last_lines.insert(key, EventKey::Single(self.singles));
+        let event = self.record(key, EventSource::Finding(finding), frame);
+        let is_source_evicted = matches!(event.source, EventSource::Finding(first) if first.lookup(journal).is_none());
+        if is_source_evicted {
+            event.source = EventSource::Finding(finding);
         }
     }
 
-    /// A refusal, its retries, and the findings about the request that foretell it are one event.
-    fn tell_refusal(
-        &mut self,
-        (number, change, error): (ChangeId, Change, i64),
-        found: Option<ExplanationRef>,
-        seen: &TappedPdu,
-        journal: &Journal,
-    ) {
-        let line = self.tell(
-            Some(EventKey::Change(number)),
-            EventSource::Change(change, found),
-            seen.frame_ref,
-        );
-        let (EventSource::Change(_, Some(first)), Some(found)) = (&mut line.told, found) else {
-            return;
-        };
-        let Some((_, reason)) = found.find(journal) else { return };
-        let told = first
-            .find(journal)
-            .map(|(_, told)| told)
-            .filter(|told| told.certainty() <= reason.certainty());
-        if told.is_none() {
-            *first = found;
-        }
-        let is_same = told.is_none_or(|told| told.cause_key() == reason.cause_key());
-        let Some(request) = seen.request.filter(|_| is_same) else {
-            return;
-        };
-        let of_request = journal.findings_of(request);
-        // A controller stops at the first fault. Further ones are troubles of their own.
-        let first = of_request.iter().find(|finding| finding.rule.leads_to == Some(error));
-        for finding in of_request {
-            let Some((trouble, said)) = ExplanationRef::from(finding).find(journal) else {
+    /// Records one event for each topic or partition whose problems a PDU resolves.
+    fn add_recoveries(&mut self, pdu: &TappedPdu, journal: &Journal) {
+        let mut targets = HashSet::default();
+        for id in journal.ended_in(pdu.id) {
+            let Some(problem) = journal.problem(id) else {
                 continue;
             };
-            let line = self.lines.get_mut(&key(said, trouble.subject.who));
-            if let Some(line) = line.filter(|_| Some(finding) == first || said.cause_key() == reason.cause_key()) {
-                line.told = EventSource::Hidden;
+            if targets.insert(problem.subject.target) {
+                let key = self.unique_key();
+                self.record(key, EventSource::Recovered(id), pdu.frame_ref);
+            }
+        }
+    }
+
+    /// Records a finding about a connection. If several hosts have the same finding at overlapping times, it is one
+    /// event.
+    fn add_connection_finding(
+        &mut self,
+        finding: ExplanationRef,
+        latest: &mut LatestConnectionEvents,
+        journal: &Journal,
+    ) {
+        let Some((problem, explanation)) = finding.lookup(journal) else {
+            return;
+        };
+        // Only the most severe explanation of a problem gets all of its occurrences.
+        let is_most_severe = problem.explanation().is_some_and(|best| best.rule == explanation.rule);
+        let occurrences = if is_most_severe {
+            Occurrences::new(explanation.at, problem.occurrences.last, problem.occurrences.count)
+        } else {
+            Occurrences::new(explanation.at, explanation.at, 1)
+        };
+
+        let text_key = (explanation.rule.name, EventKey::for_finding(problem, explanation));
+        if let Some(previous) = latest.get(&text_key).and_then(|key| self.events.get_mut(key)) {
+            let merged = &mut previous.occurrences;
+            if merged.last.frame >= problem.occurrences.first.frame {
+                merged.count = merged.count.saturating_add(occurrences.count);
+                merged.last = std::cmp::max_by_key(merged.last, occurrences.last, |at| at.frame);
+                return;
+            }
+        }
+        let key = self.unique_key();
+        self.record(key, EventSource::Finding(finding), explanation.at)
+            .occurrences = occurrences;
+        latest.insert(text_key, key);
+    }
+
+    /// Records a rejected registration. Its retries, and the findings that predicted it, are merged into one event.
+    fn add_rejection(
+        &mut self,
+        id: ChangeId,
+        change: Change,
+        error: i64,
+        reason: Option<ExplanationRef>,
+        response: &TappedPdu,
+        journal: &Journal,
+    ) {
+        let event = self.record(
+            EventKey::Change(id),
+            EventSource::Change { change, reason },
+            response.frame_ref,
+        );
+        let (
+            EventSource::Change {
+                reason: Some(shown_reason),
+                ..
+            },
+            Some(reason),
+        ) = (&mut event.source, reason)
+        else {
+            return;
+        };
+        let Some((_, explanation)) = reason.lookup(journal) else {
+            return;
+        };
+
+        // The event keeps its first reason, unless that was evicted or the new one is more certain.
+        match shown_reason.lookup(journal) {
+            Some((_, shown)) if shown.certainty() <= explanation.certainty() => {
+                if shown.cause_key() != explanation.cause_key() {
+                    return;
+                }
+            }
+            _ => *shown_reason = reason,
+        }
+        if let Some(request) = response.request {
+            self.hide_predictions(request, error, explanation, journal);
+        }
+    }
+
+    /// Hides the findings in a request that predicted its rejection with `error` for this `reason`.
+    fn hide_predictions(&mut self, request: PduId, error: i64, reason: &Explanation, journal: &Journal) {
+        let findings = journal.findings_of(request);
+        // A controller stops at the first fault in a request. Further faults are separate problems.
+        let first_fault = findings.iter().find(|finding| finding.rule.leads_to == Some(error));
+        for finding in findings {
+            let Some((problem, explanation)) = ExplanationRef::from(finding).lookup(journal) else {
+                continue;
+            };
+            let Some(event) = self.events.get_mut(&EventKey::for_finding(problem, explanation)) else {
+                continue;
+            };
+            if Some(finding) == first_fault || explanation.cause_key() == reason.cause_key() {
+                event.source = EventSource::Hidden;
             }
         }
     }
 }
 
-/// Whether a finding tells the metadata record that a change is from. It has more details.
-fn is_found(change: Change, findings: &[Finding], journal: &Journal) -> bool {
+/// The last explanation that a problem had in this frame.
+fn explanation_as_of(problem: ProblemId, frame: FrameRef, journal: &Journal) -> Option<ExplanationRef> {
+    let explanations = &journal.problem(problem)?.explanations;
+    let explanation = explanations
+        .iter()
+        .rfind(|explanation| explanation.at.frame <= frame.frame)?;
+    Some(ExplanationRef {
+        problem,
+        rule: explanation.rule,
+    })
+}
+
+/// Whether a finding describes the metadata record that caused a change. The finding has more details.
+fn is_covered_by_finding(change: Change, findings: &[Finding], journal: &Journal) -> bool {
     use BrokerChange::{FencingInLog, UnregisteredInLog};
-    let Change::Broker(id, FencingInLog { is_fenced: true, .. } | UnregisteredInLog { .. }) = change else {
+    let Change::Broker(broker, FencingInLog { is_fenced: true, .. } | UnregisteredInLog { .. }) = change else {
         return false;
     };
-    let who = |finding: &Finding| journal.problem(finding.problem)?.subject.who.id();
+    let broker_of = |finding: &Finding| journal.problem(finding.problem)?.subject.who.id();
     findings
         .iter()
-        .any(|finding| finding.rule.is_about_log && who(finding) == Some(id))
+        .any(|finding| finding.rule.is_about_log && broker_of(finding) == Some(broker))
 }
 
-fn key(said: &Explanation, who: Who) -> EventKey {
-    let party = (!matches!(who, Who::Client(_)) || said.cause.names_party()).then(|| who.party());
-    EventKey::Finding(
-        FixedState::default().hash_one((&said.cause, said.cause.target(), &said.remedy)),
-        party,
-    )
-}
-
-fn write(told: EventSource, Analysis { state, journal, .. }: &Analysis) -> Option<RedactableText> {
-    let names = &state.names;
-    let mut out = RedactableText::default();
-    match told {
-        EventSource::Change(change, reason) => {
-            changes::sentence(change, state)?.write(names, &mut out);
-            if let Some((_, said)) = reason.and_then(|reason| reason.find(journal)) {
-                [&said.cause, &said.remedy]
-                    .iter()
-                    .for_each(|it| it.write_next(names, &mut out));
+fn render_text(source: EventSource, analysis: &Analysis) -> Option<RedactableText> {
+    let Analysis { state, journal, .. } = analysis;
+    let mut text = RedactableText::default();
+    match source {
+        EventSource::Change { change, reason } => {
+            changes::describe(change, state)?.write(&state.names, &mut text);
+            if let Some((_, explanation)) = reason.and_then(|reason| reason.lookup(journal)) {
+                explanation.cause.write_next(&state.names, &mut text);
+                explanation.remedy.write_next(&state.names, &mut text);
             }
+            Some(text)
         }
-        EventSource::Finding(found) => {
-            let (trouble, said) = found.find(journal)?;
-            write_label(trouble.subject.who, said, &mut out);
-            said.write(names, &mut out);
-            return Some(with_severity_prefix(said.rule.severity, &out));
+        EventSource::Finding(finding) => {
+            let (problem, explanation) = finding.lookup(journal)?;
+            write_label(problem.subject.who, explanation, &mut text);
+            explanation.write(&state.names, &mut text);
+            Some(with_severity_prefix(explanation.rule.severity, &text))
         }
-        EventSource::Served(id) => served(journal.problem(id)?)?.write(names, &mut out),
-        EventSource::Hidden => return None,
+        EventSource::Recovered(id) => {
+            describe_recovery(journal.problem(id)?)?.write(&state.names, &mut text);
+            Some(text)
+        }
+        EventSource::Hidden => None,
     }
-    Some(out)
 }
 
-/// `shop can use topic orders, 3 s after it was refused`.
-fn served(trouble: &Problem) -> Option<Sentence> {
-    let Subject {
-        who: Who::Client(client),
-        target: Some(TopicPartition { topic, partition }),
-        ..
-    } = trouble.subject
-    else {
+/// Returns `shop can use topic orders, 3 s after the first error`, or `None` unless a client's topic has recovered.
+fn describe_recovery(problem: &Problem) -> Option<Sentence> {
+    let Who::Client(client) = problem.subject.who else {
         return None;
     };
+    let TopicPartition { topic, partition } = problem.subject.target?;
     let what = match partition {
         Some(partition) => say!("partition {topic}-{partition}", topic, partition = i64::from(partition)),
         None => say!("topic {topic}", topic),
     };
-    let after = trouble.resolved_at?.0.time - trouble.occurrences.first.time;
+    let (resolved_at, _) = problem.resolved_at?;
+    let after = resolved_at.time - problem.occurrences.first.time;
     Some(say!(
         "{client} can use {what}, {after} after the first error",
         client,

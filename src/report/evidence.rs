@@ -1,4 +1,6 @@
-//! The few messages that show a trouble. Most are long past when the report is made, so an outline of some is kept.
+//! Selects the few messages that show a problem.
+//!
+//! Most of these messages are long gone when the report is built, so a digest is kept of those that may be needed.
 
 use std::fmt::Write;
 
@@ -13,42 +15,42 @@ use crate::bytes::pdu::{ConnectionId, Direction, FrameRef, PduId};
 use crate::facts::client::ClientKey;
 use crate::findings::journal::Journal;
 use crate::findings::problem::{Basis, EventLabel};
-use crate::findings::sentence::{Argument, say};
+use crate::findings::sentence::{Argument, Sentence, say};
 use crate::findings::subject::{Subject, Who};
 use crate::schema;
 use crate::schema::messages::METADATA_REQUEST;
 use crate::state::State;
 use crate::state::changes::Change;
 use crate::state::connection::Requester;
-use crate::state::process::BrokerProcess;
 
-/// The number of outlines at which they are thinned out.
-const MOST: usize = 12_000;
-/// The number of the newest ones that then stay, and of calls among the others.
-const RECENT: usize = 2_000;
-const EARLIER_CALLS: usize = 2_000;
+/// Eviction starts when there are this many digests.
+const MAX_DIGESTS: usize = 12_000;
+/// The number of newest digests that eviction keeps.
+const RECENT_DIGESTS_KEPT: usize = 2_000;
+/// The number of older exchanges (request and response) that eviction keeps.
+const OLD_EXCHANGES_KEPT: usize = 2_000;
 
-/// What a picture says of a message.
+/// The data about a message that its [`EvidenceItem`] needs.
 #[derive(Clone, Copy, Debug)]
 struct MessageDigest {
     id: PduId,
-    /// The request: this message, or the one that it answers.
-    call: PduId,
-    at: FrameRef,
+    /// The request of the exchange. For a request, this is `id`.
+    request: PduId,
+    frame: FrameRef,
     connection: ConnectionId,
-    kind: MessageClass,
-    /// The first topic with records, and their number.
-    load: Option<(Name, u32)>,
+    class: MessageClass,
+    /// The first topic with records, and the number of its records.
+    records: Option<(Name, u32)>,
     group: Option<Name>,
-    /// The first thing that it changes, if it is a response. A request says no more than its API.
+    /// The first change that a response causes. The change from a request would say no more than its API.
     change: Option<Change>,
 }
 
-/// Messages of the same kind say much the same.
+/// Messages of the same class are about equally good as evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct MessageClass {
     client: ClientKey,
-    /// Two processes on one host may have the same client id.
+    /// Distinguishes two processes on one host that have the same client id.
     requester: Option<Requester>,
     server: Endpoint,
     api: Option<(i16, i16)>,
@@ -57,275 +59,299 @@ struct MessageClass {
     has_records: bool,
 }
 
-/// The outlines of the messages that may be needed, in the order of the capture.
+/// The digests of the messages that may be needed as evidence.
 #[derive(Debug, Default)]
-pub(crate) struct EvidenceLog(Vec<MessageDigest>);
+pub(crate) struct EvidenceLog {
+    /// In capture order.
+    digests: Vec<MessageDigest>,
+}
 
 impl EvidenceLog {
-    /// Counts a PDU.
-    pub(crate) fn add_pdu(&mut self, seen: &TappedPdu, Analysis { state, journal, .. }: &Analysis) {
-        if self.0.len() == MOST {
-            self.thin_out(journal);
+    /// Adds the digest of a PDU.
+    pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        if self.digests.len() == MAX_DIGESTS {
+            self.evict(&analysis.journal);
         }
-        let TappedPdu {
-            id,
-            frame_ref: at,
-            connection,
-            client,
-            server,
-            api,
-            traffic: ref cargo,
-            ..
-        } = *seen;
-        // The metadata log has only an id, and records that are copied prove little.
-        let load = cargo
-            .topics
-            .iter()
-            .filter(|it| it.records > 0 && !seen.is_replica)
-            .find_map(|it| Some((it.topic?, it.records)));
-        let is_request = seen.direction == Direction::Request;
-        let requester = seen.requester(state);
-        let kind = MessageClass {
-            client,
-            requester,
-            server,
-            api,
-            is_request,
-            error: cargo.error,
-            has_records: load.is_some(),
-        };
-        let change = state
-            .changes
-            .caused_by(id)
-            .map(|(_, change)| change)
-            .next()
-            .filter(|_| !is_request);
-        self.0.push(MessageDigest {
-            id,
-            call: seen.request_id(),
-            at,
-            connection,
-            kind,
-            load,
-            group: cargo.group,
-            change,
-        });
+        self.digests.push(MessageDigest::new(pdu, &analysis.state));
     }
 
-    /// Keeps the newest ones, those that troubles name, and the last and the first of each kind: these are what rules remember.
-    fn thin_out(&mut self, journal: &Journal) {
-        let mut frames = HashSet::default();
-        let mut evidence = HashSet::default();
-        for (_, trouble) in journal.problems() {
-            let Some(said) = trouble.explanation() else { continue };
-            let ended = trouble.resolved_at.map(|(at, _)| at);
-            frames.extend(
-                [trouble.occurrences.first, said.at, trouble.occurrences.last]
-                    .into_iter()
-                    .chain(ended)
-                    .map(|at| at.frame),
-            );
-            evidence.extend(if let Some(Basis::Message(_, earlier)) = said.basis {
-                earlier
-            } else {
-                None
-            });
-        }
-        let (earlier, recent) = self.0.split_at(MOST - RECENT);
-        let mut last_kinds = HashSet::default();
-        let mut first_kinds = HashSet::default();
-        let named = earlier
-            .iter()
-            .filter(|it| frames.contains(&it.at.frame) || evidence.contains(&it.id));
-        let last = earlier.iter().rev().filter(|it| last_kinds.insert(it.kind));
-        let first = earlier.iter().filter(|it| first_kinds.insert(it.kind));
-        let mut calls = HashSet::default();
-        named
-            .chain(last)
-            .chain(first)
-            .filter(|it| calls.insert(it.call))
-            .take(EARLIER_CALLS)
-            .for_each(drop);
-        let newest = recent[0].id;
-        self.0.retain(|it| it.id >= newest || calls.contains(&it.call));
+    /// Evicts all digests except the newest ones and some old exchanges.
+    fn evict(&mut self, journal: &Journal) {
+        let (old, recent) = self.digests.split_at(MAX_DIGESTS - RECENT_DIGESTS_KEPT);
+        let kept_requests = exchanges_to_keep(old, journal);
+        let first_recent = recent[0].id;
+        self.digests
+            .retain(|digest| digest.id >= first_recent || kept_requests.contains(&digest.request));
     }
 
-    /// The messages and events that show a trouble, in the order of the capture.
-    pub(crate) fn evidence_for(
-        &self,
-        ExplainedProblem {
-            problem: trouble,
-            explanation: said,
-            ..
-        }: &ExplainedProblem,
-        state: &State,
-    ) -> Vec<EvidenceItem> {
-        let subject = trouble.subject;
-        let mut shown = vec![
-            trouble.resolved_at.and_then(|(_, pdu)| self.of(pdu?)),
-            self.records_for(subject, said.at),
-        ];
-        let mut events = Vec::new();
-        match said.basis {
-            Some(Basis::Message(pdu, evidence)) => {
-                let own = self.of(pdu);
-                shown.extend([own, evidence.and_then(|pdu| self.of(pdu))]);
-                shown.extend([trouble.occurrences.first, trouble.occurrences.last].map(|at| self.in_frame(at, own)));
+    /// The messages and connection events that show a problem, in capture order.
+    pub(crate) fn evidence_for(&self, explained: &ExplainedProblem, state: &State) -> Vec<EvidenceItem> {
+        let ExplainedProblem {
+            problem, explanation, ..
+        } = explained;
+        let mut relevant: Vec<&MessageDigest> = Vec::new();
+        if let Some((_, Some(resolving_pdu))) = problem.resolved_at {
+            relevant.extend(self.get(resolving_pdu));
+        }
+        relevant.extend(self.last_records(problem.subject, explanation.at));
+
+        let mut connection_event = None;
+        match explanation.basis {
+            Some(Basis::Message(pdu, earlier_pdu)) => {
+                let message = self.get(pdu);
+                relevant.extend(message);
+                relevant.extend(earlier_pdu.and_then(|pdu| self.get(pdu)));
+                relevant.extend(self.in_frame(problem.occurrences.first, message));
+                relevant.extend(self.in_frame(problem.occurrences.last, message));
             }
-            Some(Basis::Event(sign)) => {
-                let before = self.before(sign, subject, said.at, state);
-                shown.push(before);
-                events.push(event(sign, (subject, before), said.at, state));
+            Some(Basis::Event(label)) => {
+                let previous = self.message_before_event(label, problem.subject, explanation.at, state);
+                relevant.extend(previous);
+                connection_event = Some(event_item(label, problem.subject, previous, explanation.at, state));
             }
             None => {}
         }
-        let calls: HashSet<PduId> = shown.into_iter().flatten().map(|it| it.call).collect();
-        let messages = self.0.iter().filter(|it| calls.contains(&it.call));
-        let mut all: Vec<EvidenceItem> = messages.map(|it| it.exhibit(state)).chain(events).collect();
-        all.sort_by_key(|it| it.frame);
-        all
-    }
 
-    fn of(&self, pdu: PduId) -> Option<&MessageDigest> {
-        self.0.get(self.0.binary_search_by_key(&pdu, |it| it.id).ok()?)
-    }
-
-    /// Those up to a frame, the last one first.
-    fn up_to(&self, at: FrameRef) -> impl Iterator<Item = &MessageDigest> + Clone {
-        self.0[..self.0.partition_point(|it| it.at.frame <= at.frame)]
+        // Each message is shown together with its request or response.
+        let requests: HashSet<PduId> = relevant.iter().map(|digest| digest.request).collect();
+        let mut items: Vec<EvidenceItem> = self
+            .digests
             .iter()
-            .rev()
+            .filter(|digest| requests.contains(&digest.request))
+            .map(|digest| digest.to_item(state))
+            .collect();
+        items.extend(connection_event);
+        items.sort_by_key(|item| item.frame);
+        items
     }
 
-    /// The message in a frame. Of several, it is one with the same API as `like`.
-    fn in_frame(&self, at: FrameRef, like: Option<&MessageDigest>) -> Option<&MessageDigest> {
-        let all = self.up_to(at).take_while(|it| it.at.frame == at.frame);
-        all.max_by_key(|it| like.map(|like| (it.id == like.id, it.kind == like.kind, it.kind.api == like.kind.api)))
+    fn get(&self, pdu: PduId) -> Option<&MessageDigest> {
+        let index = self.digests.binary_search_by_key(&pdu, |digest| digest.id).ok()?;
+        self.digests.get(index)
     }
 
-    /// The last records that a client has written to the topic of a trouble, or read from it.
-    fn records_for(&self, Subject { who, target, .. }: Subject, at: FrameRef) -> Option<&MessageDigest> {
-        let client = who.client()?;
-        let topic = target?.topic;
-        self.up_to(at)
-            .find(|it| it.kind.client == client && it.load.is_some_and(|(of, _)| of == topic))
+    /// The digests up to and including a frame, newest first.
+    fn backwards_from(&self, at: FrameRef) -> impl Iterator<Item = &MessageDigest> {
+        let end = self.digests.partition_point(|digest| digest.frame.frame <= at.frame);
+        self.digests[..end].iter().rev()
     }
 
-    /// What has led to an event: the last message on its connection, or the one that may have told the client the address.
-    fn before(&self, sign: EventLabel, subject: Subject, at: FrameRef, state: &State) -> Option<&MessageDigest> {
-        if let Some(connection) = sign.connection {
-            return self.up_to(at).find(|it| it.connection == connection);
+    /// A message in a frame. If there are several, the one that is most similar to `model`.
+    fn in_frame(&self, at: FrameRef, model: Option<&MessageDigest>) -> Option<&MessageDigest> {
+        let candidates = self
+            .backwards_from(at)
+            .take_while(|digest| digest.frame.frame == at.frame);
+        candidates.max_by_key(|digest| {
+            let model = model?;
+            Some((
+                digest.id == model.id,
+                digest.class == model.class,
+                digest.class.api == model.class.api,
+            ))
+        })
+    }
+
+    /// The last message in which the subject's client has produced or consumed records of the subject's topic.
+    fn last_records(&self, subject: Subject, at: FrameRef) -> Option<&MessageDigest> {
+        let client = subject.who.client()?;
+        let topic = subject.target?.topic;
+        self.backwards_from(at).find(|digest| {
+            digest.class.client == client && digest.records.is_some_and(|(records_topic, _)| records_topic == topic)
+        })
+    }
+
+    /// The message that led to a connection event: the last one on that connection, or else the Metadata response that
+    /// may have advertised the address to the client.
+    fn message_before_event(
+        &self,
+        label: EventLabel,
+        subject: Subject,
+        at: FrameRef,
+        state: &State,
+    ) -> Option<&MessageDigest> {
+        if let Some(connection) = label.connection {
+            return self.backwards_from(at).find(|digest| digest.connection == connection);
         }
-        let (host, _) = subject
-            .who
-            .client()
-            .map(|it| it.host)
-            .zip(state.advertised.find(subject.server, &state.names))?;
-        let is_metadata =
-            |kind: MessageClass| !kind.is_request && kind.api.is_some_and(|(key, _)| key == METADATA_REQUEST.key);
-        self.up_to(at)
-            .find(|it| it.kind.client.host == host && is_metadata(it.kind))
-    }
-}
-
-impl MessageDigest {
-    /// `Fetch v17 response: 64 records of orders`.
-    fn exhibit(&self, state: &State) -> EvidenceItem {
-        let MessageClass {
-            server,
-            api,
-            is_request,
-            error,
-            ..
-        } = self.kind;
-        let mut text = RedactableText::default();
-        let _ = match api.map(|(key, version)| (schema::api(key), key, version)) {
-            Some((Some(api), _, version)) => write!(text.text, "{} v{version}", api.name),
-            Some((None, key, version)) => write!(text.text, "API key {key} v{version}"),
-            None => write!(text.text, "Unknown"),
-        };
-        text.text.push_str(if is_request { " request" } else { " response" });
-        let details = [
-            self.group.map(|group| say!(", group {group}", group)),
-            self.load.map(|(topic, count)| {
-                say!(
-                    ": {count} record{s} of {topic}",
-                    count,
-                    s = if count == 1 { "" } else { "s" },
-                    topic
-                )
-            }),
-            error.map(|code| say!(": {error}", error = Argument::Error(code.into()))),
-            self.change
-                .filter(|_| error.is_none())
-                .and_then(|it| changes::sentence(it, state))
-                .map(|it| say!(": {it}", it)),
-        ];
-        details
-            .into_iter()
-            .flatten()
-            .for_each(|detail| detail.write(&state.names, &mut text));
-        let client = self.client(state);
-        let server = build_text(|out| state.names.write_endpoint(server, out));
-        let FrameRef { frame, time } = self.at;
-        EvidenceItem {
-            time,
-            frame,
-            client,
-            server,
-            is_of_client: Some(is_request),
-            is_error: error.is_some(),
-            text,
-        }
-    }
-
-    /// `broker 1 at kafka-1:9092`, `node 3001`, or `shop (10.0.0.7)`.
-    fn client(&self, state: &State) -> RedactableText {
-        let name = self.kind.requester.and_then(|requester| match requester {
-            Requester::Broker(process) => {
-                let BrokerProcess { broker, listener, .. } = *state.processes.get(process)?;
-                Some(say!(
-                    "broker {broker}{at}",
-                    broker,
-                    at = listener.is_known().then(|| say!(" at {listener}", listener))
-                ))
-            }
-            Requester::Node(member) => {
-                let member = state.quorum_nodes.get(member)?;
-                Some(say!(
-                    "node {id}{second}",
-                    id = member.node,
-                    second = if member.is_duplicate { ", second process" } else { "" }
-                ))
-            }
-        });
-        build_text(|out| match name {
-            Some(name) => name.write(&state.names, out),
-            None => write_who(Who::Client(self.kind.client), &state.names, out),
+        let host = subject.who.client()?.host;
+        let _advertised = state.advertised.find(subject.server, &state.names)?;
+        self.backwards_from(at).find(|digest| {
+            let class = &digest.class;
+            let is_metadata = class.api.is_some_and(|(key, _)| key == METADATA_REQUEST.key);
+            class.client.host == host && is_metadata && !class.is_request
         })
     }
 }
 
-/// An event. The message that has led to it may know more of the client.
-fn event(
-    sign: EventLabel,
-    (subject, before): (Subject, Option<&MessageDigest>),
+/// The requests of the old exchanges that are most likely to be needed: first those that problems refer to, then the
+/// last and the first of each class, because those are what rules remember.
+fn exchanges_to_keep(old: &[MessageDigest], journal: &Journal) -> HashSet<PduId> {
+    let mut referenced_frames = HashSet::default();
+    let mut referenced_pdus = HashSet::default();
+    for (_, problem) in journal.problems() {
+        let Some(explanation) = problem.explanation() else {
+            continue;
+        };
+        referenced_frames.extend([
+            problem.occurrences.first.frame,
+            explanation.at.frame,
+            problem.occurrences.last.frame,
+        ]);
+        if let Some((resolved_at, _)) = problem.resolved_at {
+            referenced_frames.insert(resolved_at.frame);
+        }
+        if let Some(Basis::Message(_, Some(earlier_pdu))) = explanation.basis {
+            referenced_pdus.insert(earlier_pdu);
+        }
+    }
+
+    let referenced = old
+        .iter()
+        .filter(|digest| referenced_frames.contains(&digest.frame.frame) || referenced_pdus.contains(&digest.id));
+    let last_of_class = first_of_each_class(old.iter().rev());
+    let first_of_class = first_of_each_class(old.iter());
+
+    let mut requests = HashSet::default();
+    for digest in referenced.chain(last_of_class).chain(first_of_class) {
+        requests.insert(digest.request);
+        if requests.len() == OLD_EXCHANGES_KEPT {
+            break;
+        }
+    }
+    requests
+}
+
+fn first_of_each_class<'a>(
+    digests: impl Iterator<Item = &'a MessageDigest>,
+) -> impl Iterator<Item = &'a MessageDigest> {
+    let mut classes = HashSet::default();
+    digests.filter(move |digest| classes.insert(digest.class))
+}
+
+impl MessageDigest {
+    fn new(pdu: &TappedPdu, state: &State) -> MessageDigest {
+        // Replicated records prove little. The metadata log has only a topic id, so it is skipped, too.
+        let records = if pdu.is_replica {
+            None
+        } else {
+            let mut with_records = pdu.traffic.topics.iter().filter(|traffic| traffic.records > 0);
+            with_records.find_map(|traffic| Some((traffic.topic?, traffic.records)))
+        };
+        let is_request = pdu.direction == Direction::Request;
+        let change = if is_request {
+            None
+        } else {
+            state.changes.caused_by(pdu.id).next().map(|(_, change)| change)
+        };
+
+        MessageDigest {
+            id: pdu.id,
+            request: pdu.request_id(),
+            frame: pdu.frame_ref,
+            connection: pdu.connection,
+            class: MessageClass {
+                client: pdu.client,
+                requester: pdu.requester(state),
+                server: pdu.server,
+                api: pdu.api,
+                is_request,
+                error: pdu.traffic.error,
+                has_records: records.is_some(),
+            },
+            records,
+            group: pdu.traffic.group,
+            change,
+        }
+    }
+
+    fn to_item(self, state: &State) -> EvidenceItem {
+        EvidenceItem {
+            time: self.frame.time,
+            frame: self.frame.frame,
+            client: self.client_name(state),
+            server: build_text(|out| state.names.write_endpoint(self.class.server, out)),
+            is_of_client: Some(self.class.is_request),
+            is_error: self.class.error.is_some(),
+            text: self.describe(state),
+        }
+    }
+
+    /// Returns `Fetch v17 response: 64 records of orders`.
+    fn describe(&self, state: &State) -> RedactableText {
+        let mut out = RedactableText::default();
+        let _ = match self.class.api {
+            Some((key, version)) => match schema::api(key) {
+                Some(api) => write!(out.text, "{} v{version}", api.name),
+                None => write!(out.text, "API key {key} v{version}"),
+            },
+            None => write!(out.text, "Unknown"),
+        };
+        out.text
+            .push_str(if self.class.is_request { " request" } else { " response" });
+
+        if let Some(group) = self.group {
+            say!(", group {group}", group).write(&state.names, &mut out);
+        }
+        if let Some((topic, count)) = self.records {
+            let s = if count == 1 { "" } else { "s" };
+            say!(": {count} record{s} of {topic}", count, s, topic).write(&state.names, &mut out);
+        }
+        if let Some(code) = self.class.error {
+            say!(": {error}", error = Argument::Error(code.into())).write(&state.names, &mut out);
+        } else if let Some(change) = self.change.and_then(|change| changes::describe(change, state)) {
+            say!(": {change}", change).write(&state.names, &mut out);
+        }
+        out
+    }
+
+    /// Returns `broker 1 at kafka-1:9092`, `node 3001`, or `shop (10.0.0.7)`.
+    fn client_name(&self, state: &State) -> RedactableText {
+        let node_name = self
+            .class
+            .requester
+            .and_then(|requester| requester_name(requester, state));
+        build_text(|out| match node_name {
+            Some(name) => name.write(&state.names, out),
+            None => write_who(Who::Client(self.class.client), &state.names, out),
+        })
+    }
+}
+
+/// The name of a broker or quorum node. Returns `None` if it was evicted.
+fn requester_name(requester: Requester, state: &State) -> Option<Sentence> {
+    match requester {
+        Requester::Broker(id) => {
+            let process = state.processes.get(id)?;
+            let listener = process.listener;
+            let at = listener.is_known().then(|| say!(" at {listener}", listener));
+            Some(say!("broker {broker}{at}", broker = process.broker, at))
+        }
+        Requester::Node(id) => {
+            let node = state.quorum_nodes.get(id)?;
+            let second = if node.is_duplicate { ", second process" } else { "" };
+            Some(say!("node {id}{second}", id = node.node, second))
+        }
+    }
+}
+
+/// The item for a connection event. The `previous` message may identify the client better than the subject does.
+fn event_item(
+    label: EventLabel,
+    subject: Subject,
+    previous: Option<&MessageDigest>,
     at: FrameRef,
     state: &State,
 ) -> EvidenceItem {
-    let client = before.map_or_else(
-        || build_text(|out| write_who(subject.who, &state.names, out)),
-        |it| it.client(state),
-    );
-    let server = build_text(|out| state.names.write_endpoint(subject.server, out));
-    let text = sign.text.to_owned().into();
+    let client = match previous {
+        Some(message) => message.client_name(state),
+        None => build_text(|out| write_who(subject.who, &state.names, out)),
+    };
     EvidenceItem {
         time: at.time,
         frame: at.frame,
         client,
-        server,
-        is_of_client: sign.is_from_client,
+        server: build_text(|out| state.names.write_endpoint(subject.server, out)),
+        is_of_client: label.is_from_client,
         is_error: true,
-        text,
+        text: label.text.to_owned().into(),
     }
 }

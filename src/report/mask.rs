@@ -1,4 +1,5 @@
-//! Replaces the names in a report, so that it can go into a ticket. Each text knows where its names are, so nothing is searched.
+//! Replaces the names in a report with pseudonyms, so that it can go into a ticket. Each text knows where its names
+//! are, so nothing is searched for.
 
 use foldhash::HashMap;
 
@@ -7,34 +8,36 @@ use super::entry::Entry;
 use super::rows::{Cell, Cells};
 use crate::bytes::name::{NameKind, RedactableText};
 
-/// What stands for the words of a server. They may contain any name.
-const LEFT_OUT: &str = "(left out)";
-/// The topics of Kafka itself.
-const OWN_TOPICS: [&str; 4] = [
+/// The replacement for a server's error message, which may contain any name.
+const OMITTED_MESSAGE: &str = "(left out)";
+/// Kafka's internal topics, which are not masked.
+const INTERNAL_TOPICS: [&str; 4] = [
     "__consumer_offsets",
     "__transaction_state",
     "__share_group_state",
     "__cluster_metadata",
 ];
-/// The mechanisms, assignors, features, listeners and libraries that are the same at all sites. Any other one may tell the site.
-const COMMON_TERMS: &str = "PLAIN SCRAM-SHA-256 SCRAM-SHA-512 GSSAPI OAUTHBEARER AWS_MSK_IAM \
+/// The SASL mechanisms, assignors, features, listeners and libraries that are the same at every site. Any other one
+/// could identify the site.
+const COMMON_KEYWORDS: &str = "PLAIN SCRAM-SHA-256 SCRAM-SHA-512 GSSAPI OAUTHBEARER AWS_MSK_IAM \
     range roundrobin sticky cooperative-sticky stream uniform \
     metadata.version kraft.version group.version transaction.version share.version streams.version eligible.leader.replicas.version \
     PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL CONTROLLER BROKER INTERNAL EXTERNAL \
     apache-kafka-java librdkafka confluent-kafka-python confluent-kafka-go confluent-kafka-dotnet kafka-python aiokafka sarama kgo";
-/// How a filter begins that names only frames.
-const OF_FRAMES: &str = "frame.number ";
+/// The start of a display filter that contains only frame numbers.
+const FRAME_FILTER_PREFIX: &str = "frame.number ";
 
-/// The number that each name has got.
+/// Replaces names with pseudonyms such as `host-1`. A name always gets the same pseudonym.
 #[derive(Debug, Default)]
 pub(crate) struct NameMasker {
+    /// For each prefix, the number of each name.
     numbers: HashMap<&'static str, HashMap<String, usize>>,
 }
 
 impl NameMasker {
-    /// Masks a report. What the story has comes first, so that its names have the same numbers with and without the rest.
+    /// Masks all names in a report.
     pub(crate) fn mask_report(&mut self, report: &mut Report) {
-        // A new field must be added here, or this does not compile.
+        // The pattern is exhaustive, so that a new field cannot be forgotten.
         let Report {
             format: _,
             version: _,
@@ -50,61 +53,84 @@ impl NameMasker {
             timeline,
         } = report;
         *masked = true;
+
+        // The parts of the text report come first, so that their names get the same numbers with and without the rest.
         let mut entries: Vec<&mut Entry> = problems.iter_mut().chain(resolved).chain(notes).collect();
-        entries.iter_mut().for_each(|entry| self.mask_entry(entry));
-        not_read.iter_mut().for_each(|it| self.prose(&mut it.text));
-        events.iter_mut().for_each(|it| self.prose(&mut it.text));
-        for exhibit in entries.into_iter().flat_map(|entry| &mut entry.proof) {
-            [&mut exhibit.client, &mut exhibit.server, &mut exhibit.text]
-                .into_iter()
-                .for_each(|it| self.prose(it));
+        for entry in &mut entries {
+            self.mask_entry(entry);
         }
-        timeline.lanes.iter_mut().for_each(|lane| self.prose(&mut lane.name));
-        timeline.lags.iter_mut().for_each(|it| self.prose(&mut it.group));
-        tables.values_mut().flatten().for_each(|row| self.cells(row));
+        for item in not_read {
+            self.mask_text(&mut item.text);
+        }
+        for event in events {
+            self.mask_text(&mut event.text);
+        }
+
+        for item in entries.into_iter().flat_map(|entry| &mut entry.proof) {
+            self.mask_text(&mut item.client);
+            self.mask_text(&mut item.server);
+            self.mask_text(&mut item.text);
+        }
+        for lane in &mut timeline.lanes {
+            self.mask_text(&mut lane.name);
+        }
+        for lag in &mut timeline.lags {
+            self.mask_text(&mut lag.group);
+        }
+        for row in tables.values_mut().flatten() {
+            self.mask_cells(row);
+        }
     }
 
-    /// Masks an entry, but not its proof.
+    /// Masks an entry, except for its evidence.
     pub(crate) fn mask_entry(&mut self, entry: &mut Entry) {
-        [&mut entry.text, &mut entry.remedy]
-            .into_iter()
-            .chain(&mut entry.who)
-            .for_each(|it| self.prose(it));
-        self.cells(&mut entry.values);
-        if !entry.filter.starts_with(OF_FRAMES) {
+        self.mask_text(&mut entry.text);
+        self.mask_text(&mut entry.remedy);
+        for who in &mut entry.who {
+            self.mask_text(who);
+        }
+        self.mask_cells(&mut entry.values);
+
+        // A filter may contain names.
+        if !entry.filter.starts_with(FRAME_FILTER_PREFIX) {
             entry.filter = match (entry.first_frame, entry.last_frame) {
-                (first, last) if first == last => format!("{OF_FRAMES}== {first}"),
-                (first, last) => format!("{OF_FRAMES}in {{{first}, {last}}}"),
+                (first, last) if first == last => format!("{FRAME_FILTER_PREFIX}== {first}"),
+                (first, last) => format!("{FRAME_FILTER_PREFIX}in {{{first}, {last}}}"),
             };
         }
     }
 
-    fn cells(&mut self, cells: &mut Cells) {
+    fn mask_cells(&mut self, cells: &mut Cells) {
         for (key, cell) in cells.iter_mut() {
             match cell {
-                Cell::Text(filter) if key == "filter" && !filter.starts_with(OF_FRAMES) => *cell = Cell::Unknown,
-                Cell::Text(text) => self.prose(text),
+                Cell::Text(filter) if key == "filter" && !filter.starts_with(FRAME_FILTER_PREFIX) => {
+                    *cell = Cell::Unknown;
+                }
+                Cell::Text(text) => self.mask_text(text),
                 Cell::Unknown | Cell::Number(_) | Cell::Seconds(_) => {}
             }
         }
     }
 
-    fn prose(&mut self, prose: &mut RedactableText) {
+    fn mask_text(&mut self, original: &mut RedactableText) {
         let mut masked = String::new();
-        let mut end = 0;
-        for (bytes, kind) in &prose.names {
-            masked += &prose.text[end..bytes.start];
-            masked += &self.name(&prose.text[bytes.clone()], *kind);
-            end = bytes.end;
+        let mut copied = 0;
+        for (range, kind) in &original.names {
+            masked += &original.text[copied..range.start];
+            masked += &self.pseudonym(&original.text[range.clone()], *kind);
+            copied = range.end;
         }
-        *prose = (masked + &prose.text[end..]).into();
+        masked += &original.text[copied..];
+        *original = masked.into();
     }
 
-    fn name(&mut self, name: &str, kind: NameKind) -> String {
+    fn pseudonym(&mut self, name: &str, kind: NameKind) -> String {
+        if name.is_empty() {
+            return String::new();
+        }
         let prefix = match kind {
-            _ if name.is_empty() => return String::new(),
-            NameKind::ServerMessage => return LEFT_OUT.to_owned(),
-            NameKind::Topic if OWN_TOPICS.contains(&name) => return name.to_owned(),
+            NameKind::ServerMessage => return OMITTED_MESSAGE.to_owned(),
+            NameKind::Topic if INTERNAL_TOPICS.contains(&name) => return name.to_owned(),
             NameKind::Keyword if name.split([' ', ',']).all(is_common) => return name.to_owned(),
             NameKind::Host => "host",
             NameKind::User => "user",
@@ -118,14 +144,15 @@ impl NameMasker {
         };
         let numbers = self.numbers.entry(prefix).or_default();
         let next = numbers.len() + 1;
-        format!("{prefix}-{}", numbers.entry(name.to_owned()).or_insert(next))
+        let number = numbers.entry(name.to_owned()).or_insert(next);
+        format!("{prefix}-{number}")
     }
 }
 
-/// Whether a word is a common term or a version. With four numbers, it may be an address.
+/// Whether a word is a common keyword or a version number. A word of four numbers may be an IP address instead.
 fn is_common(word: &str) -> bool {
     let is_version = word.split('.').count() <= 3 && word.split('.').all(|part| part.parse::<u8>().is_ok());
-    word.is_empty() || is_version || COMMON_TERMS.split(' ').any(|term| term == word)
+    word.is_empty() || is_version || COMMON_KEYWORDS.split(' ').any(|term| term == word)
 }
 
 #[cfg(test)]
@@ -133,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_term_stays_only_if_all_sites_have_it() {
+    fn only_common_keywords_stay_unmasked() {
         let terms = [
             "apache-kafka-java 4.1.0",
             "range, sticky",
@@ -142,7 +169,7 @@ mod tests {
             "range, acme",
         ];
         let mut mask = NameMasker::default();
-        let masked = terms.map(|term| mask.name(term, NameKind::Keyword));
+        let masked = terms.map(|term| mask.pseudonym(term, NameKind::Keyword));
         assert_eq!(
             masked,
             ["apache-kafka-java 4.1.0", "range, sticky", "name-1", "name-2", "name-1"]

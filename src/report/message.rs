@@ -1,4 +1,4 @@
-//! The message of the library: a request or response with its fields by filter name.
+//! The library's view of a request or response, with its fields by display filter name.
 
 use std::borrow::Cow;
 use std::fmt::{self, Display};
@@ -11,7 +11,7 @@ use crate::bytes::expert::ExpertInfo;
 use crate::bytes::fault;
 use crate::bytes::name::Endpoint;
 use crate::bytes::pdu::FrameRef;
-use crate::bytes::tape::{self, FieldId, Tape, TapeEvent, contains_hidden, payload};
+use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, contains_hidden, payload};
 use crate::bytes::text;
 use crate::bytes::time::Timestamp;
 use crate::decode::sasl;
@@ -36,18 +36,23 @@ use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, g
 /// # }
 /// ```
 ///
-/// A message has all fields of its bytes, also those of records and of the message in an Envelope. A field that is null is not there:
-/// `kraft.null` is in its place. Secrets are [`Value::Hidden`].
+/// A message has all fields that are on the wire, including those of records and of the message inside an Envelope. A
+/// null field is replaced by `kraft.null`. Secrets are [`Value::Hidden`].
 ///
-/// It also has the generated fields, such as `kraft.error`, `kraft.topic.name`, `kraft.time` and `kraft.expert.NAME`. It knows only what
-/// earlier frames show, like tshark without `-2`: a topic id has no name before the message that names it. These are never there:
+/// A message also has generated fields such as `kraft.error`, `kraft.topic.name`, `kraft.time` and `kraft.expert.NAME`.
+/// As in tshark without `-2`, these depend only on earlier frames: a topic id has no name until a message has revealed
+/// it. The following fields never exist:
 ///
-/// - `kraft.response_in`, `kraft.occurrences` and `kraft.last_occurrence`, which need later frames. A response has `kraft.response_to`.
-/// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](super::Report) has these.
-/// - `kraft` itself, `kraft.expert.internal_error`, and the names of other dissectors, such as `kafka.topic_name` and `tcp.port`.
+/// - `kraft.response_in`, `kraft.occurrences` and `kraft.last_occurrence`, which need later frames. A response has
+///   `kraft.response_to`.
+/// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](super::Report)
+///   has these.
+/// - `kraft` itself, `kraft.expert.internal_error`, and the names of other dissectors, such as `kafka.topic_name` and
+///   `tcp.port`.
 ///
 /// # Panics
-/// Each method that takes a name panics if no message can have this name. Otherwise, a test with a misspelt name could never fail.
+/// Each method that takes a name panics if no message can have that name. Otherwise, a test with a misspelled name
+/// could never fail.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Message {
     frame_ref: FrameRef,
@@ -60,7 +65,8 @@ pub struct Message {
 }
 
 impl Message {
-    /// The message that [`Analysis::dissect`] has just read. It has the records that were [wanted](Pdu::records).
+    /// Converts the PDU that [`Analysis::dissect`] has just decoded. It contains the records that were
+    /// [wanted](Pdu::wanted_records).
     #[doc(hidden)]
     pub fn from_pdu(summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> Message {
         let mut collector = FieldCollector {
@@ -70,15 +76,21 @@ impl Message {
             analysis,
             fields: Vec::new(),
         };
-        collector.bytes();
-        collector.subjects();
-        collector.conversation();
-        let findings = summary.id.map_or(&[][..], |id| analysis.journal.findings_of(id));
-        findings.iter().for_each(|finding| collector.finding(finding));
+        collector.add_wire_fields();
+        collector.add_subjects();
+        collector.add_request_fields();
+        collector.add_timing();
+        if let Some(id) = summary.id {
+            for finding in analysis.journal.findings_of(id) {
+                collector.add_finding(finding);
+            }
+        }
+
         let mut info = String::new();
         summary.write_line(pdu.captured, tape, analysis, &mut info);
-        let ends = analysis.state.connection(pdu.connection).endpoints;
-        let [source, destination] = [pdu.sender, pdu.sender.other()].map(|side| address(ends[side as usize], analysis));
+        let endpoints = analysis.state.connection(pdu.connection).endpoints;
+        let source = address(endpoints[pdu.sender as usize], analysis);
+        let destination = address(endpoints[pdu.sender.other() as usize], analysis);
         let Summary { direction, api, .. } = *summary;
         Message {
             frame_ref: pdu.frame,
@@ -91,43 +103,44 @@ impl Message {
         }
     }
 
-    /// The number of the frame that completes it. The first frame is 1.
+    /// The number of the frame that completes the message. The first frame is 1.
     pub fn frame(&self) -> u32 {
         self.frame_ref.frame
     }
 
-    /// The time of that frame.
+    /// The time of the frame that completes the message.
     pub fn time(&self) -> Timestamp {
         self.frame_ref.time
     }
 
-    /// Who sends it. If the capture has more hosts than are kept, which the report says, the IP address of the others is `0.0.0.0`.
+    /// The sender's address. If the capture has more hosts than can be tracked, which the report mentions, the others
+    /// have the IP address `0.0.0.0`.
     pub fn source(&self) -> SocketAddr {
         self.source
     }
 
-    /// Who receives it. See [`source`](Message::source).
+    /// The receiver's address. See [`source`](Message::source).
     pub fn destination(&self) -> SocketAddr {
         self.destination
     }
 
-    /// Whether a client sends it.
+    /// Whether the message is a request.
     pub fn is_request(&self) -> bool {
         self.direction == Direction::Request
     }
 
-    /// Whether a server sends it.
+    /// Whether the message is a response.
     pub fn is_response(&self) -> bool {
         self.direction == Direction::Response
     }
 
-    /// Whether it is a request of this API: `BrokerRegistration`.
+    /// Whether the message is a request of the API with this name, such as `BrokerRegistration`.
     #[track_caller]
     pub fn is_request_of(&self, api: &str) -> bool {
         self.is_of(api) && self.is_request()
     }
 
-    /// Whether it is a response of this API.
+    /// Whether the message is a response of the API with this name.
     #[track_caller]
     pub fn is_response_of(&self, api: &str) -> bool {
         self.is_of(api) && self.is_response()
@@ -142,33 +155,33 @@ impl Message {
         self.api() == Some(name)
     }
 
-    /// Kafka's name of the API, if the key is known.
+    /// Kafka's name for the API. Returns `None` if the API key is unknown.
     pub fn api(&self) -> Option<&'static str> {
         Some(schema::api(self.api_key()?)?.name)
     }
 
-    /// The API key. A response has that of its request, and none if the request is not in the capture.
+    /// The API key. A response has the key of its request, or `None` if the request was not captured.
     pub fn api_key(&self) -> Option<i16> {
         Some(self.api?.0)
     }
 
-    /// The version of the API. See [`api_key`](Message::api_key).
+    /// The API version. Returns `None` in the same cases as [`api_key`](Message::api_key).
     pub fn api_version(&self) -> Option<i16> {
         Some(self.api?.1)
     }
 
-    /// Its line in Wireshark's Info column: `BrokerRegistration v4 Response, epoch 6`.
+    /// The text in Wireshark's Info column: `BrokerRegistration v4 Response, epoch 6`.
     pub fn info(&self) -> &str {
         &self.info
     }
 
-    /// Whether it has a field with this filter name.
+    /// Whether the message has a field with this filter name.
     #[track_caller]
     pub fn has(&self, name: &str) -> bool {
         self.field(name).is_some()
     }
 
-    /// The first value with this filter name. `message[name]` is the same, but panics if there is none.
+    /// The first value with this filter name, or `None` if there is none. `message[name]` panics in that case.
     #[track_caller]
     pub fn field(&self, name: &str) -> Option<&Value> {
         self.values(name).next()
@@ -177,17 +190,21 @@ impl Message {
     /// All values with this filter name.
     #[track_caller]
     pub fn values(&self, name: &str) -> impl Iterator<Item = &Value> + use<'_> {
-        let first = self.fields.iter().position(|(of, _)| of == name);
-        if first.is_none() {
-            check(name);
-        }
-        let rest = first.map_or(&[][..], |first| &self.fields[first..]);
-        rest.iter()
-            .filter(move |(of, _)| *of == rest[0].0)
+        let fields = match self.fields.iter().position(|(field_name, _)| field_name == name) {
+            Some(first) => &self.fields[first..],
+            None => {
+                assert_is_filter_name(name);
+                &[]
+            }
+        };
+        // Comparing with the first match instead of `name` keeps the iterator from borrowing `name`.
+        fields
+            .iter()
+            .filter(move |(field_name, _)| *field_name == fields[0].0)
             .map(|(_, value)| value)
     }
 
-    /// All fields with their filter names, in the order of the bytes. Generated fields about the whole message are the last ones.
+    /// All fields with their filter names, in wire order. Generated fields about the whole message come last.
     pub fn fields(&self) -> impl Iterator<Item = (&str, &Value)> {
         self.fields.iter().map(|(name, value)| (&**name, value))
     }
@@ -217,14 +234,15 @@ impl Display for Message {
             self.info
         )?;
         if f.alternate() {
-            self.fields()
-                .try_for_each(|(name, value)| write!(f, "\n    {name}: {value}"))?;
+            for (name, value) in self.fields() {
+                write!(f, "\n    {name}: {value}")?;
+            }
         }
         Ok(())
     }
 }
 
-/// The generated fields that are known when a message is read.
+/// The generated fields that are known as soon as a message is decoded.
 const GENERATED: [&str; 13] = {
     use generated::*;
     [
@@ -243,8 +261,8 @@ const GENERATED: [&str; 13] = {
         LAG,
     ]
 };
-/// Those that are not.
-const LATER: [&str; 3] = [
+/// The generated fields that depend on later frames.
+const NEEDING_LATER_FRAMES: [&str; 3] = [
     generated::RESPONSE_IN,
     generated::OCCURRENCES,
     generated::LAST_OCCURRENCE,
@@ -252,31 +270,31 @@ const LATER: [&str; 3] = [
 
 /// Panics if no message can have a filter name.
 #[track_caller]
-fn check(name: &str) {
+fn assert_is_filter_name(name: &str) {
     let expert = name.strip_prefix(generated::EXPERT);
-    let mut of_messages = rules::message_rules()
+    let mut message_rules = rules::message_rules()
         .map(|rule| &rule.info)
         .chain(&fault::FAULT_EXPERT_INFOS);
     let is_known = match expert {
-        Some(expert) => of_messages.any(|rule| rule.name == expert),
+        Some(expert) => message_rules.any(|rule| rule.name == expert),
         None => GENERATED.contains(&name) || FILTER_NAMES.contains(&name),
     };
     if is_known {
         return;
     }
     assert!(
-        !LATER.contains(&name),
+        !NEEDING_LATER_FRAMES.contains(&name),
         "No message has {name}, because it needs later frames"
     );
-    let is_of_connections = rules::rules().any(|rule| Some(rule.name) == expert);
+    let is_connection_rule = rules::rules().any(|rule| Some(rule.name) == expert);
     assert!(
-        !is_of_connections,
+        !is_connection_rule,
         "No message has {name}, because it is about a connection. Look for it in the report"
     );
     panic!("{name:?} is no filter name of a message. docs/fields.md and docs/findings.md list all names");
 }
 
-/// The address of an end of a connection.
+/// Converts an endpoint to a socket address. A host that is not tracked becomes `0.0.0.0`.
 pub fn address(Endpoint { host, port }: Endpoint, analysis: &Analysis) -> SocketAddr {
     let ip = String::from_utf8_lossy(&analysis.state.names.bytes(host)).parse();
     SocketAddr::new(ip.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), port)
@@ -294,12 +312,14 @@ struct FieldCollector<'a> {
 impl FieldCollector<'_> {
     /// Adds a value, if it is known.
     fn add(&mut self, name: &'static str, value: impl Into<Option<Value>>) {
-        self.fields.extend(value.into().map(|value| (name.into(), value)));
+        if let Some(value) = value.into() {
+            self.fields.push((name.into(), value));
+        }
     }
 
-    /// Adds a value under the name of a field. A message itself has no name.
+    /// Adds a value under the filter name of a field, if that has one.
     fn add_as(&mut self, id: FieldId, value: impl FnOnce(&FieldSpec) -> Value) {
-        if let Some((field, name)) = schema::field(id).and_then(|field| Some((field, field.filter_name()?))) {
+        if let Some((field, name)) = field_with_filter_name(id) {
             self.add(name, value(field));
         }
     }
@@ -309,13 +329,13 @@ impl FieldCollector<'_> {
             .push(([generated::EXPERT, rule.name].concat().into(), Value::Finding(text)));
     }
 
-    /// Adds what is in the bytes, and the faults in them.
-    fn bytes(&mut self) {
+    /// Adds the fields on the tape, and the faults that decoding has found.
+    fn add_wire_fields(&mut self) {
         // Offsets refer to the PDU, or to a buffer until the end of its node.
         let mut bytes = self.pdu.captured;
-        let mut outside = Vec::new();
+        let mut enclosing_bytes = Vec::new();
         let events = self.tape.events();
-        for (i, event) in events.iter().enumerate() {
+        for (index, event) in events.iter().enumerate() {
             match *event {
                 TapeEvent::Open {
                     field,
@@ -325,16 +345,16 @@ impl FieldCollector<'_> {
                     count,
                     ..
                 } => {
-                    outside.push(bytes);
+                    enclosing_bytes.push(bytes);
                     self.add_as(field, |field| match field.kind {
                         FieldType::Struct(_) => Value::Struct,
-                        FieldType::Bytes | FieldType::Records if contains_hidden(&events[i..]) => Value::Hidden,
+                        FieldType::Bytes | FieldType::Records if contains_hidden(&events[index..]) => Value::Hidden,
                         FieldType::Bytes | FieldType::Records => Value::Bytes(payload(bytes, at, len, prefix).to_vec()),
                         _ => int(count),
                     });
                 }
                 TapeEvent::Leaf { field, at, len, value } => {
-                    self.leaf(field, value, payload(bytes, at, len, value.prefix()));
+                    self.add_leaf(field, value, payload(bytes, at, len, value.prefix()));
                     if field == HIGH_WATERMARK {
                         let lag = self
                             .summary
@@ -348,100 +368,107 @@ impl FieldCollector<'_> {
                     self.add_expert(fault.expert_info(), format!("{title}: {fault}"));
                 }
                 TapeEvent::Buffer { number, .. } => bytes = self.tape.buffer(number),
-                TapeEvent::Close => bytes = outside.pop().expect("a tape is balanced"),
+                TapeEvent::Close => bytes = enclosing_bytes.pop().expect("a tape is balanced"),
             }
         }
     }
 
     /// Adds a value, and the generated fields that explain it.
-    fn leaf(&mut self, id: FieldId, value: tape::FieldValue, bytes: &[u8]) {
-        let Some((field, name)) = schema::field(id).and_then(|field| Some((field, field.filter_name()?))) else {
+    fn add_leaf(&mut self, id: FieldId, value: FieldValue, bytes: &[u8]) {
+        let Some((field, name)) = field_with_filter_name(id) else {
             return;
         };
         match value {
-            tape::FieldValue::Int(bits) if matches!(field.kind, FieldType::Float64) => {
+            FieldValue::Int(bits) if matches!(field.kind, FieldType::Float64) => {
                 self.add(name, Value::Float(f64::from_bits(bits as u64)));
             }
-            tape::FieldValue::Int(number) => self.add(name, named(number, field.names)),
-            tape::FieldValue::Bool(byte) => self.add(name, Value::Bool(byte != 0)),
-            tape::FieldValue::Uuid => self.uuid(name, field, uuid(bytes)),
-            tape::FieldValue::Text { .. } => self.add(name, lossy(bytes)),
-            tape::FieldValue::Bytes { .. } => self.add(name, Value::Bytes(bytes.to_vec())),
+            FieldValue::Int(number) => self.add(name, named_int(number, field.names)),
+            FieldValue::Bool(byte) => self.add(name, Value::Bool(byte != 0)),
+            FieldValue::Uuid => self.add_uuid(name, field, to_uuid(bytes)),
+            FieldValue::Text { .. } => self.add(name, lossy_text(bytes)),
+            FieldValue::Bytes { .. } => self.add(name, Value::Bytes(bytes.to_vec())),
             _ if generated::is_secret_text(field, value) => self.add(generated::SECRET, Value::Hidden),
-            tape::FieldValue::Hidden { .. } => self.add(name, Value::Hidden),
-            tape::FieldValue::Null => self.add(generated::NULL, Value::Null),
+            FieldValue::Hidden { .. } => self.add(name, Value::Hidden),
+            FieldValue::Null => self.add(generated::NULL, Value::Null),
         }
         if self.summary.sasl_token_field() == Some(id) {
-            if let Some((id, said)) = sasl::token_info(bytes).map(sasl::TokenInfo::field) {
-                self.add_as(id, |_| lossy(said));
+            if let Some((id, token_text)) = sasl::token_info(bytes).map(sasl::TokenInfo::field) {
+                self.add_as(id, |_| lossy_text(token_text));
             }
         }
     }
 
-    fn uuid(&mut self, name: &'static str, field: &FieldSpec, id: [u8; 16]) {
+    fn add_uuid(&mut self, name: &'static str, field: &FieldSpec, id: [u8; 16]) {
         self.add(name, Value::Uuid(id));
         self.add(generated::UUID, Value::Text(text::kafka_uuid(id).to_string()));
         if field.names == ValueNames::TopicIds {
-            self.add(FieldSubject::TOPIC_NAME, self.analysis.read_topic_name(id, lossy));
+            self.add(FieldSubject::TOPIC_NAME, self.analysis.read_topic_name(id, lossy_text));
             self.add(generated::EVIDENCE, self.analysis.frame_of_topic_name(id).map(int));
         }
     }
 
-    /// Adds what the message is about, under the names that are the same in all messages.
-    fn subjects(&mut self) {
+    /// Adds topics, groups, errors and the like under the filter names that all messages share.
+    fn add_subjects(&mut self) {
         let mut errors = ErrorCodeSet::default();
         for (id, at, len, value) in subject::values_outside_records(self.tape.events()) {
-            let Some((field, subject)) = schema::field(id).and_then(|field| Some((field, subject_of(field)?))) else {
+            let Some(field) = schema::field(id) else {
+                continue;
+            };
+            let Some(subject) = subject_of(field) else {
                 continue;
             };
             let Some(name) = subject.filter_name().filter(|name| field.filter_name() != Some(name)) else {
                 continue;
             };
             match value {
-                tape::FieldValue::Int(number) if subject != FieldSubject::Error || errors.insert(number) => {
-                    self.add(name, named(number, field.names));
+                FieldValue::Int(number) => {
+                    // Each error code is added only once.
+                    let is_new = subject != FieldSubject::Error || errors.insert(number);
+                    if is_new {
+                        self.add(name, named_int(number, field.names));
+                    }
                 }
-                tape::FieldValue::Text { prefix } => self.add(name, lossy(payload(self.pdu.captured, at, len, prefix))),
+                FieldValue::Text { prefix } => self.add(name, lossy_text(payload(self.pdu.captured, at, len, prefix))),
                 _ => {}
             }
         }
     }
 
-    /// Adds what a response gets from its request.
-    fn conversation(&mut self) {
+    /// Adds the fields that a response inherits from its request.
+    fn add_request_fields(&mut self) {
         let summary = self.summary;
         let analysis = self.analysis;
         for (id, number) in summary.api_of_request().into_iter().flatten() {
-            self.add_as(id, |field| named(number.into(), field.names));
+            self.add_as(id, |field| named_int(number.into(), field.names));
         }
         if let Some((id, broker)) = analysis.broker_of_request(summary) {
-            self.add_as(id, |field| named(broker.into(), field.names));
+            self.add_as(id, |field| named_int(broker.into(), field.names));
         }
         if let Some(client) = analysis.client_of_request(summary, self.pdu.connection) {
-            self.add_as(header::CLIENT_ID, |_| lossy(&analysis.state.names.bytes(client)));
+            self.add_as(header::CLIENT_ID, |_| lossy_text(&analysis.state.names.bytes(client)));
         }
-        let request = summary.partner.filter(|_| summary.direction == Direction::Response);
-        self.add(generated::RESPONSE_TO, request.map(|request| int(request.frame)));
-        self.add(
-            generated::TIME,
-            summary.response_time.map(|time| Value::Float(time.as_secs_f64())),
-        );
-        self.add(
-            generated::TIME_MS,
-            summary.response_time.map(|time| int(time.rounded_millis())),
-        );
-        let inside = analysis.timing_of(summary).and_then(|timing| timing.queue_and_service);
-        self.add(
-            generated::QUEUE_TIME,
-            inside.map(|(queue, _)| Value::Float(queue.as_secs_f64())),
-        );
-        self.add(
-            generated::SERVICE_TIME,
-            inside.map(|(_, service)| Value::Float(service.as_secs_f64())),
-        );
+        if summary.direction == Direction::Response {
+            self.add(
+                generated::RESPONSE_TO,
+                summary.partner.map(|request| int(request.frame)),
+            );
+        }
     }
 
-    fn finding(&mut self, finding: &Finding) {
+    /// Adds the response time and its parts.
+    fn add_timing(&mut self) {
+        if let Some(time) = self.summary.response_time {
+            self.add(generated::TIME, Value::Float(time.as_secs_f64()));
+            self.add(generated::TIME_MS, int(time.rounded_millis()));
+        }
+        let timing = self.analysis.timing_of(self.summary);
+        if let Some((queue, service)) = timing.and_then(|timing| timing.queue_and_service) {
+            self.add(generated::QUEUE_TIME, Value::Float(queue.as_secs_f64()));
+            self.add(generated::SERVICE_TIME, Value::Float(service.as_secs_f64()));
+        }
+    }
+
+    fn add_finding(&mut self, finding: &Finding) {
         let mut text = String::new();
         self.analysis.write_finding(finding, &mut text);
         self.add_expert(finding.rule, text);
@@ -452,6 +479,12 @@ impl FieldCollector<'_> {
     }
 }
 
+/// The definition and the filter name of a field. Returns `None` for a message itself, which has no filter name.
+fn field_with_filter_name(id: FieldId) -> Option<(&'static FieldSpec, &'static str)> {
+    let field = schema::field(id)?;
+    Some((field, field.filter_name()?))
+}
+
 fn int(number: impl Into<i64>) -> Value {
     Value::Int {
         number: number.into(),
@@ -459,17 +492,17 @@ fn int(number: impl Into<i64>) -> Value {
     }
 }
 
-fn named(number: i64, names: ValueNames) -> Value {
+fn named_int(number: i64, names: ValueNames) -> Value {
     Value::Int {
         number,
         name: names.name_of(number),
     }
 }
 
-fn lossy(bytes: &[u8]) -> Value {
+fn lossy_text(bytes: &[u8]) -> Value {
     Value::Text(String::from_utf8_lossy(bytes).into_owned())
 }
 
-fn uuid(bytes: &[u8]) -> [u8; 16] {
+fn to_uuid(bytes: &[u8]) -> [u8; 16] {
     bytes.try_into().expect("a UUID on a tape has 16 bytes")
 }

@@ -1,15 +1,15 @@
-//! The report: one value that tells what is wrong in a capture. Text, JSON, the page and Wireshark's windows only print it.
+//! The report: one value with the diagnosis of a capture. The text, JSON and HTML output and Wireshark's windows only
+//! render it.
 
 mod changes;
 pub mod diagnosis_table;
-mod encrypted;
 pub mod entry;
 pub(crate) mod events;
 mod evidence;
-mod gaps;
 mod html;
 pub(crate) mod mask;
 pub mod message;
+mod not_read;
 pub mod rows;
 pub mod selection;
 pub mod statistics;
@@ -24,8 +24,8 @@ mod verdict;
 use std::collections::BTreeMap;
 use std::io;
 
-use self::entry::{Entry, MAX_ENTRIES_SHOWN, build_text};
-use self::events::Event;
+use self::entry::{Entry, MAX_ENTRIES_SHOWN};
+use self::events::{Event, EventList};
 use self::evidence::EvidenceLog;
 use self::rows::{Cells, TableSection};
 use self::selection::Selection;
@@ -35,97 +35,97 @@ use self::timeline::{Timeline, TimelineBuilder};
 use crate::analysis::Analysis;
 use crate::bytes::name::RedactableText;
 use crate::bytes::time::Timestamp;
-use crate::findings::sentence::{Sentence, say};
 use crate::state::State;
 use crate::state::coverage::Coverage;
 
-/// The version of the layout.
+/// The version of the JSON format.
 const FORMAT: u32 = 2;
 
-/// What a capture shows. The names of its fields are a contract: scripts read them in JSON. `{report}` prints it as text.
+/// The diagnosis of a capture. `{report}` prints it as text. The field names are a stable interface, because scripts
+/// read them in JSON.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Report {
-    /// The version of this layout.
+    /// The version of the JSON format.
     pub format: u32,
-    /// The version of the plugin.
+    /// The version of wireshark-kraft that built the report.
     pub version: String,
-    /// The answer in one word.
+    /// The overall result.
     pub verdict: Verdict,
-    /// Whether its names are masked. See [`Reader::mask`](crate::Reader::mask).
+    /// Whether names are masked. See [`Reader::mask`](crate::Reader::mask).
     #[serde(default)]
     pub masked: bool,
-    /// What was looked at.
+    /// The extent of the capture.
     pub capture: CaptureSummary,
-    /// What is wrong at the end, the worst first.
+    /// The problems that persist at the end of the capture, most severe first.
     pub problems: Vec<Entry>,
-    /// Troubles that are over, because the same party has reached its purpose.
+    /// The problems that ended because the same operation later succeeded for the same party.
     pub resolved: Vec<Entry>,
     /// Facts that may explain a complaint, but may be intended.
     pub notes: Vec<Entry>,
-    /// What could hide a trouble, or make numbers too small.
+    /// The parts of the capture that could not be read. They may hide a problem, or make counts too low.
     pub not_read: Vec<NotRead>,
-    /// What happened, in order.
+    /// The events, in capture order.
     pub events: Vec<Event>,
     /// The rows of the tables, by their names in JSON: `report.tables["topics"][0]["topic"] == "orders"`.
     pub tables: BTreeMap<String, Vec<Cells>>,
-    /// The course of the capture, for pictures.
+    /// States and metrics over time, for charts.
     #[serde(default)]
     pub timeline: Timeline,
 }
 
-/// The answer in one word.
+/// The overall result of a [`Report`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// There are troubles.
+    /// [`Report::problems`] is not empty.
     Problems,
-    /// There are none in what could be read, but that is not all.
+    /// No problems were detected, but part of the capture could not be read.
     Incomplete,
-    /// There are no messages.
+    /// The capture contains no Kafka messages.
     NoKafka,
-    /// Nothing is wrong at the end, and [`Report::not_read`] is empty.
+    /// No problems persist at the end of the capture, and [`Report::not_read`] is empty.
     Ok,
 }
 
-/// What was looked at.
+/// The time range of a capture, and counts of what it contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct CaptureSummary {
-    /// The time of the first frame in the file, if there is one.
+    /// The time of the first frame. `None` if there are no frames.
     pub start: Option<Timestamp>,
-    /// The time of the last one.
+    /// The time of the last frame. `None` if there are no frames.
     pub end: Option<Timestamp>,
     /// The number of frames in the file.
     pub frames: u32,
     /// The number of requests and responses.
     pub messages: u64,
-    /// The number of records that producers have sent, without those that were refused.
+    /// The number of records that producers have sent, excluding those that were rejected.
     pub records_produced: u64,
-    /// The number of records that consumers have got. Replication is not reading.
+    /// The number of records that consumers have fetched. Replication does not count.
     pub records_consumed: u64,
-    /// The number of voters.
+    /// The number of voters in the controller quorum.
     pub controllers: usize,
     /// The number of brokers that register, send heartbeats, or are in the metadata log.
     pub brokers: usize,
-    /// The number of clients. Nodes are clients of each other.
+    /// The number of clients. This includes brokers and controllers, which are clients of each other.
     pub clients: usize,
     /// The number of groups.
     pub groups: usize,
 }
 
-/// Something that was not read.
+/// A part of the capture that could not be read.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct NotRead {
-    /// Why not.
+    /// Why it could not be read.
     pub reason: NotReadReason,
-    /// What it is.
+    /// A description of that part.
     pub text: RedactableText,
-    /// How to read it.
+    /// How to make it readable.
     pub remedy: String,
-    /// How many there are of it.
+    /// The number of affected connections, packets or other items, depending on the reason.
     pub count: u64,
 }
 
-/// What is counted for the pictures of a report.
+/// Collects the parts that only a full report has: the evidence for its entries, and the timeline.
 #[derive(Debug, Default)]
 pub(crate) struct DetailCollectors {
     evidence: EvidenceLog,
@@ -133,53 +133,57 @@ pub(crate) struct DetailCollectors {
 }
 
 impl Report {
-    /// The report of what has passed a filter, with these events (and the number of those without room), these tables and these pictures.
+    /// Builds the report for the packets in `selection`, from what a tap has collected.
     pub(crate) fn new(
         analysis: &Analysis,
         selection: &Selection,
-        (events, left_out): (Vec<Event>, u64),
+        events: EventList,
         tables: &mut [Box<dyn Table>],
-        pictures: Option<&DetailCollectors>,
+        details: Option<&DetailCollectors>,
     ) -> Report {
-        let ([problems, resolved, notes], timeline) = judged(analysis, selection, pictures);
-        let sections = tables.iter_mut().flat_map(|table| table.sections(analysis, selection));
-        let tables: BTreeMap<&str, TableSection> = sections.map(|section| (section.name, section)).collect();
-        let of_report = [
-            ("timeline events", left_out),
-            ("table rows", tables.values().map(|it| it.omitted_rows).sum()),
-        ];
-        let verdict = match (problems.is_empty(), selection.messages) {
-            (false, _) => Verdict::Problems,
-            (true, 0) => Verdict::NoKafka,
-            (true, _) => Verdict::Ok,
+        let ([problems, resolved, notes], timeline) = diagnose(analysis, selection, details);
+        let verdict = if !problems.is_empty() {
+            Verdict::Problems
+        } else if selection.messages == 0 {
+            Verdict::NoKafka
+        } else {
+            Verdict::Ok
         };
-        let version = env!("CARGO_PKG_VERSION").to_owned();
-        let capture = CaptureSummary::of(&analysis.state, selection);
-        let tables = tables
+
+        // Several tables may have the same section, which must count only once.
+        let mut sections: BTreeMap<&str, TableSection> = BTreeMap::new();
+        for table in tables {
+            for section in table.sections(analysis, selection) {
+                sections.insert(section.name, section);
+            }
+        }
+        let evicted_rows = sections.values().map(|section| section.omitted_rows).sum();
+        let tables = sections
             .into_iter()
             .map(|(name, section)| (name.to_owned(), section.into_rows()))
             .collect();
+
         let mut report = Report {
             format: FORMAT,
-            version,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
             verdict,
             masked: false,
-            capture,
+            capture: CaptureSummary::new(&analysis.state, selection),
             problems,
             resolved,
             notes,
             not_read: Vec::new(),
-            events,
+            events: events.events,
             tables,
             timeline,
         };
-        not_read(analysis, of_report)
-            .into_iter()
-            .for_each(|entry| report.add_not_read(entry));
+        for entry in not_read::collect(analysis, events.evicted, evicted_rows) {
+            report.add_not_read(entry);
+        }
         report
     }
 
-    /// Adds something that was not read. Without troubles, the verdict is then [`Verdict::Incomplete`].
+    /// Adds a part that could not be read. Unless there are problems, the verdict becomes [`Verdict::Incomplete`].
     pub fn add_not_read(&mut self, entry: NotRead) {
         self.not_read.push(entry);
         if self.verdict != Verdict::Problems {
@@ -187,13 +191,19 @@ impl Report {
         }
     }
 
-    /// Writes it as one JSON object, and a line break.
+    /// Writes the report as one JSON object, followed by a line break.
+    ///
+    /// # Errors
+    /// Fails if `out` fails.
     pub fn write_json(&self, out: &mut impl io::Write) -> io::Result<()> {
         serde_json::to_writer_pretty(&mut *out, self)?;
         writeln!(out)
     }
 
-    /// Reads what [`write_json`](Report::write_json) or `tshark -z kraft,json` has written.
+    /// Parses the output of [`write_json`](Report::write_json) or of `tshark -z kraft,json`.
+    ///
+    /// # Errors
+    /// Fails if the JSON is not a report, or has another format version.
     pub fn from_json(json: &[u8]) -> io::Result<Report> {
         #[derive(serde::Deserialize)]
         struct FormatProbe {
@@ -201,43 +211,41 @@ impl Report {
         }
         let FormatProbe { format } = serde_json::from_slice(json)?;
         if format != FORMAT {
-            let problem = format!("The report has format {format}, but this version reads format {FORMAT}");
-            return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
+            let message = format!("The report has format {format}, but this version reads format {FORMAT}");
+            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
         }
         Ok(serde_json::from_slice(json)?)
     }
 }
 
-/// The troubles, the earlier ones and the notes. If pictures were counted, they have their proofs, and there is a timeline.
-fn judged(
+/// Builds the entries for the problems, the resolved problems and the notes. With `details`, the entries get their
+/// evidence and the timeline is filled.
+fn diagnose(
     analysis: &Analysis,
     selection: &Selection,
-    pictures: Option<&DetailCollectors>,
+    details: Option<&DetailCollectors>,
 ) -> ([Vec<Entry>; 3], Timeline) {
-    let concluded = verdict::concluded(analysis, selection);
-    let causes = verdict::causes(analysis, selection, &concluded);
-    let mut entries = verdict::entries(&causes, &analysis.state);
-    let Some(DetailCollectors {
-        evidence: outlines,
-        timeline: chronicle,
-    }) = pictures
-    else {
-        return (entries, Timeline::default());
+    let found_at_end = verdict::concluded(analysis, selection);
+    let causes = verdict::causes(analysis, selection, &found_at_end);
+    let mut lists = verdict::entries(&causes, &analysis.state);
+    let Some(details) = details else {
+        return (lists, Timeline::default());
     };
-    let shown = entries
-        .iter_mut()
-        .zip(&causes)
-        .flat_map(|(all, of)| all.iter_mut().zip(of).take(MAX_ENTRIES_SHOWN));
-    shown.for_each(|(entry, cause)| entry.proof = outlines.evidence_for(&cause[0], &analysis.state));
-    (entries, chronicle.build(&causes, &analysis.state))
+
+    for (entries, causes) in lists.iter_mut().zip(&causes) {
+        for (entry, problems) in entries.iter_mut().zip(causes).take(MAX_ENTRIES_SHOWN) {
+            entry.proof = details.evidence.evidence_for(&problems[0], &analysis.state);
+        }
+    }
+    (lists, details.timeline.build(&causes, &analysis.state))
 }
 
 impl CaptureSummary {
-    fn of(state: &State, selection: &Selection) -> CaptureSummary {
+    fn new(state: &State, selection: &Selection) -> CaptureSummary {
         let Coverage { start, frames, .. } = state.coverage;
         CaptureSummary {
-            start: (frames > 0).then_some(start),
-            end: (frames > 0).then_some(state.now),
+            start: if frames > 0 { Some(start) } else { None },
+            end: if frames > 0 { Some(state.now) } else { None },
             frames,
             messages: selection.messages,
             records_produced: selection.records_produced,
@@ -254,51 +262,24 @@ impl CaptureSummary {
     }
 }
 
-fn not_read(Analysis { state, journal, .. }: &Analysis, of_report: [(&'static str, u64); 2]) -> Vec<NotRead> {
-    let entry = |reason, text: Sentence, remedy: &str, count| NotRead {
-        reason,
-        text: build_text(|out| text.write(&state.names, out)),
-        remedy: remedy.to_owned(),
-        count,
-    };
-    let forgotten = state.evictions().into_iter().chain(journal.evicted()).chain(of_report);
-    let limits = forgotten.filter(|(_, count)| *count > 0).map(|(what, count)| {
-        let text = say!(
-            "The capture has more {what} than can be tracked: {count} were evicted",
-            what,
-            count = count as i64
-        );
-        entry(
-            NotReadReason::Limit,
-            text,
-            "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)",
-            count,
-        )
-    });
-    let lacking = encrypted::of(state)
-        .chain(gaps::of(state))
-        .map(|(reason, text, remedy, count)| entry(reason, text, remedy, count));
-    lacking.chain(limits).collect()
-}
-
-/// Why something was not read.
+/// Why a part of the capture could not be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum NotReadReason {
-    /// Connections use TLS, and their secrets are missing.
+    /// Connections use TLS, and their keys are missing.
     Encrypted,
     /// Connections were decrypted, but only up to a packet that is missing or out of order.
     DecryptionStopped,
-    /// The capture lacks packets that have reached their receiver.
+    /// Packets that reached their receiver are missing from the capture.
     PacketsMissing,
-    /// A snap length has cut packets.
+    /// A snap length has truncated packets.
     PacketsCut,
-    /// The capture has only one direction of connections.
+    /// Only one direction of some connections was captured.
     OneDirection,
-    /// Frames or messages are of a kind that is not decoded.
+    /// Frames have an unknown link type, or messages have an unknown API or version.
     Undecoded,
-    /// The capture has more of something than is kept.
+    /// State was evicted, because the capture has more of something than can be tracked.
     Limit,
-    /// A file is cut or damaged. All before the fault was read.
+    /// A file is truncated or corrupt. Everything before the damage was read.
     FileDamaged,
 }

@@ -1,4 +1,4 @@
-//! The parts of a table: a section has rows, and columns that know how to make their cells.
+//! The building blocks of tables: cells, column definitions, keyed rows, and rendered sections.
 
 use std::borrow::Borrow;
 use std::fmt::{self, Display, Write};
@@ -33,26 +33,26 @@ pub enum ColumnType {
     Seconds,
 }
 
-/// The content of a cell, or a value of an entry. It can be compared with a number or a text.
+/// A table cell, or a named value of an entry. A cell can be compared with a number or a string.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(untagged)]
 pub enum Cell {
-    /// Nothing is known.
+    /// The value is unknown. This is `null` in JSON.
     Unknown,
-    /// A text.
+    /// A non-empty string.
     Text(Box<RedactableText>),
-    /// A whole number.
+    /// An integer.
     Number(i64),
     /// A number of seconds.
     Seconds(f64),
 }
 
 impl From<RedactableText> for Cell {
-    fn from(prose: RedactableText) -> Cell {
-        if prose.text.is_empty() {
+    fn from(text: RedactableText) -> Cell {
+        if text.text.is_empty() {
             Cell::Unknown
         } else {
-            Cell::Text(Box::new(prose))
+            Cell::Text(Box::new(text))
         }
     }
 }
@@ -65,16 +65,16 @@ impl PartialEq<i64> for Cell {
 
 impl PartialEq<&str> for Cell {
     fn eq(&self, other: &&str) -> bool {
-        matches!(self, Cell::Text(prose) if **prose == *other)
+        matches!(self, Cell::Text(text) if **text == *other)
     }
 }
 
 impl Display for Cell {
-    /// What is unknown is empty.
+    /// An unknown value is displayed as an empty string.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Cell::Unknown => Ok(()),
-            Cell::Text(prose) => f.write_str(prose),
+            Cell::Text(text) => f.write_str(text),
             Cell::Number(number) => write!(f, "{number}"),
             Cell::Seconds(seconds) => write!(f, "{}", DisplayDuration(*seconds)),
         }
@@ -102,10 +102,10 @@ impl Display for DisplayDuration {
 #[derive(Debug)]
 pub(crate) struct Column<R> {
     name: &'static str,
-    content: CellSource<R>,
+    source: CellSource<R>,
 }
 
-/// The function that makes the cells of a column.
+/// The function that computes the cells of a column.
 #[derive(Debug)]
 enum CellSource<R> {
     Text(fn(&R, &Analysis, &mut RedactableText)),
@@ -113,126 +113,135 @@ enum CellSource<R> {
     Count(fn(&R) -> u32),
     Total(fn(&R, &Analysis) -> Option<i64>),
     Seconds(fn(&R) -> TimeDelta),
-    Measured(fn(&R) -> Option<TimeDelta>),
-    Moment(fn(&R) -> Timestamp),
+    OptionalSeconds(fn(&R) -> Option<TimeDelta>),
+    Timestamp(fn(&R) -> Timestamp),
 }
 
 /// A column with text.
-pub(crate) const fn text<R>(name: &'static str, of: fn(&R, &Analysis, &mut RedactableText)) -> Column<R> {
+pub(crate) const fn text<R>(name: &'static str, value_of: fn(&R, &Analysis, &mut RedactableText)) -> Column<R> {
     Column {
         name,
-        content: CellSource::Text(of),
+        source: CellSource::Text(value_of),
     }
 }
 
 /// A column with ids or small numbers.
-pub(crate) const fn number<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i32>) -> Column<R> {
+pub(crate) const fn number<R>(name: &'static str, value_of: fn(&R, &Analysis) -> Option<i32>) -> Column<R> {
     Column {
         name,
-        content: CellSource::Number(of),
+        source: CellSource::Number(value_of),
     }
 }
 
 /// A column with counts of frames or messages.
-pub(crate) const fn count<R>(name: &'static str, of: fn(&R) -> u32) -> Column<R> {
+pub(crate) const fn count<R>(name: &'static str, value_of: fn(&R) -> u32) -> Column<R> {
     Column {
         name,
-        content: CellSource::Count(of),
+        source: CellSource::Count(value_of),
     }
 }
 
 /// A column with counts of bytes or records, or with offsets.
-pub(crate) const fn total<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i64>) -> Column<R> {
+pub(crate) const fn total<R>(name: &'static str, value_of: fn(&R, &Analysis) -> Option<i64>) -> Column<R> {
     Column {
         name,
-        content: CellSource::Total(of),
+        source: CellSource::Total(value_of),
     }
 }
 
-/// A column with spans of time.
-pub(crate) const fn seconds<R>(name: &'static str, of: fn(&R) -> TimeDelta) -> Column<R> {
+/// A column with durations.
+pub(crate) const fn seconds<R>(name: &'static str, value_of: fn(&R) -> TimeDelta) -> Column<R> {
     Column {
         name,
-        content: CellSource::Seconds(of),
+        source: CellSource::Seconds(value_of),
     }
 }
 
-/// The same for spans that may be unknown.
-pub(crate) const fn optional_seconds<R>(name: &'static str, of: fn(&R) -> Option<TimeDelta>) -> Column<R> {
+/// A column with durations that may be unknown.
+pub(crate) const fn optional_seconds<R>(name: &'static str, value_of: fn(&R) -> Option<TimeDelta>) -> Column<R> {
     Column {
         name,
-        content: CellSource::Measured(of),
+        source: CellSource::OptionalSeconds(value_of),
     }
 }
 
-/// A column with moments, in seconds since the first frame.
-pub(crate) const fn timestamp<R>(name: &'static str, of: fn(&R) -> Timestamp) -> Column<R> {
+/// A column with points in time, shown as seconds since the first frame.
+pub(crate) const fn timestamp<R>(name: &'static str, value_of: fn(&R) -> Timestamp) -> Column<R> {
     Column {
         name,
-        content: CellSource::Moment(of),
+        source: CellSource::Timestamp(value_of),
     }
 }
 
 impl<R> Column<R> {
     const fn kind(&self) -> ColumnType {
-        match self.content {
+        match self.source {
             CellSource::Text(_) => ColumnType::Text,
             CellSource::Number(_) => ColumnType::Number,
             CellSource::Count(_) => ColumnType::Count,
             CellSource::Total(_) => ColumnType::Total,
-            CellSource::Seconds(_) | CellSource::Measured(_) | CellSource::Moment(_) => ColumnType::Seconds,
+            CellSource::Seconds(_) | CellSource::OptionalSeconds(_) | CellSource::Timestamp(_) => ColumnType::Seconds,
         }
     }
 
     fn cell(&self, row: &R, analysis: &Analysis) -> Cell {
-        match self.content {
+        match self.source {
             CellSource::Text(write) => {
-                let mut prose = RedactableText::default();
-                write(row, analysis, &mut prose);
-                prose.into()
+                let mut text = RedactableText::default();
+                write(row, analysis, &mut text);
+                text.into()
             }
-            CellSource::Number(of) => of(row, analysis).map_or(Cell::Unknown, |number| Cell::Number(number.into())),
-            CellSource::Count(of) => Cell::Number(of(row).into()),
-            CellSource::Total(of) => of(row, analysis).map_or(Cell::Unknown, Cell::Number),
-            CellSource::Seconds(of) => Cell::Seconds(of(row).as_secs_f64()),
-            CellSource::Measured(of) => of(row).map_or(Cell::Unknown, |span| Cell::Seconds(span.as_secs_f64())),
-            CellSource::Moment(of) => Cell::Seconds((of(row) - analysis.state.coverage.start).as_secs_f64()),
+            CellSource::Number(value_of) => {
+                value_of(row, analysis).map_or(Cell::Unknown, |number| Cell::Number(number.into()))
+            }
+            CellSource::Count(value_of) => Cell::Number(value_of(row).into()),
+            CellSource::Total(value_of) => value_of(row, analysis).map_or(Cell::Unknown, Cell::Number),
+            CellSource::Seconds(value_of) => Cell::Seconds(value_of(row).as_secs_f64()),
+            CellSource::OptionalSeconds(value_of) => {
+                value_of(row).map_or(Cell::Unknown, |duration| Cell::Seconds(duration.as_secs_f64()))
+            }
+            CellSource::Timestamp(value_of) => {
+                Cell::Seconds((value_of(row) - analysis.state.coverage.start).as_secs_f64())
+            }
         }
     }
 }
 
-/// What a row of a section consists of.
+/// The definition of a table section, by the type of its rows.
 pub(crate) trait Row: Sized + 'static {
-    /// The name of the section in JSON, and its title.
-    const SECTION: (&'static str, &'static str);
-    /// Its columns.
+    /// The name of the section in JSON.
+    const NAME: &'static str;
+    /// The title of the section.
+    const TITLE: &'static str;
+    /// The columns, from left to right.
     const COLUMNS: &'static [Column<Self>];
 }
 
-/// Rows by key, in the order in which they were added.
+/// Up to `MAX` rows by key, which remember the order in which they were added.
 #[derive(Debug)]
-pub(crate) struct Rows<K: Eq + Hash, R, const MOST: usize = MAX_ROWS> {
-    rows: BoundedMap<K, (u64, R), MOST>,
-    added: u64,
+pub(crate) struct Rows<K: Eq + Hash, R, const MAX: usize = MAX_ROWS> {
+    /// Each row has a number that gives its order.
+    rows: BoundedMap<K, (u64, R), MAX>,
+    next_index: u64,
 }
 
-impl<K: Eq + Hash, R, const MOST: usize> Default for Rows<K, R, MOST> {
+impl<K: Eq + Hash, R, const MAX: usize> Default for Rows<K, R, MAX> {
     fn default() -> Self {
         Rows {
             rows: BoundedMap::default(),
-            added: 0,
+            next_index: 0,
         }
     }
 }
 
-impl<K: Copy + Eq + Hash, R, const MOST: usize> Rows<K, R, MOST> {
-    /// The row with this key, to change it. `new` makes it if there is none.
+impl<K: Copy + Eq + Hash, R, const MAX: usize> Rows<K, R, MAX> {
+    /// The row with this key. If there is none, `new` creates it, which may evict other rows.
     pub(crate) fn get_or_insert_with(&mut self, key: K, new: impl FnOnce() -> R) -> &mut R {
-        self.added += 1;
-        &mut self.rows.get_or_insert_with(key, || (self.added, new())).1
+        self.next_index += 1;
+        &mut self.rows.get_or_insert_with(key, || (self.next_index, new())).1
     }
 
-    /// The row with this key, to change it, if there is one.
+    /// The row with this key, or `None` if there is none.
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut R> {
         Some(&mut self.rows.get_mut(key)?.1)
     }
@@ -242,24 +251,24 @@ impl<K: Copy + Eq + Hash, R, const MOST: usize> Rows<K, R, MOST> {
         self.rows.get(key).is_some()
     }
 
-    /// Removes a row.
+    /// Removes and returns the row with this key, if there is one.
     pub(crate) fn remove(&mut self, key: &K) -> Option<R> {
         Some(self.rows.remove(key)?.1)
     }
 
-    /// All rows.
+    /// All rows, in the order in which they were added.
     pub(crate) fn in_order(&self) -> impl Iterator<Item = &R> {
-        let mut all: Vec<&(u64, R)> = self.rows.values().collect();
-        all.sort_unstable_by_key(|(place, _)| *place);
-        all.into_iter().map(|(_, row)| row)
+        let mut rows: Vec<&(u64, R)> = self.rows.values().collect();
+        rows.sort_unstable_by_key(|(index, _)| *index);
+        rows.into_iter().map(|(_, row)| row)
     }
 
-    /// The number of rows that had to make room.
+    /// The number of rows that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.rows.evictions()
     }
 
-    /// The cells of all rows.
+    /// Renders all rows.
     pub(crate) fn section(&self, analysis: &Analysis) -> TableSection
     where
         R: Row,
@@ -268,44 +277,44 @@ impl<K: Copy + Eq + Hash, R, const MOST: usize> Rows<K, R, MOST> {
     }
 }
 
-/// A section of a table, as it is shown.
+/// A rendered section of a table.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TableSection {
-    /// Its name in JSON.
+    /// The name of the section in JSON.
     pub(crate) name: &'static str,
-    /// Its title.
+    /// The title of the section.
     pub title: &'static str,
-    /// The names and types of its columns.
+    /// The name and type of each column.
     pub columns: Vec<(&'static str, ColumnType)>,
-    /// Its cells, row by row.
+    /// The cells, row by row.
     pub rows: Vec<Vec<Cell>>,
-    /// The number of rows for which there was no room.
+    /// The number of further rows that were evicted or exceed the limit.
     pub(crate) omitted_rows: u64,
 }
 
 impl TableSection {
-    /// The cells of these rows. `left_out` is the number of others.
+    /// Renders these rows. `omitted_rows` is the number of further rows.
     pub(crate) fn from_rows<R: Row>(
         rows: impl Iterator<Item = impl Borrow<R>>,
-        left_out: u64,
+        omitted_rows: u64,
         analysis: &Analysis,
     ) -> TableSection {
         let cells = |row: &R| R::COLUMNS.iter().map(|column| column.cell(row, analysis)).collect();
         TableSection {
-            name: R::SECTION.0,
-            title: R::SECTION.1,
+            name: R::NAME,
+            title: R::TITLE,
             columns: R::COLUMNS.iter().map(|column| (column.name, column.kind())).collect(),
             rows: rows.map(|row| cells(row.borrow())).collect(),
-            omitted_rows: left_out,
+            omitted_rows,
         }
     }
 
-    /// The keys of its columns in JSON: *Last seen* is `last_seen`.
+    /// The JSON keys of the columns: *Last seen* is `last_seen`.
     pub(crate) fn keys(&self) -> Arc<[String]> {
         self.columns.iter().map(|(name, _)| json_key(name)).collect()
     }
 
-    /// Its rows, as the report has them.
+    /// Converts the rows to the form that a [`Report`](super::Report) has.
     pub(crate) fn into_rows(self) -> Vec<Cells> {
         let keys = self.keys();
         self.rows
@@ -318,7 +327,8 @@ impl TableSection {
     }
 }
 
-/// Converts the name of a column to its key in JSON: *Broker %* is `broker_percent`, and *Produced/s* is `produced_per_second`.
+/// Converts the name of a column to its key in JSON: *Broker %* is `broker_percent`, and *Produced/s* is
+/// `produced_per_second`.
 fn json_key(column: &str) -> String {
     let words = match column.strip_suffix("/s") {
         Some(quantity) => format!("{quantity} per second"),
@@ -327,7 +337,8 @@ fn json_key(column: &str) -> String {
     words.to_lowercase().replace([' ', '-'], "_")
 }
 
-/// A row of a table, or the values of a trouble. Its cells have the keys of JSON: `row["records_produced"] == 67`.
+/// A row of a table, or the named values of an entry. The cells have the same keys as in JSON: `row["records_produced"]
+/// == 67`.
 #[derive(Clone, Debug, PartialEq, serde::Deserialize)]
 #[serde(from = "LinkedHashMap<String, Cell>")]
 pub struct Cells {
@@ -338,7 +349,7 @@ pub struct Cells {
 impl Cells {
     /// The cell with this key, if there is one.
     pub fn get(&self, key: &str) -> Option<&Cell> {
-        self.iter().find(|(of, _)| *of == key).map(|(_, cell)| cell)
+        self.iter().find(|(cell_key, _)| *cell_key == key).map(|(_, cell)| cell)
     }
 
     /// The keys and cells, from left to right.
@@ -346,7 +357,7 @@ impl Cells {
         self.keys.iter().map(String::as_str).zip(&self.cells)
     }
 
-    /// The same, to change the cells.
+    /// The keys and mutable cells, from left to right.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&str, &mut Cell)> {
         self.keys.iter().map(String::as_str).zip(&mut self.cells)
     }
@@ -369,8 +380,8 @@ impl From<LinkedHashMap<String, Cell>> for Cells {
 }
 
 impl FromIterator<(String, Cell)> for Cells {
-    fn from_iter<I: IntoIterator<Item = (String, Cell)>>(all: I) -> Cells {
-        let (keys, mut cells): (Vec<String>, Vec<Cell>) = all.into_iter().unzip();
+    fn from_iter<I: IntoIterator<Item = (String, Cell)>>(entries: I) -> Cells {
+        let (keys, mut cells): (Vec<String>, Vec<Cell>) = entries.into_iter().unzip();
         cells.shrink_to_fit();
         Cells {
             keys: keys.into(),
@@ -385,41 +396,41 @@ impl Serialize for Cells {
     }
 }
 
-/// Writes `0.123 s, frame 12`.
+/// Writes the time since the first frame, and the frame number: `0.123 s, frame 12`.
 pub(crate) fn write_time_and_frame(at: FrameRef, analysis: &Analysis, out: &mut RedactableText) {
-    let _ = write!(
-        out.text,
-        "{:.3} s, frame {}",
-        (at.time - analysis.state.coverage.start).as_secs_f64(),
-        at.frame
-    );
+    let seconds = (at.time - analysis.state.coverage.start).as_secs_f64();
+    let _ = write!(out.text, "{seconds:.3} s, frame {}", at.frame);
 }
 
-/// Writes the display filter for a name: `kraft.group_id == "billing"`. A name that is long or has special characters has none.
+/// Writes a display filter for a name: `kraft.group_id == "billing"`. Writes nothing if the name is long or has special
+/// characters.
 pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &mut RedactableText) {
-    const LONGEST: usize = 255;
+    const MAX_LENGTH: usize = 255;
     let bytes = analysis.state.names.bytes(name);
     let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'|');
-    if name.is_known() && bytes.len() <= LONGEST && bytes.iter().all(is_plain) {
+    if name.is_known() && bytes.len() <= MAX_LENGTH && bytes.iter().all(is_plain) {
         let _ = write!(out.text, "{field} == \"");
         out.write_name(name.kind(), |text| {
-            text.extend(bytes.iter().map(|byte| char::from(*byte)))
+            text.extend(bytes.iter().map(|byte| char::from(*byte)));
         });
         out.text.push('"');
     }
 }
 
-/// Writes the first items of a list.
+/// Writes the first five items of a list. Three dots stand for the rest.
 pub(crate) fn write_list<T>(
     items: impl Iterator<Item = T>,
     out: &mut RedactableText,
     mut write: impl FnMut(T, &mut RedactableText),
 ) {
-    const MOST_LISTED: usize = 5;
-    for (place, item) in items.enumerate().take(MOST_LISTED + 1) {
-        out.text.push_str(if place > 0 { ", " } else { "" });
-        if place == MOST_LISTED {
-            return out.text.push_str("...");
+    const MAX_LISTED: usize = 5;
+    for (index, item) in items.enumerate().take(MAX_LISTED + 1) {
+        if index > 0 {
+            out.text.push_str(", ");
+        }
+        if index == MAX_LISTED {
+            out.text.push_str("...");
+            return;
         }
         write(item, out);
     }
@@ -427,7 +438,10 @@ pub(crate) fn write_list<T>(
 
 /// Writes a cluster id, if it is known and the capture has several.
 pub(crate) fn write_cluster(cluster: Option<Name>, analysis: &Analysis, out: &mut RedactableText) {
-    if let Some(cluster) = cluster.filter(|_| analysis.state.has_several_clusters()) {
+    let Some(cluster) = cluster else {
+        return;
+    };
+    if analysis.state.has_several_clusters() {
         analysis.state.names.write(cluster, out);
     }
 }

@@ -1,5 +1,7 @@
-//! What passes a display filter. It chooses the rows of tables and what is counted in them, and which troubles and events are told. What a
-//! broker or a trouble is at the end does not depend on it.
+//! The PDUs and frames that pass a tap's display filter.
+//!
+//! The selection determines which rows the tables have and what is counted in them, and which problems and events are
+//! reported. The final state of a broker or a problem does not depend on it.
 
 use std::collections::VecDeque;
 
@@ -25,110 +27,124 @@ use crate::state::latency::tracker::Timing;
 use crate::state::process::ProcessId;
 use crate::state::quorum_node::QuorumNodeId;
 
-/// A PDU that is counted.
+/// The data about a PDU that taps need.
 #[derive(Clone, Debug)]
 pub struct TappedPdu {
-    /// The PDU.
+    /// The id of the PDU.
     pub(crate) id: PduId,
-    /// The request, if the PDU is a response.
+    /// The request, if the PDU is a response and its request was captured.
     pub(crate) request: Option<PduId>,
-    /// API key and version.
+    /// The API key and version.
     pub(crate) api: Option<(i16, i16)>,
-    /// Its direction.
+    /// Whether the PDU is a request or a response.
     pub(crate) direction: Direction,
-    /// Its connection.
+    /// The connection of the PDU.
     pub(crate) connection: ConnectionId,
-    /// Who sends the request.
+    /// The sender of the request.
     pub(crate) client: ClientKey,
-    /// Who answers it.
+    /// The sender of the response.
     pub(crate) server: Endpoint,
-    /// Whether the client is a broker or node that copies partitions.
+    /// Whether the client is a broker or controller that replicates partitions.
     pub(crate) is_replica: bool,
-    /// Its position.
+    /// The frame that completes the PDU.
     pub frame_ref: FrameRef,
-    /// For a response: the time from the first byte of the request, and its parts.
+    /// For a response: the time since the first byte of its request, and the parts of that time.
     pub(crate) timing: Option<(TimeDelta, Timing)>,
-    /// Its size.
+    /// The size of the PDU in bytes.
     pub(crate) bytes: u32,
-    /// What it carries.
+    /// The records, the group and the error in the PDU.
     pub(crate) traffic: MessageTraffic,
-    /// Whether its bytes are part of no known message.
+    /// Whether the PDU consists of bytes that belong to no known message.
     pub(crate) is_stray: bool,
 }
 
+/// The quorum nodes at the two ends of a connection. An end is `None` if it is not known to be a quorum node.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ConnectedNodes {
+    /// The node that sends the requests.
+    pub(crate) client: Option<QuorumNodeId>,
+    /// The node that sends the responses.
+    pub(crate) server: Option<QuorumNodeId>,
+}
+
 impl TappedPdu {
-    /// The PDU that was dissected last; `None` if it has no id.
+    /// Extracts the data from the PDU that was dissected last. Returns `None` if that PDU has no id.
     pub fn new(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<TappedPdu> {
         let id = summary.id?;
         let connection = state.connection(pdu.connection);
-        let cargo = summary.body.map(|message| {
-            MessageTraffic::read(
-                message,
-                &StructView::new(tape.body(), pdu.captured, message.id),
-                &state.names,
-            )
-        });
-        let side = if summary.direction == Direction::Request {
-            pdu.sender
-        } else {
-            pdu.sender.other()
+        let client_side = match summary.direction {
+            Direction::Request => pdu.sender,
+            Direction::Response => pdu.sender.other(),
         };
-        let client = connection.client_key(side, summary.request.unwrap_or(id));
+        let traffic = match summary.body {
+            Some(message) => {
+                let body = StructView::new(tape.body(), pdu.captured, message.id);
+                MessageTraffic::read(message, &body, &state.names)
+            }
+            None => MessageTraffic::default(),
+        };
+        let timing = summary.response_time.and_then(|response_time| {
+            let timing = state.latency.timings.get(id)?;
+            Some((response_time + timing.sending, timing))
+        });
+
         Some(TappedPdu {
             id,
             request: summary.request,
             api: summary.api,
             direction: summary.direction,
             connection: pdu.connection,
-            client,
-            server: connection.endpoints[side.other() as usize],
+            client: connection.client_key(client_side, summary.request.unwrap_or(id)),
+            server: connection.endpoints[client_side.other() as usize],
             is_replica: connection.fetch_config.replica_id.is_some() || connection.requesters.at(id).is_some(),
             frame_ref: pdu.frame,
-            timing: summary.response_time.and_then(|time| {
-                state
-                    .latency
-                    .timings
-                    .get(id)
-                    .map(|timing| (time + timing.sending, timing))
-            }),
+            timing,
             bytes: pdu.length,
+            traffic,
             is_stray: summary.kind == PduKind::Stray,
-            traffic: cargo.unwrap_or_default(),
         })
     }
 
-    /// The request: this PDU, or the one that it answers.
+    /// The id of the response's request, or else of this PDU.
     pub(crate) fn request_id(&self) -> PduId {
         self.request.unwrap_or(self.id)
     }
 
-    /// The time of the call that this response ends, without the wait that its request has asked for.
+    /// The API key. Returns `None` for an unreadable request, and for a response without a request.
+    pub(crate) fn api_key(&self) -> Option<i16> {
+        self.api.map(|(key, _)| key)
+    }
+
+    /// The latency of the request that this response completes, excluding its long poll. Returns `None` for other PDUs.
     pub(crate) fn latency(&self) -> Option<TimeDelta> {
-        self.timing
-            .map(|(whole, timing)| (whole - timing.long_poll).max(TimeDelta::ZERO))
+        let (total, timing) = self.timing?;
+        Some((total - timing.long_poll).max(TimeDelta::ZERO))
     }
 
-    /// Whether it belongs to the Fetch request of a broker or a node.
+    /// Whether the PDU is a Fetch request of a broker or controller, or the response to one.
     pub(crate) fn is_replication(&self) -> bool {
-        self.is_replica && self.api.is_some_and(|(key, _)| key == FETCH_REQUEST.key)
+        self.is_replica && self.api_key() == Some(FETCH_REQUEST.key)
     }
 
-    /// The broker or node that sends the request, if one does.
+    /// The broker or quorum node that sends the request. Returns `None` for other clients.
     pub(crate) fn requester(&self, state: &State) -> Option<Requester> {
         state.connection(self.connection).requesters.at(self.request_id())
     }
 
-    /// The node that sends the request, and the one that answers it.
-    pub(crate) fn nodes(&self, state: &State) -> [Option<QuorumNodeId>; 2] {
-        let client = if let Some(Requester::Node(node)) = self.requester(state) {
-            Some(node)
-        } else {
-            None
+    /// The quorum nodes at the ends of the PDU's connection.
+    pub(crate) fn nodes(&self, state: &State) -> ConnectedNodes {
+        let client = match self.requester(state) {
+            Some(Requester::Node(node)) => Some(node),
+            Some(Requester::Broker(_)) | None => None,
         };
-        [client, state.connection(self.connection).nodes.at(self.id)]
+        ConnectedNodes {
+            client,
+            server: state.connection(self.connection).nodes.at(self.id),
+        }
     }
 
-    /// The process of the broker that sends the request. Before a broker registers, it reads the metadata log.
+    /// The broker process that sends the request, if any. A broker fetches the metadata log before it registers, so it
+    /// may appear as a quorum node.
     pub(crate) fn process(&self, state: &State) -> Option<ProcessId> {
         match self.requester(state)? {
             Requester::Broker(process) => Some(process),
@@ -136,88 +152,122 @@ impl TappedPdu {
         }
     }
 
-    /// The process that a broker in the cluster of this PDU has at its time.
+    /// The process that has this broker id, in the cluster and at the time of this PDU. Returns `None` if none is
+    /// known.
     pub(crate) fn process_of(&self, broker: i32, state: &State) -> Option<ProcessId> {
         let cluster = self.requester(state).and_then(|client| state.cluster_of_client(client));
         state.processes.of_broker(cluster, broker, self.id)
     }
 
-    /// The process that a change in this PDU is about: its own, or another one that the metadata log names.
+    /// The process that a change in this PDU is about: the one that a metadata record names, or else the requester.
     pub(crate) fn changed_process(&self, change: Change, state: &State) -> Option<ProcessId> {
-        change
-            .logged_broker()
-            .map_or_else(|| self.process(state), |broker| self.process_of(broker, state))
+        match change.logged_broker() {
+            Some(broker) => self.process_of(broker, state),
+            None => self.process(state),
+        }
     }
 
-    /// The group that it is about. What else than records a member asks for is not about its group.
+    /// The group that the PDU is about. Returns `None` if there is none, or if that group is not tracked.
     pub(crate) fn group(&self, state: &State) -> Option<Name> {
-        let is_about = |(key, _)| key == FETCH_REQUEST.key || is_member_api(key);
-        let of_client = || {
-            self.api
-                .filter(|api| is_about(*api))
-                .and_then(|_| state.clients.get(self.client)?.group())
-        };
-        self.traffic
-            .group
-            .or_else(of_client)
-            .filter(|group| state.groups.get(group).is_some())
+        let group = self.traffic.group.or_else(|| self.implied_group(state))?;
+        if state.groups.get(&group).is_some() {
+            Some(group)
+        } else {
+            None
+        }
     }
 
-    /// Whether this is a request of an API.
+    /// The client's group, for Fetch and the group APIs. Other requests of a member are not about its group.
+    fn implied_group(&self, state: &State) -> Option<Name> {
+        let key = self.api_key()?;
+        if key != FETCH_REQUEST.key && !is_member_api(key) {
+            return None;
+        }
+        state.clients.get(self.client)?.group()
+    }
+
+    /// Whether the PDU is a request with this API key.
     pub(crate) fn is_request_of(&self, key: i16) -> bool {
-        self.direction == Direction::Request && self.api.is_some_and(|(of, _)| of == key)
+        self.direction == Direction::Request && self.api_key() == Some(key)
     }
 }
 
-/// The records in the last Produce requests. They count as written until a response refuses them.
+/// The records for one partition in a Produce request.
+#[derive(Debug)]
+struct ProducedRecords {
+    request: PduId,
+    topic: Option<Name>,
+    partition: i32,
+    count: u32,
+}
+
+/// The record counts of the latest Produce requests. Records count as produced until a response rejects them.
 #[derive(Debug, Default)]
-pub(crate) struct RecentProduces(VecDeque<(PduId, Option<Name>, i32, u32)>);
+pub(crate) struct RecentProduces {
+    /// In capture order.
+    partitions: VecDeque<ProducedRecords>,
+}
 
 impl RecentProduces {
-    /// The number of partitions of requests that are kept.
-    const MOST: usize = 50_000;
+    const MAX_PARTITIONS: usize = 50_000;
 
-    /// By how much a request or a response changes the number of records that were written to a topic.
-    pub(crate) fn produced_delta(&mut self, seen: &TappedPdu, load: &TopicTraffic) -> i64 {
-        let Some(request) = seen.request else {
-            self.0.extend(
-                load.partitions
-                    .iter()
-                    .map(|(partition, records)| (seen.id, load.topic, *partition, *records)),
-            );
-            self.0.drain(..self.0.len().saturating_sub(RecentProduces::MOST));
-            return load.records.into();
-        };
-        let refused: HashSet<i32> = load.failed_partitions.iter().copied().collect();
-        let of_request = self
-            .0
-            .range(self.0.partition_point(|(id, ..)| *id < request)..)
-            .take_while(|(id, ..)| *id == request);
-        let lost = of_request.filter(|(_, topic, partition, _)| *topic == load.topic && refused.contains(partition));
-        -lost.map(|(.., records)| i64::from(*records)).sum::<i64>()
+    /// The change in the number of records that were produced to one topic: positive for a request, and negative for a
+    /// response with errors.
+    pub(crate) fn produced_delta(&mut self, pdu: &TappedPdu, traffic: &TopicTraffic) -> i64 {
+        match pdu.request {
+            Some(request) => -self.rejected_records(request, traffic),
+            None => {
+                self.add_request(pdu.id, traffic);
+                traffic.records.into()
+            }
+        }
+    }
+
+    fn add_request(&mut self, request: PduId, traffic: &TopicTraffic) {
+        for &(partition, count) in &traffic.partitions {
+            self.partitions.push_back(ProducedRecords {
+                request,
+                topic: traffic.topic,
+                partition,
+                count,
+            });
+        }
+        let surplus = self.partitions.len().saturating_sub(RecentProduces::MAX_PARTITIONS);
+        self.partitions.drain(..surplus);
+    }
+
+    fn rejected_records(&self, request: PduId, response: &TopicTraffic) -> i64 {
+        let failed: HashSet<i32> = response.failed_partitions.iter().copied().collect();
+        let first = self.partitions.partition_point(|records| records.request < request);
+        self.partitions
+            .range(first..)
+            .take_while(|records| records.request == request)
+            .filter(|records| records.topic == response.topic && failed.contains(&records.partition))
+            .map(|records| i64::from(records.count))
+            .sum()
     }
 }
 
-/// The PDUs and frames that have passed.
+/// The PDUs and frames that have passed a filter, and their totals.
 #[derive(Debug, Default)]
 pub(crate) struct Selection {
-    /// Whether there is no filter, and each PDU comes once. Then nothing has to be kept of each.
+    /// Whether there is no filter and each PDU is passed only once. Then nothing is stored for each PDU.
     is_all: bool,
-    /// A bit for each PDU.
+    /// A bit for each [`PduId`].
     pdus: Vec<u64>,
     /// The frames with findings about connections.
     frames: HashSet<u32>,
-    sent: RecentProduces,
-    /// The number of PDUs, without stray bytes.
+    recent_produces: RecentProduces,
+    /// The number of PDUs, excluding stray bytes.
     pub(crate) messages: u64,
-    /// The number of records that producers have sent, without those that were refused.
+    /// The number of records that producers have sent, excluding those that were rejected.
     pub(crate) records_produced: u64,
-    /// The number of records that consumers have got.
+    /// The number of records that consumers have fetched.
     pub(crate) records_consumed: u64,
 }
 
 impl Selection {
-    /// Everything passes, in a single pass.
+    /// A selection that contains everything. The host must pass each PDU only once.
     pub(crate) fn all() -> Selection {
         Selection {
             is_all: true,
@@ -225,46 +275,47 @@ impl Selection {
         }
     }
 
-    /// Adds a PDU. Returns whether it is new.
-    pub(crate) fn add(&mut self, seen: &TappedPdu) -> bool {
+    /// Adds a PDU. Returns false if it was already added.
+    pub(crate) fn add(&mut self, pdu: &TappedPdu) -> bool {
         if !self.is_all {
-            if self.contains(seen.id) {
+            if self.contains(pdu.id) {
                 return false;
             }
-            let word = seen.id.0 as usize / 64;
-            self.pdus.resize(self.pdus.len().max(word + 1), 0);
-            self.pdus[word] |= 1 << (seen.id.0 % 64);
+            let (word, mask) = bit_position(pdu.id);
+            if word >= self.pdus.len() {
+                self.pdus.resize(word + 1, 0);
+            }
+            self.pdus[word] |= mask;
         }
-        self.messages += u64::from(!seen.is_stray);
-        for load in &seen.traffic.topics {
-            match load.usage {
+
+        if !pdu.is_stray {
+            self.messages += 1;
+        }
+        for traffic in &pdu.traffic.topics {
+            match traffic.usage {
                 TopicUse::Produce => {
-                    self.records_produced = self
-                        .records_produced
-                        .saturating_add_signed(self.sent.produced_delta(seen, load))
+                    let delta = self.recent_produces.produced_delta(pdu, traffic);
+                    self.records_produced = self.records_produced.saturating_add_signed(delta);
                 }
-                TopicUse::Consume if seen.is_replica => {}
-                TopicUse::Consume => self.records_consumed += u64::from(load.records),
+                TopicUse::Consume if pdu.is_replica => {}
+                TopicUse::Consume => self.records_consumed += u64::from(traffic.records),
             }
         }
         true
     }
 
-    /// Adds a frame with findings about its connection.
+    /// Adds a frame that has findings about its connection.
     pub(crate) fn add_frame(&mut self, frame: u32) {
         self.frames.insert(frame);
     }
 
-    /// Whether a PDU has passed.
+    /// Whether a PDU has passed the filter.
     pub(crate) fn contains(&self, pdu: PduId) -> bool {
-        self.is_all
-            || self
-                .pdus
-                .get(pdu.0 as usize / 64)
-                .is_some_and(|word| word >> (pdu.0 % 64) & 1 == 1)
+        let (word, mask) = bit_position(pdu);
+        self.is_all || self.pdus.get(word).is_some_and(|bits| bits & mask != 0)
     }
 
-    /// The findings about connections in the frames that have passed.
+    /// The findings about connections in the frames that have passed the filter.
     pub(crate) fn connection_findings<'a>(&self, journal: &'a Journal) -> impl Iterator<Item = &'a Finding> {
         journal
             .connection_findings()
@@ -272,21 +323,24 @@ impl Selection {
             .filter(|finding| self.is_all || matches!(finding.site, Site::Frame(frame) if self.frames.contains(&frame)))
     }
 
-    /// The troubles that were found in anything that has passed, in the order in which they have opened.
+    /// The problems that occur in the selected PDUs and frames, in the order in which they started.
     pub(crate) fn problems<'a>(&self, journal: &'a Journal) -> Vec<&'a Problem> {
-        let all = journal.problems().into_iter();
-        if self.is_all {
-            return all.map(|(_, trouble)| trouble).collect();
+        let mut problems = journal.problems();
+        if !self.is_all {
+            let mut selected: HashSet<ProblemId> = HashSet::default();
+            for (pdu, problem) in journal.occurrences() {
+                if self.contains(pdu) {
+                    selected.insert(problem);
+                }
+            }
+            selected.extend(self.connection_findings(journal).map(|finding| finding.problem));
+            problems.retain(|(id, _)| selected.contains(id));
         }
-        let in_pdus = journal
-            .occurrences()
-            .filter(|(pdu, _)| self.contains(*pdu))
-            .map(|(_, trouble)| trouble);
-        let ids: HashSet<ProblemId> = in_pdus
-            .chain(self.connection_findings(journal).map(|finding| finding.problem))
-            .collect();
-        all.filter(|(id, _)| ids.contains(id))
-            .map(|(_, trouble)| trouble)
-            .collect()
+        problems.into_iter().map(|(_, problem)| problem).collect()
     }
+}
+
+/// The index of the word in [`Selection::pdus`] that has the bit of a PDU, and the mask for that bit.
+fn bit_position(pdu: PduId) -> (usize, u64) {
+    (pdu.0 as usize / 64, 1 << (pdu.0 % 64))
 }

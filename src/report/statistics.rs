@@ -1,7 +1,8 @@
-//! The statistics tree: which counters a PDU increases, and how long a request took.
+//! Wireshark's statistics tree: which counters a PDU increments, and how long a request took.
 //!
-//! A counter is a path of [`RowLabel`]s below one of [`ROOTS`]. The number of counters is limited, whatever the capture contains.
-//! It depends on the tables of names, the rules, and the number of brokers that [`Analysis`] distinguishes.
+//! A counter is a path of [`RowLabel`]s below one of the [`ROOTS`]. The number of counters is bounded, whatever the
+//! capture contains. It depends only on the schema, the rules, and the number of brokers that [`Analysis`]
+//! distinguishes.
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;
@@ -15,7 +16,7 @@ use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::net::pdus::{NamedBroker, PduKind};
 use crate::net::recognize::expects_no_response;
 use crate::schema::error_codes;
-use crate::schema::errors::error_codes;
+use crate::schema::errors::{error_codes, is_routine};
 use crate::schema::values::ValueNames;
 use crate::schema::{self, Direction, MessageSpec};
 
@@ -38,11 +39,11 @@ use RowLabel::Text;
 pub(crate) const MESSAGES: RowLabel = Text("Messages");
 /// Requests without response in the capture, by API.
 pub(crate) const UNANSWERED: RowLabel = Text("Requests without response");
-/// Requests on connections without any captured data from the server, by API. It is unknown whether they were answered. This
-/// row exists only if there are any.
+/// Requests on connections whose server side was not captured, by API. Whether they got a response is unknown. This row
+/// exists only if there are any.
 const ONE_SIDED: RowLabel = Text("Requests, server side not captured");
-/// Responses with errors at any depth, by error and API. A response with several different errors counts for each of them. Errors that
-/// belong to the normal course of a healthy client do not count.
+/// Responses with errors at any depth, by error and API. A response with several different errors counts for each of
+/// them. Errors that healthy clients get do not count.
 pub(crate) const ERRORS: RowLabel = Text("Errors");
 /// Requests that name a broker, by broker and API, with their results.
 pub(crate) const BROKERS: RowLabel = Text("Brokers");
@@ -55,7 +56,7 @@ pub(crate) const OTHER: RowLabel = Text("Other data");
 pub(crate) const ROOTS: [RowLabel; 6] = [MESSAGES, UNANSWERED, ERRORS, BROKERS, FINDINGS, OTHER];
 
 /// Rules that are also counted for each broker.
-const OF_BROKERS: [(&str, RowLabel); 2] = [("retry", Text("Retries")), ("restart", Text("Restarts"))];
+const PER_BROKER_RULES: [(&str, RowLabel); 2] = [("retry", Text("Retries")), ("restart", Text("Restarts"))];
 
 impl fmt::Display for RowLabel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -72,7 +73,7 @@ impl fmt::Display for RowLabel {
 }
 
 impl RowLabel {
-    /// An API.
+    /// The label for an API key.
     fn api(key: i16) -> RowLabel {
         Text(schema::api(key).map_or("unknown API key", |api| api.name))
     }
@@ -105,24 +106,25 @@ impl RowLabel {
     }
 }
 
-/// What the statistics need to know about a PDU. It is copied to packet memory, so it must not own anything.
+/// The data about a PDU that the statistics need. This is copied to packet memory, so it must not own anything.
 #[derive(Clone, Copy, Debug)]
 pub struct PduStats {
     id: Option<PduId>,
     connection: ConnectionId,
     direction: Direction,
-    nature: PduKind,
+    kind: PduKind,
     api: Option<(i16, i16)>,
     /// The broker that the request names. A response has the broker of its request.
     broker: Option<NamedBroker>,
-    /// The request of a response, and the time of its first byte.
-    answers: Option<(PduId, Timestamp)>,
-    /// The time from then to the end of the response. In files with reordered frames, it may be negative.
-    time: Option<TimeDelta>,
-    /// How much of it the server has waited for new records.
-    waited: TimeDelta,
+    /// For a response: its request, if that was captured.
+    request: Option<MatchedRequest>,
+    /// The time from the first byte of the request to the end of the response. In files with reordered frames, it may
+    /// be negative.
+    response_time: Option<TimeDelta>,
+    /// The part of `response_time` in which the server waited for new records.
+    long_poll_time: TimeDelta,
     /// Whether the request gets no response.
-    is_one_way: bool,
+    expects_no_response: bool,
     /// The top-level error code of a response; 0 if there is no error.
     error: Option<i16>,
     /// The different error codes in a response at any depth, followed by zeros.
@@ -133,35 +135,42 @@ pub struct PduStats {
     faults: [u16; fault::FAULT_EXPERT_INFOS.len()],
 }
 
+/// The request of a response.
+#[derive(Clone, Copy, Debug)]
+struct MatchedRequest {
+    id: PduId,
+    first_byte_at: Timestamp,
+}
+
 /// The maximum number of different errors per response that are counted. Real responses have two or three.
 const MAX_ERRORS: usize = 8;
 
-/// The different error codes in a response and in the response inside it, in order. Those that belong to the normal course do not count.
-fn distinct_errors<'a>(responses: impl Iterator<Item = (&'static MessageSpec, StructView<'a>)>) -> [i16; MAX_ERRORS] {
-    let mut errors = [0; MAX_ERRORS];
-    for (message, view) in responses {
-        let codes = error_codes(message, &view).filter_map(|error| i16::try_from(error.code).ok());
-        for code in codes.filter(|code| *code != 0 && !crate::schema::errors::is_routine(message.key, (*code).into())) {
-            let place = errors.iter().position(|known| [0, code].contains(known));
-            if let Some(place) = place {
-                errors[place] = code;
-            }
+/// Adds the error codes of a response to `errors`, without duplicates. Errors that healthy clients get do not count.
+fn add_distinct_errors(message: &'static MessageSpec, view: &StructView, errors: &mut [i16; MAX_ERRORS]) {
+    for field in error_codes(message, view) {
+        let Ok(code) = i16::try_from(field.code) else {
+            continue;
+        };
+        if code == 0 || is_routine(message.key, code.into()) {
+            continue;
+        }
+        if let Some(slot) = errors.iter_mut().find(|slot| **slot == 0 || **slot == code) {
+            *slot = code;
         }
     }
-    errors
 }
 
 /// Counts the faults in a PDU, except those in records, because records are not always decoded.
-fn faults(tape: &Tape) -> [u16; fault::FAULT_EXPERT_INFOS.len()] {
+fn count_faults(tape: &Tape) -> [u16; fault::FAULT_EXPERT_INFOS.len()] {
     let mut faults = [0_u16; fault::FAULT_EXPERT_INFOS.len()];
-    let mut in_records = 0;
+    let mut depth_in_records = 0;
     for event in tape.events() {
         match event {
-            TapeEvent::Open { field, .. } => {
-                in_records += u32::from(in_records > 0 || schema::holds_records(*field));
+            TapeEvent::Open { field, .. } if depth_in_records > 0 || schema::holds_records(*field) => {
+                depth_in_records += 1;
             }
-            TapeEvent::Close if in_records > 0 => in_records -= 1,
-            TapeEvent::Fault { fault, .. } if in_records == 0 => {
+            TapeEvent::Close if depth_in_records > 0 => depth_in_records -= 1,
+            TapeEvent::Fault { fault, .. } if depth_in_records == 0 => {
                 let count = &mut faults[fault.index()];
                 *count = count.saturating_add(1);
             }
@@ -174,7 +183,7 @@ fn faults(tape: &Tape) -> [u16; fault::FAULT_EXPERT_INFOS.len()] {
 const REQUEST_TIMED_OUT: i16 = error_codes::code("REQUEST_TIMED_OUT") as i16;
 
 impl PduStats {
-    /// The data of a PDU that was just dissected.
+    /// Extracts the data from the PDU that was dissected last.
     pub fn new(
         summary: &Summary,
         connection: ConnectionId,
@@ -182,136 +191,153 @@ impl PduStats {
         tape: &Tape,
         analysis: &Analysis,
     ) -> PduStats {
-        let Summary {
-            id,
-            direction,
-            kind: nature,
-            api,
-            request,
-            partner,
-            ..
-        } = *summary;
-        let response = summary.body.filter(|_| direction == Direction::Response);
         let view = |message: &MessageSpec| StructView::new(tape.body(), captured, message.id);
-        let error = response.and_then(|message| view(message).int(schema::error_code_ord(message)?)?.try_into().ok());
-        let is_fenced = response.and_then(|message| view(message).boolean(message.top_level("IsFenced")?));
         let timing = analysis.timing_of(summary).unwrap_or_default();
-        let inner = response.and(summary.inner).map(|inner| inner.message);
-        let inner = inner.and_then(|message| Some((message, StructView::nested(tape.events(), captured, message.id)?)));
-        PduStats {
-            id,
+        let request = match (summary.request, summary.partner) {
+            (Some(id), Some(frame)) => Some(MatchedRequest {
+                id,
+                first_byte_at: frame.time - timing.sending,
+            }),
+            _ => None,
+        };
+        let mut stats = PduStats {
+            id: summary.id,
             connection,
-            direction,
-            nature,
-            api,
-            broker: id.and_then(|id| analysis.state.pdus.named_broker(id)),
-            answers: request.zip(partner.map(|partner| partner.time - timing.sending)),
-            time: summary.response_time.map(|time| time + timing.sending),
-            waited: timing.long_poll,
-            is_one_way: summary
+            direction: summary.direction,
+            kind: summary.kind,
+            api: summary.api,
+            broker: summary.id.and_then(|id| analysis.state.pdus.named_broker(id)),
+            request,
+            response_time: summary.response_time.map(|time| time + timing.sending),
+            long_poll_time: timing.long_poll,
+            expects_no_response: summary
                 .body
                 .is_some_and(|message| expects_no_response(message, || view(message))),
-            error,
-            errors: distinct_errors(
-                response
-                    .map(|message| (message, view(message)))
-                    .into_iter()
-                    .chain(inner),
-            ),
-            is_fenced: is_fenced.unwrap_or(false),
-            faults: faults(tape),
+            error: None,
+            errors: [0; MAX_ERRORS],
+            is_fenced: false,
+            faults: count_faults(tape),
+        };
+
+        if let (Direction::Response, Some(message)) = (summary.direction, summary.body) {
+            stats.read_response(message, &view(message));
+            // The errors of the response inside an Envelope count, too.
+            if let Some(forwarded) = summary.inner {
+                if let Some(body) = StructView::nested(tape.events(), captured, forwarded.message.id) {
+                    add_distinct_errors(forwarded.message, &body, &mut stats.errors);
+                }
+            }
         }
+        stats
     }
 
-    /// The API key of a response, and the time of its request. `None` if the request is later.
+    fn read_response(&mut self, message: &'static MessageSpec, body: &StructView) {
+        let code = schema::error_code_ord(message).and_then(|ord| body.int(ord));
+        self.error = code.and_then(|code| i16::try_from(code).ok());
+        self.is_fenced = message.top_level("IsFenced").and_then(|ord| body.boolean(ord)) == Some(true);
+        add_distinct_errors(message, body, &mut self.errors);
+    }
+
+    /// The API key of a response, and the time of its request's first byte. Returns `None` for other PDUs, and if the
+    /// request has a later time than the response.
     pub(crate) fn response_to(&self) -> Option<(i16, Timestamp)> {
-        let (_, asked_at) = self.answers.filter(|_| self.time >= Some(TimeDelta::ZERO))?;
-        Some((self.api?.0, asked_at))
+        if self.response_time? < TimeDelta::ZERO {
+            return None;
+        }
+        let (key, _) = self.api?;
+        Some((key, self.request?.first_byte_at))
     }
 
-    /// The time from the request to the response, or 0.
+    /// The time from the first byte of the request to the response, or 0 for other PDUs.
     pub(crate) fn response_time(&self) -> TimeDelta {
-        self.time.unwrap_or_default()
+        self.response_time.unwrap_or_default()
     }
 
-    /// How long the server waited for new records because the client had asked for it. The rest of the response time
-    /// is that of the network, the queue and the server.
+    /// How long the server held a Fetch request, waiting for new records. The rest of the response time was spent in
+    /// the network, in the request queue and in the server.
     pub(crate) fn long_poll_time(&self) -> TimeDelta {
-        self.waited
+        self.long_poll_time
     }
 
-    /// Calls `raise` for each path whose counters increase by 1. The second argument is the number of counters at the end of
-    /// the path that increase. A path may occur several times.
-    pub fn count(&self, analysis: &Analysis, raise: &mut dyn FnMut(&[RowLabel], usize)) {
-        match (self.nature, self.direction) {
-            (PduKind::Message, Direction::Request) => self.count_request(analysis, raise),
-            (PduKind::Message, Direction::Response) => self.count_response(raise),
-            (PduKind::SaslToken, _) => raise(&[OTHER, Text("SASL tokens")], 2),
-            (PduKind::Stray, _) => raise(&[OTHER, Text("Not part of a known message")], 2),
+    /// Calls `increment` for each path whose counters increase by 1, with the number of counters at the end of the path
+    /// that increase. A path may occur several times.
+    pub fn count(&self, analysis: &Analysis, increment: &mut dyn FnMut(&[RowLabel], usize)) {
+        match (self.kind, self.direction) {
+            (PduKind::Message, Direction::Request) => self.count_request(analysis, increment),
+            (PduKind::Message, Direction::Response) => self.count_response(increment),
+            (PduKind::SaslToken, _) => increment(&[OTHER, Text("SASL tokens")], 2),
+            (PduKind::Stray, _) => increment(&[OTHER, Text("Not part of a known message")], 2),
         }
-        self.findings(analysis, &mut |rule, times| {
-            (0..times).for_each(|_| raise(&[FINDINGS, severity(rule.severity), Text(rule.summary)], 3));
+        self.visit_findings(analysis, &mut |rule| {
+            increment(&[FINDINGS, severity_label(rule.severity), Text(rule.summary)], 3);
         });
     }
 
-    fn count_request(&self, analysis: &Analysis, raise: &mut dyn FnMut(&[RowLabel], usize)) {
+    fn count_request(&self, analysis: &Analysis, increment: &mut dyn FnMut(&[RowLabel], usize)) {
         let Some((key, version)) = self.api else {
-            return raise(&[MESSAGES, Text("Requests with an unreadable header")], 2);
+            increment(&[MESSAGES, Text("Requests with an unreadable header")], 2);
+            return;
         };
         let api = RowLabel::api(key);
-        raise(&[MESSAGES, api, RowLabel::version(key, version), Text("Requests")], 4);
+        increment(&[MESSAGES, api, RowLabel::version(key, version), Text("Requests")], 4);
         let Some(broker) = self.broker.map(RowLabel::broker) else {
             return;
         };
-        raise(&[BROKERS, broker, api], 3);
-        self.findings(analysis, &mut |rule, times| {
-            for (_, label) in OF_BROKERS.into_iter().filter(|(name, _)| *name == rule.name) {
-                (0..times).for_each(|_| raise(&[BROKERS, broker, api, label], 1));
+        increment(&[BROKERS, broker, api], 3);
+        self.visit_findings(analysis, &mut |rule| {
+            for (name, label) in PER_BROKER_RULES {
+                if name == rule.name {
+                    increment(&[BROKERS, broker, api, label], 1);
+                }
             }
         });
     }
 
-    fn count_response(&self, raise: &mut dyn FnMut(&[RowLabel], usize)) {
+    fn count_response(&self, increment: &mut dyn FnMut(&[RowLabel], usize)) {
         let Some((key, version)) = self.api else {
-            return raise(&[MESSAGES, Text("Responses without request")], 2);
+            increment(&[MESSAGES, Text("Responses without request")], 2);
+            return;
         };
         let api = RowLabel::api(key);
-        let refused = self.error.filter(|code| *code != 0).map(RowLabel::error);
-        raise(&[MESSAGES, api, RowLabel::version(key, version), Text("Responses")], 4);
+        let rejection = self.error.filter(|code| *code != 0).map(RowLabel::error);
+        increment(&[MESSAGES, api, RowLabel::version(key, version), Text("Responses")], 4);
         for code in self.errors.into_iter().filter(|code| *code != 0) {
-            raise(&[ERRORS, RowLabel::error(code), api], 3);
+            increment(&[ERRORS, RowLabel::error(code), api], 3);
         }
         let Some(broker) = self.broker.map(RowLabel::broker) else {
             return;
         };
-        match refused {
-            // A timeout of the controller does not count as a refusal.
+        match rejection {
+            // A timeout of the controller does not count as a rejection.
             Some(error) if self.error == Some(REQUEST_TIMED_OUT) => {
-                raise(&[BROKERS, broker, api, Text("Timed out"), error], 2);
+                increment(&[BROKERS, broker, api, Text("Timed out"), error], 2);
             }
-            Some(error) => raise(&[BROKERS, broker, api, Text("Rejected"), error], 2),
-            None if self.error.is_some() => raise(&[BROKERS, broker, api, Text("Accepted")], 1),
+            Some(error) => increment(&[BROKERS, broker, api, Text("Rejected"), error], 2),
+            None if self.error.is_some() => increment(&[BROKERS, broker, api, Text("Accepted")], 1),
             None => {}
         }
-        if self.is_fenced && refused.is_none() {
-            raise(&[BROKERS, broker, api, Text("Fenced")], 1);
+        if self.is_fenced && rejection.is_none() {
+            increment(&[BROKERS, broker, api, Text("Fenced")], 1);
         }
     }
 
-    /// Calls `each` for each rule with findings, and their number.
-    fn findings(&self, analysis: &Analysis, each: &mut dyn FnMut(&ExpertInfo, u16)) {
-        let faults = fault::FAULT_EXPERT_INFOS
-            .iter()
-            .zip(self.faults)
-            .filter(|(_, times)| *times > 0);
-        faults.for_each(|(rule, times)| each(rule, times));
-        let found = self.id.map(|id| analysis.journal.findings_of(id)).unwrap_or_default();
-        found.iter().for_each(|finding| each(finding.rule, 1));
+    /// Calls `visit` once for each fault and each finding in the PDU.
+    fn visit_findings(&self, analysis: &Analysis, visit: &mut dyn FnMut(&ExpertInfo)) {
+        for (info, count) in fault::FAULT_EXPERT_INFOS.iter().zip(self.faults) {
+            for _ in 0..count {
+                visit(info);
+            }
+        }
+        if let Some(id) = self.id {
+            for finding in analysis.journal.findings_of(id) {
+                visit(finding.rule);
+            }
+        }
     }
 }
 
 /// The severity as in Wireshark's Expert Information window.
-fn severity(severity: Severity) -> RowLabel {
+fn severity_label(severity: Severity) -> RowLabel {
     Text(match severity {
         Severity::Chat => "Chat",
         Severity::Note => "Note",
@@ -346,17 +372,17 @@ impl RowPath {
 
 /// Counts the requests without response.
 ///
-/// In a single pass, the response to a request is still unknown when the request is counted, and the filter may exclude the
-/// response. Therefore, a request is first counted as unanswered, and subtracted when its response arrives.
+/// In a single pass, the response to a request is still unknown when the request is counted, and the filter may exclude
+/// the response. Therefore, a request is first counted as unanswered, and subtracted when its response arrives.
 #[derive(Debug, Default)]
 pub(crate) struct UnansweredRequests {
     requests: HashSet<PduId>,
-    /// Those on connections without any captured data from the server.
+    /// The requests on connections whose server side has not been captured so far.
     one_sided: HashMap<ConnectionId, Vec<CountedRequest>>,
     counts: HashMap<RowPath, u32>,
 }
 
-/// What determines the rows of a request: its API and the broker that it names.
+/// The data that determines the rows of a request: its API key and the broker that it names.
 #[derive(Clone, Copy, Debug)]
 struct CountedRequest {
     key: i16,
@@ -364,24 +390,25 @@ struct CountedRequest {
 }
 
 impl CountedRequest {
-    /// The same data for a request and its response.
-    fn of(tally: &PduStats) -> Option<CountedRequest> {
+    /// Works for both a request and its response. Returns `None` if the API is unknown.
+    fn new(stats: &PduStats) -> Option<CountedRequest> {
         Some(CountedRequest {
-            key: tally.api?.0,
-            broker: tally.broker,
+            key: stats.api?.0,
+            broker: stats.broker,
         })
     }
 
     /// The rows that count unanswered requests like this one.
     fn rows(self, is_one_sided: bool) -> impl Iterator<Item = RowPath> {
-        let (root, of_broker) = match is_one_sided {
-            true => (ONE_SIDED, Text("Server side not captured")),
-            false => (UNANSWERED, Text("Without response")),
+        let (root, broker_label) = if is_one_sided {
+            (ONE_SIDED, Text("Server side not captured"))
+        } else {
+            (UNANSWERED, Text("Without response"))
         };
         let api = RowLabel::api(self.key);
         let broker = self
             .broker
-            .map(|broker| RowPath::new(&[BROKERS, RowLabel::broker(broker), api, of_broker]));
+            .map(|broker| RowPath::new(&[BROKERS, RowLabel::broker(broker), api, broker_label]));
         [Some(RowPath::new(&[root])), Some(RowPath::new(&[root, api])), broker]
             .into_iter()
             .flatten()
@@ -389,52 +416,71 @@ impl CountedRequest {
 }
 
 impl UnansweredRequests {
-    /// Counts a request. Calls `show` for each changed row with its new value.
-    pub(crate) fn on_request(&mut self, tally: &PduStats, analysis: &Analysis, show: &mut dyn FnMut(&[RowLabel], u32)) {
-        let is_request = tally.direction == Direction::Request && tally.nature == PduKind::Message && !tally.is_one_way;
-        let Some((id, asked)) = tally.id.filter(|_| is_request).zip(CountedRequest::of(tally)) else {
+    /// Counts a request. Calls `set_row` with the new value of each row that the request belongs to.
+    pub(crate) fn on_request(
+        &mut self,
+        stats: &PduStats,
+        analysis: &Analysis,
+        set_row: &mut dyn FnMut(&[RowLabel], u32),
+    ) {
+        if stats.direction != Direction::Request || stats.kind != PduKind::Message || stats.expects_no_response {
+            return;
+        }
+        let (Some(id), Some(request)) = (stats.id, CountedRequest::new(stats)) else {
             return;
         };
-        let is_one_sided = analysis.state.connection(tally.connection).is_one_sided();
+        let is_one_sided = analysis.state.connection(stats.connection).is_one_sided();
         if !is_one_sided {
-            self.hear(tally.connection, show);
+            self.on_server_data(stats.connection, set_row);
         }
-        match analysis.state.pdus.partner_id(id) {
-            None if self.requests.insert(id) => {
-                if is_one_sided {
-                    self.one_sided.entry(tally.connection).or_default().push(asked);
-                }
-                self.show(asked, is_one_sided, 1, show);
+
+        let has_response = analysis.state.pdus.partner_id(id).is_some();
+        let mut change = 0;
+        if has_response {
+            let was_counted = self.requests.remove(&id);
+            if was_counted {
+                change = -1;
             }
-            Some(_) if self.requests.remove(&id) => self.show(asked, is_one_sided, -1, show),
-            _ => self.show(asked, is_one_sided, 0, show),
+        } else if self.requests.insert(id) {
+            change = 1;
+            if is_one_sided {
+                self.one_sided.entry(stats.connection).or_default().push(request);
+            }
         }
+        self.update_rows(request, is_one_sided, change, set_row);
     }
 
-    /// Processes any response, even if it is not counted itself. Calls `show` as [`ask`](Unanswered::ask) does.
-    pub(crate) fn on_response(&mut self, tally: &PduStats, show: &mut dyn FnMut(&[RowLabel], u32)) {
-        let Some(((request, _), asked)) = tally.answers.zip(CountedRequest::of(tally)) else {
+    /// Processes any response, even one that the filter excludes. Calls `set_row` with the new value of each changed
+    /// row.
+    pub(crate) fn on_response(&mut self, stats: &PduStats, set_row: &mut dyn FnMut(&[RowLabel], u32)) {
+        let (Some(matched), Some(request)) = (stats.request, CountedRequest::new(stats)) else {
             return;
         };
-        self.hear(tally.connection, show);
-        if self.requests.remove(&request) {
-            self.show(asked, false, -1, show);
+        self.on_server_data(stats.connection, set_row);
+        if self.requests.remove(&matched.id) {
+            self.update_rows(request, false, -1, set_row);
         }
     }
 
-    /// Data from the server was captured, so requests on this connection can count as unanswered.
-    fn hear(&mut self, connection: ConnectionId, show: &mut dyn FnMut(&[RowLabel], u32)) {
-        for asked in self.one_sided.remove(&connection).into_iter().flatten() {
-            self.show(asked, true, -1, show);
-            self.show(asked, false, 1, show);
+    /// Records that the server's side of a connection was captured, so that its requests can count as unanswered.
+    fn on_server_data(&mut self, connection: ConnectionId, set_row: &mut dyn FnMut(&[RowLabel], u32)) {
+        for request in self.one_sided.remove(&connection).unwrap_or_default() {
+            self.update_rows(request, true, -1, set_row);
+            self.update_rows(request, false, 1, set_row);
         }
     }
 
-    fn show(&mut self, asked: CountedRequest, is_one_sided: bool, change: i32, show: &mut dyn FnMut(&[RowLabel], u32)) {
-        for row in asked.rows(is_one_sided) {
+    fn update_rows(
+        &mut self,
+        request: CountedRequest,
+        is_one_sided: bool,
+        change: i32,
+        set_row: &mut dyn FnMut(&[RowLabel], u32),
+    ) {
+        for row in request.rows(is_one_sided) {
             let count = self.counts.entry(row).or_default();
             *count = count.saturating_add_signed(change);
-            show(row.path(), *count);
+            set_row(row.path(), *count);
         }
     }
 }
@@ -471,7 +517,7 @@ mod tests {
         }
 
         /// Dissects a message, to which the size prefix is added. A response also updates the unanswered requests.
-        fn say(&mut self, sender: Side, message: &[&[u8]]) -> PduStats {
+        fn send(&mut self, sender: Side, message: &[&[u8]]) -> PduStats {
             self.frame += 1;
             let message = message.concat();
             let bytes = [&(message.len() as u32).to_be_bytes(), &message[..]].concat();
@@ -490,38 +536,38 @@ mod tests {
             };
             let mut tape = Tape::new();
             let summary = self.analysis.dissect(&pdu, Pass::First, &mut tape);
-            let tally = PduStats::new(&summary, self.connection, &bytes, &tape, &self.analysis);
+            let stats = PduStats::new(&summary, self.connection, &bytes, &tape, &self.analysis);
             let TestConnection { tree, unanswered, .. } = self;
-            unanswered.on_response(&tally, &mut |path, count| _ = tree.insert(written(path), count));
-            tally
+            unanswered.on_response(&stats, &mut |path, count| _ = tree.insert(path_text(path), count));
+            stats
         }
 
         fn heartbeat(&mut self, id: u8, broker: u8) -> PduStats {
             let header = [0, 63, 0, 1, 0, 0, 0, id, 0, 1, b'c', 0];
-            self.say(Side::A, &[&header, &[0, 0, 0, broker], &[0; 16], &[0, 0], &[0]])
+            self.send(Side::A, &[&header, &[0, 0, 0, broker], &[0; 16], &[0, 0], &[0]])
         }
 
-        fn beaten(&mut self, id: u8, error: u8, is_fenced: bool) -> PduStats {
-            self.say(
+        fn heartbeat_response(&mut self, id: u8, error: u8, is_fenced: bool) -> PduStats {
+            self.send(
                 Side::B,
                 &[&[0, 0, 0, id, 0], &[0; 4], &[0, error], &[0, is_fenced.into(), 0], &[0]],
             )
         }
 
-        fn count(&mut self, tally: &PduStats) {
+        fn count(&mut self, stats: &PduStats) {
             let TestConnection {
                 analysis,
                 tree,
                 unanswered,
                 ..
             } = self;
-            tally.count(analysis, &mut |path, raised| {
-                for depth in path.len() - raised..path.len() {
-                    *tree.entry(written(&path[..=depth])).or_default() += 1;
+            stats.count(analysis, &mut |path, incremented| {
+                for depth in path.len() - incremented..path.len() {
+                    *tree.entry(path_text(&path[..=depth])).or_default() += 1;
                 }
             });
-            unanswered.on_request(tally, analysis, &mut |path, count| {
-                _ = tree.insert(written(path), count)
+            unanswered.on_request(stats, analysis, &mut |path, count| {
+                tree.insert(path_text(path), count);
             });
         }
 
@@ -535,23 +581,25 @@ mod tests {
         }
     }
 
-    fn written(path: &[RowLabel]) -> String {
+    fn path_text(path: &[RowLabel]) -> String {
         path.iter().map(RowLabel::to_string).collect::<Vec<_>>().join("/")
     }
 
     #[test]
-    fn a_request_and_its_answer_count_by_api_and_by_broker() {
-        let mut talk = TestConnection::new();
-        let said = [
-            talk.heartbeat(1, 3),
-            talk.beaten(1, 0, true),
-            talk.heartbeat(2, 3),
-            talk.beaten(2, 77, false),
+    fn a_request_and_its_response_count_by_api_and_by_broker() {
+        let mut peer = TestConnection::new();
+        let pdus = [
+            peer.heartbeat(1, 3),
+            peer.heartbeat_response(1, 0, true),
+            peer.heartbeat(2, 3),
+            peer.heartbeat_response(2, 77, false),
         ];
-        said.iter().for_each(|tally| talk.count(tally));
-        assert_eq!(said[1].response_to(), Some((63, Timestamp(1000))));
+        for stats in &pdus {
+            peer.count(stats);
+        }
+        assert_eq!(pdus[1].response_to(), Some((63, Timestamp(1000))));
         assert_eq!(
-            talk.rows(MESSAGES),
+            peer.rows(MESSAGES),
             [
                 "Messages 4",
                 "Messages/BrokerHeartbeat 4",
@@ -561,7 +609,7 @@ mod tests {
             ]
         );
         assert_eq!(
-            talk.rows(ERRORS),
+            peer.rows(ERRORS),
             [
                 "Errors 1",
                 "Errors/STALE_BROKER_EPOCH (77) 1",
@@ -569,35 +617,35 @@ mod tests {
             ]
         );
         assert_eq!(
-            talk.rows(BROKERS),
+            peer.rows(BROKERS),
             [
                 "Brokers 2",
                 "Brokers/Broker 3 2",
                 "Brokers/Broker 3/BrokerHeartbeat 2",
                 "Brokers/Broker 3/BrokerHeartbeat/Accepted 1",
                 "Brokers/Broker 3/BrokerHeartbeat/Fenced 1",
-                "Brokers/Broker 3/BrokerHeartbeat/Refused 1",
-                "Brokers/Broker 3/BrokerHeartbeat/Refused/STALE_BROKER_EPOCH (77) 1",
+                "Brokers/Broker 3/BrokerHeartbeat/Rejected 1",
+                "Brokers/Broker 3/BrokerHeartbeat/Rejected/STALE_BROKER_EPOCH (77) 1",
                 "Brokers/Broker 3/BrokerHeartbeat/Without response 0",
             ]
         );
         assert!(
-            talk.rows(FINDINGS)
+            peer.rows(FINDINGS)
                 .contains(&"Findings/Error/Broker epoch is unknown to the controller 1".to_owned())
         );
     }
 
     #[test]
     fn each_error_counts_once_per_response() {
-        let mut talk = TestConnection::new();
+        let mut peer = TestConnection::new();
         // DeleteTopics v0 with three topics. Two have the same error.
-        talk.say(Side::A, &[&[0, 20, 0, 0, 0, 0, 0, 1, 0, 1, b'c'], &[0; 8]]);
-        let refused = |topic: u8, error: u8| [0, 1, topic, 0, error];
-        let topics = [refused(b'a', 41), refused(b'b', 0), refused(b'c', 41)].concat();
-        let told = talk.say(Side::B, &[&[0, 0, 0, 1], &[0, 0, 0, 3], &topics]);
-        talk.count(&told);
+        peer.send(Side::A, &[&[0, 20, 0, 0, 0, 0, 0, 1, 0, 1, b'c'], &[0; 8]]);
+        let topic_result = |topic: u8, error: u8| [0, 1, topic, 0, error];
+        let topics = [topic_result(b'a', 41), topic_result(b'b', 0), topic_result(b'c', 41)].concat();
+        let response = peer.send(Side::B, &[&[0, 0, 0, 1], &[0, 0, 0, 3], &topics]);
+        peer.count(&response);
         assert_eq!(
-            talk.rows(ERRORS),
+            peer.rows(ERRORS),
             [
                 "Errors 1",
                 "Errors/NOT_CONTROLLER (41) 1",
@@ -608,28 +656,30 @@ mod tests {
 
     #[test]
     fn a_producer_that_wants_no_response_does_not_wait_for_one() {
-        let mut talk = TestConnection::new();
+        let mut peer = TestConnection::new();
         // Produce v3 without topics, from client c.
         let produce =
             |id: u8, acks: [u8; 2]| [&[0, 0, 0, 3, 0, 0, 0, id, 0, 1, b'c', 0xff, 0xff][..], &acks, &[0; 8]].concat();
-        let wanted = talk.say(Side::A, &[&produce(1, [0xff, 0xff])]);
-        let unwanted = talk.say(Side::A, &[&produce(2, [0, 0])]);
-        [wanted, unwanted].iter().for_each(|tally| talk.count(tally));
+        let acks_all = peer.send(Side::A, &[&produce(1, [0xff, 0xff])]);
+        let acks_zero = peer.send(Side::A, &[&produce(2, [0, 0])]);
+        peer.count(&acks_all);
+        peer.count(&acks_zero);
         assert_eq!(
-            talk.rows(UNANSWERED),
+            peer.rows(UNANSWERED),
             ["Requests without response 1", "Requests without response/Produce 1"]
         );
         assert_eq!(
-            [1, 2].map(|id| talk.analysis.state.connection(talk.connection).exchanges.contains(id)),
+            [1, 2].map(|id| peer.analysis.state.connection(peer.connection).exchanges.contains(id)),
             [true, false]
         );
     }
 
     #[test]
-    fn a_long_poll_is_told_apart_from_the_time_of_the_server() {
-        let mut talk = TestConnection::new();
-        // Fetch v0 that lets the server wait for a millisecond, which is a thousand frames here. The answer takes one.
-        talk.say(
+    fn a_long_poll_is_separate_from_the_server_time() {
+        let mut peer = TestConnection::new();
+        // Fetch v0 that lets the server wait for a millisecond, which is a thousand frames here. The response takes
+        // one.
+        peer.send(
             Side::A,
             &[
                 &[0, 1, 0, 0, 0, 0, 0, 1, 0, 1, b'c'],
@@ -638,82 +688,83 @@ mod tests {
                 &[0; 8],
             ],
         );
-        let answer = talk.say(Side::B, &[&[0, 0, 0, 1], &[0; 4]]);
-        assert_eq!([answer.response_time().0, answer.long_poll_time().0], [1000, 1000]);
-        let heartbeat = [talk.heartbeat(2, 3), talk.beaten(2, 0, false)][1];
+        let response = peer.send(Side::B, &[&[0, 0, 0, 1], &[0; 4]]);
+        assert_eq!([response.response_time().0, response.long_poll_time().0], [1000, 1000]);
+        let heartbeat = [peer.heartbeat(2, 3), peer.heartbeat_response(2, 0, false)][1];
         assert_eq!([heartbeat.response_time().0, heartbeat.long_poll_time().0], [1000, 0]);
     }
 
-    const NO_BEAT_WAITS: [&str; 2] = [
+    const NONE_PENDING: [&str; 2] = [
         "Requests without response 0",
         "Requests without response/BrokerHeartbeat 0",
     ];
-    const A_BEAT_WAITS: [&str; 2] = [
+    const ONE_PENDING: [&str; 2] = [
         "Requests without response 1",
         "Requests without response/BrokerHeartbeat 1",
     ];
 
     #[test]
-    fn a_filtered_response_still_answers_its_request() {
-        let mut talk = TestConnection::new();
-        let asked = talk.heartbeat(1, 3);
-        talk.count(&asked);
-        assert_eq!(talk.rows(UNANSWERED), A_BEAT_WAITS);
-        talk.beaten(1, 0, false);
-        assert_eq!(talk.rows(UNANSWERED), NO_BEAT_WAITS);
+    fn a_filtered_response_still_completes_its_request() {
+        let mut peer = TestConnection::new();
+        let request = peer.heartbeat(1, 3);
+        peer.count(&request);
+        assert_eq!(peer.rows(UNANSWERED), ONE_PENDING);
+        peer.heartbeat_response(1, 0, false);
+        assert_eq!(peer.rows(UNANSWERED), NONE_PENDING);
         // In a second pass, the response is known.
-        talk.count(&asked);
-        assert_eq!(talk.rows(UNANSWERED), NO_BEAT_WAITS);
+        peer.count(&request);
+        assert_eq!(peer.rows(UNANSWERED), NONE_PENDING);
     }
 
     #[test]
     fn requests_without_captured_server_are_counted_separately() {
-        let mut talk = TestConnection::new();
-        talk.analysis.state.connection_mut(talk.connection).gaps.has_frames = true;
-        let asked = talk.heartbeat(1, 3);
-        talk.count(&asked);
+        let mut peer = TestConnection::new();
+        peer.analysis.state.connection_mut(peer.connection).gaps.has_frames = true;
+        let request = peer.heartbeat(1, 3);
+        peer.count(&request);
         let one_sided =
             |count| ["", "/BrokerHeartbeat"].map(|api| format!("Requests, server side not captured{api} {count}"));
         assert_eq!(
-            (talk.rows(UNANSWERED), talk.rows(ONE_SIDED)),
+            (peer.rows(UNANSWERED), peer.rows(ONE_SIDED)),
             (vec![], one_sided(1).to_vec())
         );
-        talk.analysis.state.connection_mut(talk.connection).gaps.captured_sides[Side::B as usize] = true;
-        let asked = talk.heartbeat(2, 3);
-        talk.count(&asked);
-        let two_wait = A_BEAT_WAITS.map(|row| row.replace(" 1", " 2"));
+        peer.analysis.state.connection_mut(peer.connection).gaps.captured_sides[Side::B as usize] = true;
+        let request = peer.heartbeat(2, 3);
+        peer.count(&request);
+        let two_pending = ONE_PENDING.map(|row| row.replace(" 1", " 2"));
         assert_eq!(
-            (talk.rows(UNANSWERED), talk.rows(ONE_SIDED)),
-            (two_wait.to_vec(), one_sided(0).to_vec())
+            (peer.rows(UNANSWERED), peer.rows(ONE_SIDED)),
+            (two_pending.to_vec(), one_sided(0).to_vec())
         );
     }
 
     #[test]
     fn a_response_without_counted_request_changes_nothing() {
-        let mut talk = TestConnection::new();
-        let counted = talk.heartbeat(1, 3);
-        talk.count(&counted);
-        talk.heartbeat(2, 3);
-        let answer = talk.beaten(2, 0, false);
-        talk.count(&answer);
-        assert_eq!(talk.rows(UNANSWERED), A_BEAT_WAITS);
+        let mut peer = TestConnection::new();
+        let counted = peer.heartbeat(1, 3);
+        peer.count(&counted);
+        peer.heartbeat(2, 3);
+        let response = peer.heartbeat_response(2, 0, false);
+        peer.count(&response);
+        assert_eq!(peer.rows(UNANSWERED), ONE_PENDING);
     }
 
     #[test]
     fn a_waiting_request_can_be_counted_twice() {
-        let mut talk = TestConnection::new();
-        let asked = talk.heartbeat(1, 3);
-        (0..2).for_each(|_| talk.count(&asked));
-        assert_eq!(talk.rows(UNANSWERED), A_BEAT_WAITS);
+        let mut peer = TestConnection::new();
+        let request = peer.heartbeat(1, 3);
+        peer.count(&request);
+        peer.count(&request);
+        assert_eq!(peer.rows(UNANSWERED), ONE_PENDING);
     }
 
     #[test]
     fn a_response_without_request_has_no_api() {
-        let mut talk = TestConnection::new();
-        let stray = talk.beaten(9, 0, false);
-        talk.count(&stray);
+        let mut peer = TestConnection::new();
+        let stray = peer.heartbeat_response(9, 0, false);
+        peer.count(&stray);
         assert_eq!(
-            talk.rows(MESSAGES),
+            peer.rows(MESSAGES),
             ["Messages 1", "Messages/Responses without request 1"]
         );
     }
@@ -741,7 +792,7 @@ mod tests {
             .collect();
         assert!(ROOTS.iter().all(|root| !names.contains(&root.to_string())));
         assert!(
-            OF_BROKERS.iter().all(|(name, _)| names.contains(*name)),
+            PER_BROKER_RULES.iter().all(|(name, _)| names.contains(*name)),
             "a rule of this name is missing"
         );
     }

@@ -1,4 +1,5 @@
-//! Who listens to the packets: the tables, the story, and the report as a whole. Each has a display filter of its own.
+//! The consumers of dissected PDUs, which Wireshark calls taps: the tables, and the report in its various forms. Each
+//! tap has its own display filter, and is identified by an index.
 
 use super::events::EventLog;
 use super::rows::TableSection;
@@ -8,46 +9,50 @@ use super::tables::table::Table;
 use super::{DetailCollectors, Report, diagnosis_table};
 use crate::analysis::Analysis;
 
-/// The number of the story. The tables come before it.
+/// The index of the text report. The indexes before it are those of the tables.
 pub const REPORT_TAP: usize = TABLES.len();
-/// The number of the whole history, which is no table.
+/// The index of the complete list of events.
 pub(crate) const EVENTS_TAP: usize = REPORT_TAP + 1;
-/// The number of the whole report. All behind it have the whole report, too.
+/// The index of the JSON report. This tap and all later ones collect the full report, with tables, evidence and
+/// timeline.
 pub(crate) const JSON_TAP: usize = EVENTS_TAP + 1;
-/// The number of the page.
+/// The index of the HTML report.
 pub(crate) const HTML_TAP: usize = JSON_TAP + 1;
-/// The number of the window *What is wrong?*
+/// The index of Wireshark's *Diagnosis* window.
 pub(crate) const DIAGNOSIS_TAP: usize = HTML_TAP + 1;
 
-/// What a listener has counted.
+/// The data that one table or report has collected.
 pub struct Tap {
     selection: Selection,
     /// `None` for a table, which has no events.
     events: Option<EventLog>,
     tables: Vec<Box<dyn Table>>,
-    /// Only the whole report has them.
+    /// `None` unless the tap collects the full report.
     details: Option<DetailCollectors>,
 }
 
 impl Tap {
-    /// The listener with this number, before it has counted anything.
-    pub fn new(number: usize) -> Tap {
-        let tables = TABLES
-            .iter()
-            .enumerate()
-            .filter(|(of, _)| *of == number || number >= JSON_TAP);
-        let history = (number >= REPORT_TAP).then(EventLog::default);
-        let tables = tables.map(|(_, new)| new()).collect();
-        let pictures = (number >= JSON_TAP).then(DetailCollectors::default);
-        Tap {
+    /// Creates the tap with this index.
+    pub fn new(index: usize) -> Tap {
+        let mut tap = Tap {
             selection: Selection::default(),
-            events: history,
-            tables,
-            details: pictures,
+            events: None,
+            tables: Vec::new(),
+            details: None,
+        };
+        if let Some(new_table) = TABLES.get(index) {
+            tap.tables.push(new_table());
+            return tap;
         }
+        tap.events = Some(EventLog::default());
+        if index >= JSON_TAP {
+            tap.tables = TABLES.iter().map(|new_table| new_table()).collect();
+            tap.details = Some(DetailCollectors::default());
+        }
+        tap
     }
 
-    /// The whole report, for a host that has no filter and passes each PDU once.
+    /// Creates a tap for the full report, for a host that has no display filter and passes each PDU once.
     pub fn unfiltered() -> Tap {
         Tap {
             selection: Selection::all(),
@@ -55,40 +60,42 @@ impl Tap {
         }
     }
 
-    /// Its name in `-z kraft,NAME` and its title, if it is a table or the story.
+    /// The name in `-z kraft,NAME` and the title. Only meaningful for a table and for [`REPORT_TAP`].
     pub fn names(&self) -> (&'static str, &'static str) {
-        self.tables
-            .first()
-            .map_or(("report", "Kafka KRaft Report"), |table| table.names())
-    }
-
-    /// Counts a PDU, unless it has.
-    pub(crate) fn add_pdu(&mut self, seen: &TappedPdu, analysis: &Analysis) {
-        if self.selection.add(seen) {
-            self.events
-                .iter_mut()
-                .for_each(|history| history.add_pdu(seen, analysis));
-            self.tables
-                .iter_mut()
-                .filter(|_| !seen.is_stray)
-                .for_each(|table| table.add_pdu(seen, analysis));
-            if let Some(DetailCollectors {
-                evidence: outlines,
-                timeline: chronicle,
-            }) = self.details.as_mut().filter(|_| !seen.is_stray)
-            {
-                outlines.add_pdu(seen, analysis);
-                chronicle.add_pdu(seen, &self.selection, &analysis.state);
-            }
+        match self.tables.first() {
+            Some(table) => (table.name(), table.title()),
+            None => ("report", "Kafka KRaft Report"),
         }
     }
 
-    /// Counts the findings about the connection in a frame.
+    /// Adds a PDU that has passed the filter. Adding it again has no effect.
+    pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        let is_new = self.selection.add(pdu);
+        if !is_new {
+            return;
+        }
+        if let Some(events) = &mut self.events {
+            events.add_pdu(pdu, analysis);
+        }
+        if pdu.is_stray {
+            return;
+        }
+
+        for table in &mut self.tables {
+            table.add_pdu(pdu, analysis);
+        }
+        if let Some(details) = &mut self.details {
+            details.evidence.add_pdu(pdu, analysis);
+            details.timeline.add_pdu(pdu, &self.selection, &analysis.state);
+        }
+    }
+
+    /// Adds a frame that has passed the filter and has findings about its connection.
     pub(crate) fn add_frame(&mut self, frame: u32) {
         self.selection.add_frame(frame);
     }
 
-    /// The report of what it has counted, with its tables.
+    /// Builds the report for the PDUs so far.
     pub fn report(&mut self, analysis: &Analysis) -> Report {
         let events = self.events.get_or_insert_default().events(analysis, &self.selection);
         Report::new(
@@ -100,7 +107,7 @@ impl Tap {
         )
     }
 
-    /// The same for the last time. The report can then use the memory of the history.
+    /// Like [`report`](Tap::report), but frees the event log first, so that the report can reuse its memory.
     #[cfg(feature = "plugin")]
     pub(crate) fn into_report(mut self, analysis: &Analysis) -> Report {
         let events = self.events.unwrap_or_default().events(analysis, &self.selection);
@@ -113,7 +120,7 @@ impl Tap {
         )
     }
 
-    /// What it shows, if it is a table or the story.
+    /// Renders the tap for Wireshark's statistics window. Only meaningful for a table and for [`REPORT_TAP`].
     pub fn sections(&mut self, analysis: &Analysis) -> Vec<TableSection> {
         match self.tables.first_mut() {
             Some(table) => table.sections(analysis, &self.selection),
@@ -122,7 +129,7 @@ impl Tap {
     }
 }
 
-/// The open listeners, and the packet that is being dissected.
+/// The open taps, and the PDUs of the packet that is being dissected.
 #[derive(Default)]
 pub struct Taps {
     open: [Option<Tap>; DIAGNOSIS_TAP + 1],
@@ -130,41 +137,43 @@ pub struct Taps {
 }
 
 impl Taps {
-    /// A new packet is being dissected.
+    /// Starts a new packet.
     pub fn begin_packet(&mut self) {
         self.pdus.clear();
     }
 
-    /// Adds a PDU of the current packet. A response counts if its request has, whatever a filter says of it.
-    pub fn add_pdu(&mut self, seen: TappedPdu, analysis: &Analysis) {
-        let waiting = self
-            .open
-            .iter_mut()
-            .flatten()
-            .filter(|it| seen.request.is_some_and(|request| it.selection.contains(request)));
-        waiting.for_each(|listener| listener.add_pdu(&seen, analysis));
-        self.pdus.push(seen);
+    /// Adds a PDU of the current packet. A tap that has a request also gets its response, whatever its filter says.
+    pub fn add_pdu(&mut self, pdu: TappedPdu, analysis: &Analysis) {
+        if let Some(request) = pdu.request {
+            for tap in self.open.iter_mut().flatten() {
+                if tap.selection.contains(request) {
+                    tap.add_pdu(&pdu, analysis);
+                }
+            }
+        }
+        self.pdus.push(pdu);
     }
 
-    /// The current packet passes the filter of a listener.
-    pub fn on_filter_match(&mut self, number: usize, frame: u32, analysis: &Analysis) {
-        let listener = self.open[number].get_or_insert_with(|| Tap::new(number));
-        self.pdus
-            .iter()
-            .filter(|seen| seen.frame_ref.frame == frame)
-            .for_each(|seen| listener.add_pdu(seen, analysis));
+    /// Passes the PDUs of the current packet to the tap whose filter it has matched. This opens the tap if necessary.
+    pub fn on_filter_match(&mut self, index: usize, frame: u32, analysis: &Analysis) {
+        let tap = self.open[index].get_or_insert_with(|| Tap::new(index));
+        for pdu in &self.pdus {
+            if pdu.frame_ref.frame == frame {
+                tap.add_pdu(pdu, analysis);
+            }
+        }
         if !analysis.journal.findings_in(frame).is_empty() {
-            listener.add_frame(frame);
+            tap.add_frame(frame);
         }
     }
 
-    /// A listener, if a packet has passed its filter.
-    pub fn get_mut(&mut self, number: usize) -> Option<&mut Tap> {
-        self.open[number].as_mut()
+    /// The tap with this index. Returns `None` if no packet has matched its filter.
+    pub fn get_mut(&mut self, index: usize) -> Option<&mut Tap> {
+        self.open[index].as_mut()
     }
 
-    /// Closes a listener, and returns what it has counted.
-    pub(crate) fn close(&mut self, number: usize) -> Option<Tap> {
-        self.open[number].take()
+    /// Closes a tap and returns it. Returns `None` if it was not open.
+    pub(crate) fn close(&mut self, index: usize) -> Option<Tap> {
+        self.open[index].take()
     }
 }

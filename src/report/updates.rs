@@ -1,131 +1,147 @@
-//! Tells troubles as they begin and end, while a capture is still running.
+//! Reports problems as they start and are resolved, while a capture is still running.
 
 use foldhash::{HashMap, HashSet};
 
 use super::entry::{Entry, ExplainedProblem};
 use super::selection::Selection;
-use super::verdict::{by_cause, concluded, keep_what_tells_most, sorted};
+use super::verdict;
 use crate::analysis::Analysis;
 use crate::bytes::time::Timestamp;
 use crate::state::State;
 
-/// A trouble has begun or ended.
+/// A notification that a problem has started or was resolved.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProblemUpdate {
-    /// The trouble.
+    /// The problem.
     pub problem: Entry,
-    /// When it has ended, if that is the news. Its beginning was told before.
+    /// When the problem was resolved, or `None` if it has started. Each resolution follows an update for the start.
     pub resolved_at: Option<Timestamp>,
 }
 
-/// What was told so far.
-#[derive(Debug, Default)]
-pub(crate) struct ProblemTracker {
-    /// The troubles whose end was not told yet, by cause, as they were last seen.
-    open: HashMap<u64, Entry>,
-    /// The last frame at that time.
-    frame: u32,
+impl ProblemUpdate {
+    fn started(problem: Entry) -> ProblemUpdate {
+        ProblemUpdate {
+            problem,
+            resolved_at: None,
+        }
+    }
+
+    fn resolved(problem: Entry, time: Timestamp) -> ProblemUpdate {
+        ProblemUpdate {
+            problem,
+            resolved_at: Some(time),
+        }
+    }
+
+    /// The time by which updates are sorted. A resolution never comes before its start.
+    fn time(&self) -> Timestamp {
+        let started_at = self.problem.first_time;
+        self.resolved_at
+            .map_or(started_at, |resolved_at| resolved_at.max(started_at))
+    }
 }
 
-/// The causes that go on, each with the frame in which it began.
+/// Remembers which problems have been reported.
+#[derive(Debug, Default)]
+pub(crate) struct ProblemTracker {
+    /// The problems that were reported as started but not as resolved, by cause key, in their latest form.
+    reported: HashMap<u64, Entry>,
+    /// The last frame at the time of the previous call.
+    last_frame: u32,
+}
+
+/// The first frame of each unresolved cause, by cause key.
 type OngoingCauses = HashMap<u64, u32>;
 
 impl ProblemTracker {
-    /// What has changed since the last call, in the order of the capture. A trouble may have begun and ended in between.
+    /// The changes since the last call, in capture order. A problem may have both started and been resolved since then.
     pub(crate) fn updates(&mut self, analysis: &Analysis) -> Vec<ProblemUpdate> {
         let state = &analysis.state;
-        let all = Selection::all();
-        let concluded = concluded(analysis, &all);
-        let [mut open, over, _] = sorted(analysis, &all, &concluded);
-        // A trouble that another one hides is not over.
-        let lasting = lasting(&open);
-        keep_what_tells_most(&mut open, &mut Vec::new(), state);
-        // What is over comes first, because the same cause may have begun again.
-        let mut news = self.tell_over(over, &lasting, state);
-        for all in by_cause(open, &mut HashSet::default()) {
-            let Some(trouble) = Entry::from_problems(&all, true, &state.names) else {
+        let selection = Selection::all();
+        let found_at_end = verdict::concluded(analysis, &selection);
+        let [mut unresolved, resolved, _] = verdict::sorted(analysis, &selection, &found_at_end);
+        // A problem that is hidden by another one is not resolved, so this comes before the filtering.
+        let ongoing = ongoing_causes(&unresolved);
+        verdict::keep_what_tells_most(&mut unresolved, &mut Vec::new(), state);
+
+        // Resolved problems come first, because the same cause may have started again.
+        let mut updates = self.report_resolved(resolved, &ongoing, state);
+        for problems in verdict::by_cause(unresolved, &mut HashSet::default()) {
+            let Some(entry) = Entry::from_problems(&problems, true, &state.names) else {
                 continue;
             };
-            if self
-                .open
-                .insert(all[0].explanation.cause_key(), trouble.clone())
-                .is_none()
-            {
-                news.push(ProblemUpdate {
-                    problem: trouble,
-                    resolved_at: None,
-                });
+            let previous = self.reported.insert(problems[0].explanation.cause_key(), entry.clone());
+            if previous.is_none() {
+                updates.push(ProblemUpdate::started(entry));
             }
         }
-        // What a rule for the end has found is simply not found any more.
-        self.open.retain(|cause, trouble| {
-            let lasts = lasting.contains_key(cause);
-            news.extend((!lasts).then(|| ProblemUpdate {
-                problem: trouble.clone(),
-                resolved_at: Some(state.now),
-            }));
-            lasts
+
+        // A problem from an end-of-capture rule is never marked as resolved. It is just no longer found.
+        self.reported.retain(|cause, entry| {
+            let is_ongoing = ongoing.contains_key(cause);
+            if !is_ongoing {
+                updates.push(ProblemUpdate::resolved(entry.clone(), state.now));
+            }
+            is_ongoing
         });
-        self.frame = state.coverage.frames;
-        news.sort_by_key(|it| {
-            it.resolved_at
-                .map_or(it.problem.first_time, |at| at.max(it.problem.first_time))
-        });
-        news
+
+        self.last_frame = state.coverage.frames;
+        updates.sort_by_key(ProblemUpdate::time);
+        updates
     }
 
-    /// The ends since the last call, each behind its beginning if that was not told yet.
-    fn tell_over(
+    /// The problems that were resolved since the last call, each preceded by its start if that was not reported yet.
+    fn report_resolved(
         &mut self,
-        mut over: Vec<ExplainedProblem>,
-        lasting: &OngoingCauses,
+        mut resolved: Vec<ExplainedProblem>,
+        ongoing: &OngoingCauses,
         state: &State,
     ) -> Vec<ProblemUpdate> {
-        let since = self.frame;
-        let mut news = Vec::new();
-        over.retain(|it| {
-            it.problem.occurrences.last.frame > since || self.open.contains_key(&it.explanation.cause_key())
+        resolved.retain(|explained| {
+            let occurred_recently = explained.problem.occurrences.last.frame > self.last_frame;
+            occurred_recently || self.reported.contains_key(&explained.explanation.cause_key())
         });
-        for all in by_cause(over, &mut HashSet::default()) {
-            let cause = all[0].explanation.cause_key();
-            let ended = all
+
+        let mut updates = Vec::new();
+        for problems in verdict::by_cause(resolved, &mut HashSet::default()) {
+            let cause = problems[0].explanation.cause_key();
+            let resolved_at = problems
                 .iter()
-                .filter_map(|it| it.problem.resolved_at)
+                .filter_map(|explained| explained.problem.resolved_at)
                 .map(|(at, _)| at)
                 .max_by_key(|at| at.frame);
-            // A cause that goes on has only ended if that was before it began again.
-            let is_between = |began: &u32| ended.is_some_and(|at| (since + 1..*began).contains(&at.frame));
-            if !lasting.get(&cause).is_none_or(is_between) {
-                continue;
+
+            // An ongoing cause counts as resolved only if that happened since the last call, and before it started
+            // again.
+            if let Some(&restart_frame) = ongoing.get(&cause) {
+                let was_interrupted =
+                    resolved_at.is_some_and(|at| self.last_frame < at.frame && at.frame < restart_frame);
+                if !was_interrupted {
+                    continue;
+                }
             }
-            let Some(trouble) = Entry::from_problems(&all, true, &state.names) else {
+
+            let Some(entry) = Entry::from_problems(&problems, true, &state.names) else {
                 continue;
             };
-            if self.open.remove(&cause).is_none() {
-                news.push(ProblemUpdate {
-                    problem: trouble.clone(),
-                    resolved_at: None,
-                });
+            let was_reported = self.reported.remove(&cause).is_some();
+            if !was_reported {
+                updates.push(ProblemUpdate::started(entry.clone()));
             }
-            news.push(ProblemUpdate {
-                problem: trouble,
-                resolved_at: Some(ended.map_or(state.now, |at| at.time)),
-            });
+            updates.push(ProblemUpdate::resolved(
+                entry,
+                resolved_at.map_or(state.now, |at| at.time),
+            ));
         }
-        news
+        updates
     }
 }
 
-fn lasting(open: &[ExplainedProblem]) -> OngoingCauses {
-    let mut lasting = OngoingCauses::default();
-    for ExplainedProblem {
-        problem: trouble,
-        explanation: said,
-        ..
-    } in open
-    {
-        let began = lasting.entry(said.cause_key()).or_insert(u32::MAX);
-        *began = trouble.occurrences.first.frame.min(*began);
+fn ongoing_causes(unresolved: &[ExplainedProblem]) -> OngoingCauses {
+    let mut ongoing = OngoingCauses::default();
+    for explained in unresolved {
+        let first_frame = ongoing.entry(explained.explanation.cause_key()).or_insert(u32::MAX);
+        *first_frame = explained.problem.occurrences.first.frame.min(*first_frame);
     }
-    lasting
+    ongoing
 }

@@ -1,4 +1,4 @@
-//! The value of a field in a message of the library.
+//! The value of a field in a [`Message`](super::message::Message).
 
 use std::fmt::{self, Display};
 
@@ -6,7 +6,7 @@ use crate::bytes::text;
 
 /// The value of a field.
 ///
-/// It can be compared with a number, a boolean or a text, as in a display filter. A text is equal to
+/// A value can be compared with a number, a boolean or a string, as in a display filter. A string is equal to
 ///
 /// - the same text, or its bytes,
 /// - a number with this name: `"NOT_CONTROLLER"`,
@@ -42,7 +42,7 @@ pub enum Value {
 }
 
 impl Value {
-    /// The number, if it is an integer.
+    /// The number, if the value is an integer.
     pub fn as_int(&self) -> Option<i64> {
         if let Value::Int { number, .. } = self {
             Some(*number)
@@ -51,12 +51,16 @@ impl Value {
         }
     }
 
-    /// The boolean, if it is one.
+    /// The boolean, if the value is one.
     pub fn as_bool(&self) -> Option<bool> {
-        if let Value::Bool(is) = self { Some(*is) } else { None }
+        if let Value::Bool(value) = self {
+            Some(*value)
+        } else {
+            None
+        }
     }
 
-    /// The number, if it is a floating point number.
+    /// The number, if the value is a floating point number.
     pub fn as_float(&self) -> Option<f64> {
         if let Value::Float(number) = self {
             Some(*number)
@@ -65,7 +69,7 @@ impl Value {
         }
     }
 
-    /// The text, if it is a text or a finding.
+    /// The string, if the value is a text or a finding.
     pub fn as_str(&self) -> Option<&str> {
         if let Value::Text(text) | Value::Finding(text) = self {
             Some(text)
@@ -74,7 +78,7 @@ impl Value {
         }
     }
 
-    /// The bytes, if it is bytes.
+    /// The bytes, if the value is a byte string.
     pub fn as_bytes(&self) -> Option<&[u8]> {
         if let Value::Bytes(bytes) = self {
             Some(bytes)
@@ -102,7 +106,7 @@ impl Display for Value {
                 name: Some(name),
             } => write!(f, "{name} ({number})"),
             Value::Int { number, name: None } => number.fmt(f),
-            Value::Bool(is) => is.fmt(f),
+            Value::Bool(value) => value.fmt(f),
             Value::Float(number) => number.fmt(f),
             Value::Text(raw) | Value::Finding(raw) => {
                 let mut visible = String::new();

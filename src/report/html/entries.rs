@@ -1,30 +1,31 @@
-//! Troubles and notes, each with the messages that show it as a sequence.
+//! The lists of problems and notes. Each entry shows its evidence as a sequence diagram.
 
 use maud::{Markup, html};
 
 use super::limits::{PageLimits, omitted_note};
 use crate::bytes::expert::Severity;
 use crate::findings::sentence::Certainty;
-use crate::report::entry::{Entry, EvidenceItem};
+use crate::report::entry::EvidenceItem;
 use crate::report::text::lines::TimeFormat;
 use crate::report::text::report::{EntryList, with_full_stop};
 
-/// The number of entries that are open at first, and of their sequences. More would push the pictures far down.
-const OPEN: usize = 5;
-const OPEN_SEQUENCES: usize = 3;
+/// The number of entries that are expanded at first. More would push the charts far down.
+const EXPANDED_ENTRIES: usize = 5;
+/// The number of entries whose sequence diagram is expanded at first.
+const EXPANDED_DIAGRAMS: usize = 3;
 
-/// The section for a list, unless that is empty.
-pub(super) fn list(list: EntryList, clock: TimeFormat, room: PageLimits) -> Markup {
-    let shown = list.entries.len().min(room.entries);
+/// The section for a list of entries. Empty if the list is.
+pub(super) fn section(list: EntryList, time_format: TimeFormat, limits: PageLimits) -> Markup {
+    let shown = list.entries.len().min(limits.entries);
     html! {
         @if !list.entries.is_empty() {
             section {
                 h2 { (list.title) }
-                @for place in 0..shown.min(OPEN) { (entry(list, place, clock, room)) }
-                @if shown > OPEN {
+                @for index in 0..shown.min(EXPANDED_ENTRIES) { (entry(list, index, time_format, limits)) }
+                @if shown > EXPANDED_ENTRIES {
                     details {
-                        summary.cause { (shown - OPEN) " more" }
-                        @for place in OPEN..shown { (entry(list, place, clock, room)) }
+                        summary.cause { (shown - EXPANDED_ENTRIES) " more" }
+                        @for index in EXPANDED_ENTRIES..shown { (entry(list, index, time_format, limits)) }
                     }
                 }
                 (omitted_note((list.entries.len() - shown) as u64, list.singular))
@@ -33,21 +34,14 @@ pub(super) fn list(list: EntryList, clock: TimeFormat, room: PageLimits) -> Mark
     }
 }
 
-/// The target of links to an entry: `earlier-problem-2`.
-pub(super) fn anchor(list: EntryList, place: usize) -> String {
-    list.name_of(place).to_lowercase().replace(' ', "-")
+/// The id of an entry, for links to it: `problem-2`.
+pub(super) fn anchor(list: EntryList, index: usize) -> String {
+    list.name_of(index).to_lowercase().replace(' ', "-")
 }
 
-fn entry(list: EntryList, place: usize, clock: TimeFormat, room: PageLimits) -> Markup {
-    let entry @ Entry {
-        text,
-        remedy,
-        proof,
-        filter,
-        severity,
-        ..
-    } = &list.entries[place];
-    let class = match severity {
+fn entry(list: EntryList, index: usize, time_format: TimeFormat, limits: PageLimits) -> Markup {
+    let entry = &list.entries[index];
+    let class = match entry.severity {
         Severity::Error => "error",
         Severity::Warn => "warning",
         Severity::Note | Severity::Chat => "note",
@@ -58,48 +52,49 @@ fn entry(list: EntryList, place: usize, clock: TimeFormat, room: PageLimits) -> 
         Certainty::Symptom => "cause unknown",
     };
     html! {
-        article id=(anchor(list, place)) class=(class) {
-            h3 { (list.name_of(place)) " " span.tag { (certainty) } }
-            p.cause { (with_full_stop(&room.truncate(text))) }
-            @if !remedy.is_empty() { p { (with_full_stop(&room.truncate(remedy))) } }
-            p.faint { (entry.when(clock)) " Filter: " code { (room.truncate(filter)) } }
-            @if !proof.is_empty() {
-                details open[place < OPEN_SEQUENCES && class != "note"] {
+        article id=(anchor(list, index)) class=(class) {
+            h3 { (list.name_of(index)) " " span.tag { (certainty) } }
+            p.cause { (with_full_stop(&limits.truncate(&entry.text))) }
+            @if !entry.remedy.is_empty() { p { (with_full_stop(&limits.truncate(&entry.remedy))) } }
+            p.faint { (entry.occurrence_text(time_format)) " Filter: " code { (limits.truncate(&entry.filter)) } }
+            @if !entry.proof.is_empty() {
+                details open[index < EXPANDED_DIAGRAMS && class != "note"] {
                     summary { "The messages that show it" }
-                    (sequence(proof, clock, room))
+                    (sequence_diagram(&entry.proof, time_format, limits))
                 }
             }
         }
     }
 }
 
-/// A column for each client and server, and an arrow for each message.
-fn sequence(proof: &[EvidenceItem], clock: TimeFormat, room: PageLimits) -> Markup {
+/// A diagram with a column for each client and server, and an arrow for each message.
+fn sequence_diagram(proof: &[EvidenceItem], time_format: TimeFormat, limits: PageLimits) -> Markup {
     let mut parties: Vec<&str> = Vec::new();
-    for party in proof.iter().flat_map(|it| [&*it.client, &*it.server]) {
-        parties.extend((!parties.contains(&party)).then_some(party));
+    for party in proof.iter().flat_map(|item| [&*item.client, &*item.server]) {
+        if !parties.contains(&party) {
+            parties.push(party);
+        }
     }
-    let column = |party: &str| parties.iter().take_while(|it| **it != party).count();
+    let column = |party: &str| parties.iter().take_while(|other| **other != party).count();
     html! {
         .sequence style={ "--parties:" (parties.len()) } {
-            .parties { @for party in &parties { b { (room.truncate(party)) } } }
-            @for it in proof {
+            .parties { @for party in &parties { b { (limits.truncate(party)) } } }
+            @for item in proof {
                 .step {
-                    span.faint { (clock.millis(it.time)) ", frame " (it.frame) }
-                    (arrow(it, [column(&it.client), column(&it.server)], room))
+                    span.faint { (time_format.millis(item.time)) ", frame " (item.frame) }
+                    (arrow(item, column(&item.client), column(&item.server), limits))
                 }
             }
         }
     }
 }
 
-fn arrow(exhibit: &EvidenceItem, [client, server]: [usize; 2], room: PageLimits) -> Markup {
-    let is_rightward = exhibit
-        .is_of_client
-        .map(|is_of_client| is_of_client == (client < server));
+/// The arrow for a message between two columns.
+fn arrow(item: &EvidenceItem, client: usize, server: usize, limits: PageLimits) -> Markup {
+    let is_rightward = item.is_of_client.map(|is_of_client| is_of_client == (client < server));
     html! {
-        .lines.failed[exhibit.is_error] style={ "--from:" (client.min(server)) ";--over:" (client.abs_diff(server)) } {
-            p { span { (room.truncate(&exhibit.text)) } }
+        .lines.failed[item.is_error] style={ "--from:" (client.min(server)) ";--over:" (client.abs_diff(server)) } {
+            p { span { (limits.truncate(&item.text)) } }
             .arrow.right[is_rightward == Some(true)].left[is_rightward == Some(false)] {}
         }
     }

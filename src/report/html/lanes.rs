@@ -1,6 +1,6 @@
-//! The timeline: a lane for each trouble, controller, broker and group.
+//! The state diagram, with a lane for each problem, controller, broker and group.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use maud::{Markup, html};
@@ -13,16 +13,24 @@ use crate::report::Report;
 use crate::report::text::report::EntryList;
 use crate::report::timeline::{Lane, LaneSegment, LaneState};
 
-/// The number of troubles of each list that have a lane of their own, and that another lane shows.
-const OWN_LANES: usize = 5;
-const IN_LANE: usize = 3;
-/// A phase has its name inside if it has so many percent of the width. A narrow page needs more.
-const NAMED: f64 = 9.0;
-const ALWAYS_NAMED: f64 = 28.0;
+/// The number of problems in each list that get a lane of their own.
+const MAX_PROBLEM_LANES: usize = 5;
+/// The number of problems in each list that are marked in the lane of a node or group.
+const MAX_PROBLEMS_PER_LANE: usize = 3;
+/// The width in percent from which a segment has a label on a wide page.
+const MIN_LABELED_WIDTH: f64 = 9.0;
+/// The width in percent from which a segment has a label on a narrow page, too.
+const MIN_LABELED_WIDTH_NARROW: f64 = 28.0;
 
-/// The name of a state, and the class with its color.
-const fn look(state: LaneState) -> (&'static str, &'static str) {
-    match state {
+/// How a state is drawn.
+struct StateStyle {
+    label: &'static str,
+    /// The CSS class with the color.
+    color: &'static str,
+}
+
+const fn style_of(state: LaneState) -> StateStyle {
+    let (label, color) = match state {
         LaneState::Active => ("active", "grey"),
         LaneState::Follower => ("follower", "sky"),
         LaneState::Running => ("running", "green"),
@@ -39,108 +47,145 @@ const fn look(state: LaneState) -> (&'static str, &'static str) {
         LaneState::Fenced => ("fenced", "orange"),
         LaneState::Rejected => ("rejected", "red"),
         LaneState::Errors => ("responds with errors", "red"),
-    }
+    };
+    StateStyle { label, color }
 }
 
-/// The section, unless there is nothing to draw.
-pub(super) fn section(report: &Report, axis: &TimeAxis, room: PageLimits) -> Markup {
-    let [troubles, earlier, _] = report.lists();
+/// A list of problems, and where their stripes end.
+#[derive(Clone, Copy)]
+struct StripedList<'a> {
+    list: EntryList<'a>,
+    /// `None` if each stripe ends at the last occurrence of its problem.
+    end: Option<Timestamp>,
+}
+
+/// The section with the lanes. Empty if there is nothing to draw.
+pub(super) fn section(report: &Report, axis: &TimeAxis, limits: PageLimits) -> Markup {
+    let [problems, resolved, _] = report.lists();
     let lanes = &report.timeline.lanes;
-    // An open trouble lasts until the end, however long ago it was last seen.
-    let lists = [(troubles, report.capture.end), (earlier, None)];
-    let shown = &lanes[..lanes.len().min(room.lanes)];
+    if lanes.is_empty() && problems.entries.is_empty() && resolved.entries.is_empty() {
+        return html! {};
+    }
+
+    // An unresolved problem lasts until the end of the capture, however long ago it last occurred.
+    let problems = StripedList {
+        list: problems,
+        end: report.capture.end,
+    };
+    let resolved = StripedList {
+        list: resolved,
+        end: None,
+    };
+    let shown = &lanes[..lanes.len().min(limits.lanes)];
+    let omitted = (lanes.len() - shown.len()) as u64 + report.timeline.lanes_omitted;
     html! {
-        @if !(lanes.is_empty() && troubles.entries.is_empty() && earlier.entries.is_empty()) {
-            section {
-                h2 { "State over time" }
-                (legend(shown))
-                (ruler(axis))
-                @for (list, end) in lists {
-                    @for place in 0..list.entries.len().min(OWN_LANES).min(room.entries) {
-                        .lane {
-                            a href={ "#" (anchor(list, place)) } { (list.name_of(place)) }
-                            .track { (stripe((list, end), place, axis, html! { (room.truncate(&list.entries[place].text)) })) }
-                        }
-                    }
-                }
-                @for it in shown { (lane(it, lists, axis, room)) }
-                (ruler(axis))
-                (omitted_note((lanes.len() - shown.len()) as u64 + report.timeline.lanes_omitted, "lane"))
-            }
+        section {
+            h2 { "State over time" }
+            (legend(shown))
+            (ruler(axis))
+            (problem_lanes(problems, axis, limits))
+            (problem_lanes(resolved, axis, limits))
+            @for lane in shown { (state_lane(lane, problems, resolved, axis, limits)) }
+            (ruler(axis))
+            (omitted_note(omitted, "lane"))
         }
     }
 }
 
 fn legend(lanes: &[Lane]) -> Markup {
-    let states: BTreeMap<LaneState, _> = lanes
-        .iter()
-        .flat_map(|it| &it.phases)
-        .map(|it| (it.state, look(it.state)))
-        .collect();
+    let segments = lanes.iter().flat_map(|lane| &lane.phases);
+    let states: BTreeSet<LaneState> = segments.map(|segment| segment.state).collect();
     html! {
         p.legend {
-            @for (name, color) in states.values() { span { i class=(color) {} (name) } }
+            @for style in states.into_iter().map(style_of) {
+                span { i class=(style.color) {} (style.label) }
+            }
             span { i.blank {} "nothing captured" }
         }
     }
 }
 
 fn ruler(axis: &TimeAxis) -> Markup {
+    let labels = |max_ticks| {
+        html! {
+            @for tick in axis.ticks(max_ticks) {
+                span style=(format!("left:{:.2}%", tick.percent)) { (tick.label) }
+            }
+        }
+    };
     html! {
-        .ruler.wide { @for (at, time) in axis.ticks(10) { span style=(format!("left:{at:.2}%")) { (time) } } }
-        .ruler.narrow { @for (at, time) in axis.ticks(4) { span style=(format!("left:{at:.2}%")) { (time) } } }
+        .ruler.wide { (labels(10)) }
+        .ruler.narrow { (labels(4)) }
     }
 }
 
-/// A list, and the time at which all its troubles end.
-type ListWithEnd<'a> = (EntryList<'a>, Option<Timestamp>);
-
-fn stripe((list, end): ListWithEnd, place: usize, axis: &TimeAxis, text: Markup) -> Markup {
+/// A lane for each of the first problems in a list.
+fn problem_lanes(problems: StripedList, axis: &TimeAxis, limits: PageLimits) -> Markup {
+    let list = problems.list;
+    let count = MAX_PROBLEM_LANES.min(limits.entries);
     html! {
-        @if let Some(entry) = list.entries.get(place) {
-            a.stripe.over[end.is_none()] href={ "#" (anchor(list, place)) } title=(list.name_of(place))
-                style=(extent(entry.first_time, end.unwrap_or(entry.last_time), axis)) { (text) }
+        @for (index, entry) in list.entries.iter().enumerate().take(count) {
+            .lane {
+                a href={ "#" (anchor(list, index)) } { (list.name_of(index)) }
+                .track { (stripe(problems, index, axis, &limits.truncate(&entry.text))) }
+            }
         }
     }
 }
 
-fn extent(start: Timestamp, end: Timestamp, axis: &TimeAxis) -> String {
-    format!(
-        "margin-left:{:.2}%;width:{:.2}%",
-        axis.percent(start),
-        (axis.percent(end) - axis.percent(start)).max(0.0)
-    )
+/// A bar over the duration of a problem, which links to its entry.
+fn stripe(problems: StripedList, index: usize, axis: &TimeAxis, text: &str) -> Markup {
+    let StripedList { list, end } = problems;
+    html! {
+        @if let Some(entry) = list.entries.get(index) {
+            a.stripe.over[end.is_none()] href={ "#" (anchor(list, index)) } title=(list.name_of(index))
+                style=(extent_css(entry.first_time, end.unwrap_or(entry.last_time), axis)) { (text) }
+        }
+    }
 }
 
-fn lane(lane: &Lane, lists: [ListWithEnd; 2], axis: &TimeAxis, room: PageLimits) -> Markup {
-    let width = |phase: &LaneSegment| axis.percent(phase.end) - axis.percent(phase.start);
-    // One path for each state, because a group may have hundreds of phases.
+/// The CSS that places an element between two times.
+fn extent_css(start: Timestamp, end: Timestamp, axis: &TimeAxis) -> String {
+    let left = axis.percent(start);
+    let width = (axis.percent(end) - left).max(0.0);
+    format!("margin-left:{left:.2}%;width:{width:.2}%")
+}
+
+/// The lane of a controller, broker or group, with the stripes of its problems below.
+fn state_lane(
+    lane: &Lane,
+    problems: StripedList,
+    resolved: StripedList,
+    axis: &TimeAxis,
+    limits: PageLimits,
+) -> Markup {
+    let width = |segment: &LaneSegment| axis.percent(segment.end) - axis.percent(segment.start);
+    // One SVG path for each state, because a group may have hundreds of segments.
     let mut paths: BTreeMap<LaneState, String> = BTreeMap::new();
-    for phase in &lane.phases {
-        let _ = write!(
-            paths.entry(phase.state).or_default(),
-            "M{:.2} 1h{:.2}",
-            axis.percent(phase.start),
-            width(phase)
-        );
+    for segment in &lane.phases {
+        let path = paths.entry(segment.state).or_default();
+        let _ = write!(path, "M{:.2} 1h{:.2}", axis.percent(segment.start), width(segment));
     }
+
     html! {
         .lane {
-            span { (room.truncate(&lane.name)) }
+            span { (limits.truncate(&lane.name)) }
             div {
                 .track {
                     svg viewBox="0 0 100 2" preserveAspectRatio="none" {
-                        @for (state, path) in &paths { path class=(look(*state).1) d=(path) { title { (look(*state).0) } } }
-                    }
-                    @for phase in lane.phases.iter().filter(|phase| width(phase) >= NAMED) {
-                        span.(look(phase.state).1).wide[width(phase) < ALWAYS_NAMED] style=(extent(phase.start, phase.end, axis)) {
-                            (look(phase.state).0)
+                        @for (state, path) in &paths {
+                            @let style = style_of(*state);
+                            path class=(style.color) d=(path) { title { (style.label) } }
                         }
                     }
+                    @for segment in lane.phases.iter().filter(|segment| width(segment) >= MIN_LABELED_WIDTH) {
+                        @let style = style_of(segment.state);
+                        span.(style.color).wide[width(segment) < MIN_LABELED_WIDTH_NARROW]
+                            style=(extent_css(segment.start, segment.end, axis)) { (style.label) }
+                    }
                 }
-                @for (lasting, places) in lists.into_iter().zip([&lane.problems, &lane.resolved]) {
-                    @for place in places.iter().take(IN_LANE) { (stripe(lasting, *place, axis, html! {})) }
-                }
+                @for index in lane.problems.iter().take(MAX_PROBLEMS_PER_LANE) { (stripe(problems, *index, axis, "")) }
+                @for index in lane.resolved.iter().take(MAX_PROBLEMS_PER_LANE) { (stripe(resolved, *index, axis, "")) }
             }
         }
     }

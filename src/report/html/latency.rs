@@ -1,4 +1,4 @@
-//! The time account as bars.
+//! The latency breakdown as stacked bars.
 
 use maud::{Markup, html};
 
@@ -6,102 +6,122 @@ use super::limits::{PageLimits, omitted_note};
 use crate::report::Report;
 use crate::report::rows::{Cell, Cells};
 
-/// The maximum number of bars.
-const MOST_BARS: usize = 12;
+const MAX_BARS: usize = 12;
 
-/// The shares: the name that their key begins with, the class with their color, and what they are.
-const PHASES: [(&str, &str, &str); 11] = [
-    (
-        "client",
-        "orange",
-        "the client has work to do but has not sent its next request",
-    ),
-    ("network", "sky", "a request or response is in flight"),
-    ("transfer", "blue", "a large request or response is being transferred"),
-    ("retransmit", "red", "waiting for a TCP retransmission"),
-    ("broker", "pink", "the broker is processing a request"),
-    (
-        "replication",
-        "purple",
-        "the broker is appending records or offsets, and waiting for replication",
-    ),
-    (
-        "rebalance",
-        "yellow",
-        "the coordinator is waiting for other members to join",
-    ),
-    ("throttle", "black", "the client is throttled by a quota"),
-    (
-        "long poll",
-        "green",
-        "the broker holds a Fetch request until records arrive",
-    ),
-    ("idle", "pale", "the client has nothing to do"),
-    ("not captured", "grey", "messages are missing from the capture"),
+/// How a phase of the latency breakdown is drawn.
+struct PhaseStyle {
+    /// The name of the phase's column in the latency table, in lower case and without the percent sign.
+    name: &'static str,
+    /// The CSS class with the color.
+    color: &'static str,
+    description: &'static str,
+}
+
+const PHASES: [PhaseStyle; 11] = [
+    PhaseStyle {
+        name: "client",
+        color: "orange",
+        description: "the client has work to do but has not sent its next request",
+    },
+    PhaseStyle {
+        name: "network",
+        color: "sky",
+        description: "a request or response is in flight",
+    },
+    PhaseStyle {
+        name: "transfer",
+        color: "blue",
+        description: "a large request or response is being transferred",
+    },
+    PhaseStyle {
+        name: "retransmit",
+        color: "red",
+        description: "waiting for a TCP retransmission",
+    },
+    PhaseStyle {
+        name: "broker",
+        color: "pink",
+        description: "the broker is processing a request",
+    },
+    PhaseStyle {
+        name: "replication",
+        color: "purple",
+        description: "the broker is appending records or offsets, and waiting for replication",
+    },
+    PhaseStyle {
+        name: "rebalance",
+        color: "yellow",
+        description: "the coordinator is waiting for other members to join",
+    },
+    PhaseStyle {
+        name: "throttle",
+        color: "black",
+        description: "the client is throttled by a quota",
+    },
+    PhaseStyle {
+        name: "long poll",
+        color: "green",
+        description: "the broker holds a Fetch request until records arrive",
+    },
+    PhaseStyle {
+        name: "idle",
+        color: "pale",
+        description: "the client has nothing to do",
+    },
+    PhaseStyle {
+        name: "not captured",
+        color: "grey",
+        description: "messages are missing from the capture",
+    },
 ];
 
-/// The section, with the clients that have waited longest. Brokers and nodes come last.
-pub(super) fn section(report: &Report, room: PageLimits) -> Markup {
-    let mut rows: Vec<&Cells> = report
-        .tables
-        .get("latency")
-        .into_iter()
-        .flatten()
-        .filter(|row| shares(row).next().is_some())
-        .collect();
-    rows.sort_by(|one, other| waited(other).total_cmp(&waited(one)));
-    rows.sort_by_key(|row| row.get("role").is_some_and(|job| *job == "cluster"));
-    let shown = &rows[..rows.len().min(MOST_BARS).min(room.rows)];
-    let is_used = |name: &str| shown.iter().any(|row| percent(row, name) > 0);
+/// The section with a bar for each of the busiest clients. Brokers and controllers come last.
+pub(super) fn section(report: &Report, limits: PageLimits) -> Markup {
+    let table = report.tables.get("latency").map(Vec::as_slice).unwrap_or_default();
+    let has_any_phase = |row: &&Cells| PHASES.iter().any(|phase| percent(row, phase.name) > 0);
+    let mut rows: Vec<&Cells> = table.iter().filter(has_any_phase).collect();
+    rows.sort_by(|left, right| busy_seconds(right).total_cmp(&busy_seconds(left)));
+    rows.sort_by_key(|row| row.get("role").is_some_and(|role| *role == "cluster"));
+
+    let shown = &rows[..rows.len().min(MAX_BARS).min(limits.rows)];
+    let is_shown = |phase: &&PhaseStyle| shown.iter().any(|row| percent(row, phase.name) > 0);
     html! {
         @if !shown.is_empty() {
             section {
                 h2 { "Latency breakdown" }
                 p { "The time of each connection, split into phases. A large share is not a problem in itself." }
                 ul.legend {
-                    @for (name, color, meaning) in PHASES.into_iter().filter(|(name, ..)| is_used(name)) {
-                        li { i class=(color) {} b { (name) } ": " (meaning) }
+                    @for phase in PHASES.iter().filter(is_shown) {
+                        li { i class=(phase.color) {} b { (phase.name) } ": " (phase.description) }
                     }
                 }
-                @for row in shown { (bar(row, room)) }
+                @for row in shown { (bar(row, limits)) }
                 (omitted_note((rows.len() - shown.len()) as u64, "bar"))
             }
         }
     }
 }
 
-fn percent(row: &Cells, share: &str) -> i64 {
-    if let Some(Cell::Number(percent)) = row.get(&format!("{}_percent", share.replace(' ', "_"))) {
-        *percent
-    } else {
-        0
+/// The share of a phase in a row of the latency table, or 0 if it is unknown.
+fn percent(row: &Cells, phase: &str) -> i64 {
+    let key = format!("{}_percent", phase.replace(' ', "_"));
+    match row.get(&key) {
+        Some(Cell::Number(percent)) => *percent,
+        _ => 0,
     }
 }
 
-/// The shares that a row has, each with its color and its percent.
-fn shares(row: &Cells) -> impl Iterator<Item = (&'static str, &'static str, i64)> {
-    PHASES
-        .into_iter()
-        .map(|(name, color, _)| (name, color, percent(row, name)))
-        .filter(|(.., percent)| *percent > 0)
-}
-
-/// For how many seconds a client has had something to do.
-fn waited(row: &Cells) -> f64 {
-    let busy = 100.0 - percent(row, "idle") as f64 - percent(row, "long poll") as f64;
-    if let Some(Cell::Seconds(time)) = row.get("time") {
-        time * busy.max(0.0) / 100.0
-    } else {
-        0.0
-    }
-}
-
-fn bar(row: &Cells, room: PageLimits) -> Markup {
-    let cell = |key| {
-        row.get(key)
-            .map(|cell| room.truncate(&cell.to_string()))
-            .unwrap_or_default()
+/// The number of seconds in which a client was neither idle nor in a long poll.
+fn busy_seconds(row: &Cells) -> f64 {
+    let Some(Cell::Seconds(total)) = row.get("time") else {
+        return 0.0;
     };
+    let busy_percent = 100.0 - percent(row, "idle") as f64 - percent(row, "long poll") as f64;
+    total * busy_percent.max(0.0) / 100.0
+}
+
+fn bar(row: &Cells, limits: PageLimits) -> Markup {
+    let cell = |key| limits.cell_text(row, key);
     html! {
         .breakdown {
             p {
@@ -109,10 +129,20 @@ fn bar(row: &Cells, room: PageLimits) -> Markup {
                 span.faint { "(" (cell("role")) ", " (cell("time")) ", requests: " (cell("requests")) ")" }
             }
             .bar {
-                @for (name, color, percent) in shares(row) {
-                    span class=(color) style={ "flex-grow:" (percent) } title={ (name) " " (percent) " %" } {
-                        @if percent >= 10 { span.wide[percent < 30] { (name) " " } span.wide[percent < 15] { (percent) " %" } }
-                    }
+                @for phase in &PHASES { (bar_segment(phase, percent(row, phase.name))) }
+            }
+        }
+    }
+}
+
+/// One phase in a bar. The narrower it is, the less of its label is shown.
+fn bar_segment(phase: &PhaseStyle, percent: i64) -> Markup {
+    html! {
+        @if percent > 0 {
+            span class=(phase.color) style={ "flex-grow:" (percent) } title={ (phase.name) " " (percent) " %" } {
+                @if percent >= 10 {
+                    span.wide[percent < 30] { (phase.name) " " }
+                    span.wide[percent < 15] { (percent) " %" }
                 }
             }
         }
@@ -128,14 +158,14 @@ mod tests {
     use crate::report::tables::table::Table;
 
     #[test]
-    fn each_share_of_the_table_has_a_color() {
+    fn each_phase_of_the_table_has_a_color() {
         let sections = LatencyTable::default().sections(&Analysis::new(), &Selection::default());
-        let shares = sections[0]
+        let phases = sections[0]
             .columns
             .iter()
             .filter_map(|(name, _)| name.strip_suffix(" %"));
-        let mut in_table = shares.map(str::to_lowercase).collect::<Vec<_>>();
-        let mut in_bars = PHASES.map(|(name, ..)| name);
+        let mut in_table = phases.map(str::to_lowercase).collect::<Vec<_>>();
+        let mut in_bars = PHASES.map(|phase| phase.name);
         in_table.sort_unstable();
         in_bars.sort_unstable();
         assert_eq!(in_table, in_bars);

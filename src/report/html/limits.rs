@@ -1,65 +1,71 @@
-//! How much of a report fits on a page.
+//! Limits on how much of a report a page shows.
 
 use maud::{Markup, html};
 
 use crate::bytes::text::truncate_utf8;
 use crate::report::entry::MAX_ENTRIES_SHOWN;
+use crate::report::rows::Cells;
 use crate::report::text::lines::{pluralize, sanitize};
 use crate::report::timeline::MAX_LANES;
 
-/// The limits of a page. If it gets too large with them, they are halved.
+/// The limits for one attempt to render a page. If the page gets too large, they are halved.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PageLimits {
-    /// The number of entries in a list.
+    /// The maximum number of entries in a list.
     pub(super) entries: usize,
-    /// The number of lanes.
+    /// The maximum number of lanes.
     pub(super) lanes: usize,
-    /// The number of rows in a table, and of events.
+    /// The maximum number of rows in a table, and of events.
     pub(super) rows: usize,
-    /// The length of a text in bytes.
-    bytes: usize,
+    /// The maximum length of a text in bytes.
+    text_bytes: usize,
 }
 
 impl PageLimits {
-    /// As much as a person reads.
+    /// About as much as a person reads.
     pub(super) const DEFAULT: PageLimits = PageLimits {
         entries: MAX_ENTRIES_SHOWN,
         lanes: MAX_LANES,
         rows: 100,
-        bytes: 8192,
+        text_bytes: 8192,
     };
 
-    /// Half of it, as long as that has room for a trouble.
+    /// Half of each limit. Returns `None` if not even one problem could be shown then.
     pub(super) fn halved(self) -> Option<PageLimits> {
-        let PageLimits {
-            entries,
-            lanes,
-            rows,
-            bytes,
-        } = self;
-        (entries > 1).then_some(PageLimits {
-            entries: entries / 2,
-            lanes: lanes / 2,
-            rows: rows / 2,
-            bytes: bytes / 2,
+        if self.entries <= 1 {
+            return None;
+        }
+        Some(PageLimits {
+            entries: self.entries / 2,
+            lanes: self.lanes / 2,
+            rows: self.rows / 2,
+            text_bytes: self.text_bytes / 2,
         })
     }
 
-    /// As much of a text as fits. It has no character that changes the direction of others: JSON may come from anywhere.
+    /// Shortens a text to the limit. Control and bidirectional characters are escaped, because a report that was read
+    /// from JSON may come from anywhere.
     pub(super) fn truncate(self, text: &str) -> String {
-        let shown = truncate_utf8(text.as_bytes(), self.bytes).len();
-        sanitize(&text[..shown])
-            + if shown < text.len() {
-                "... (cut; JSON has all)"
-            } else {
-                ""
-            }
+        let length = truncate_utf8(text.as_bytes(), self.text_bytes).len();
+        let mut shown = sanitize(&text[..length]);
+        if length < text.len() {
+            shown.push_str("... (cut; JSON has all)");
+        }
+        shown
+    }
+
+    /// The [truncated](PageLimits::truncate) text of a cell. Empty if the row has no such key.
+    pub(super) fn cell_text(self, row: &Cells, key: &str) -> String {
+        match row.get(key) {
+            Some(cell) => self.truncate(&cell.to_string()),
+            None => String::new(),
+        }
     }
 }
 
-/// Says how many things have no room, if any.
-pub(super) fn omitted_note(count: u64, one: &str) -> Markup {
+/// A note on how many items the limits have left out. Empty if `count` is 0.
+pub(super) fn omitted_note(count: u64, singular: &str) -> Markup {
     html! {
-        @if count > 0 { p.faint { "Not shown: " (pluralize(count, one)) "." } }
+        @if count > 0 { p.faint { "Not shown: " (pluralize(count, singular)) "." } }
     }
 }

@@ -1,4 +1,4 @@
-//! The tables.
+//! The statistics tables in HTML.
 
 use maud::{Markup, html};
 
@@ -8,54 +8,58 @@ use crate::report::rows::{Cell, Cells, ColumnType, TableSection};
 use crate::report::tables::TABLES;
 use crate::report::text::table::{PROBLEM_COLUMN, layouts};
 
-/// The column that is of no use without Wireshark.
-const FILTER: &str = "Filter";
-/// A text with more bytes wraps.
-const SHORT: usize = 28;
+/// The column with display filters, which are useless without Wireshark.
+const FILTER_COLUMN: &str = "Filter";
 
-/// A section for each table with rows.
-pub(super) fn sections(report: &Report, room: PageLimits) -> Markup {
-    let mut all: Vec<TableSection> = Vec::new();
-    for layout in TABLES.iter().flat_map(|new| layouts(new())) {
-        // Several tables have the connections that failed.
-        if all.iter().all(|known| known.name != layout.name) {
-            all.push(layout);
+/// A cell with more bytes than this may wrap.
+const MAX_UNWRAPPED_BYTES: usize = 28;
+
+/// A section for each table that has rows.
+pub(super) fn sections(report: &Report, limits: PageLimits) -> Markup {
+    let mut distinct: Vec<TableSection> = Vec::new();
+    for layout in TABLES.iter().flat_map(|new_table| layouts(new_table())) {
+        // Several tables share the section with failed connections.
+        if distinct.iter().all(|known| known.name != layout.name) {
+            distinct.push(layout);
         }
     }
     html! {
-        @for layout in &all {
-            @if let Some(rows) = report.tables.get(layout.name).filter(|rows| !rows.is_empty()) { (table(layout, rows, room)) }
+        @for layout in &distinct {
+            @if let Some(rows) = report.tables.get(layout.name).filter(|rows| !rows.is_empty()) {
+                (table(layout, rows, limits))
+            }
         }
     }
 }
 
-/// If not all rows fit, those with a *Why* get the room first. Empty columns are left out, and so are shares that nobody has.
-fn table(layout: &TableSection, rows: &[Cells], room: PageLimits) -> Markup {
-    let has = |row: &Cells, key: &str| row.get(key).is_some_and(|cell| *cell != Cell::Unknown);
-    let keys = layout.keys();
-    let mut shown = rows.iter().collect::<Vec<_>>();
-    if rows.len() > room.rows {
-        shown.sort_by_key(|row| !has(row, "problem"));
-        shown.truncate(room.rows);
+struct HtmlColumn {
+    name: &'static str,
+    /// The key of the column's cells.
+    key: String,
+    is_numeric: bool,
+}
+
+fn table(layout: &TableSection, rows: &[Cells], limits: PageLimits) -> Markup {
+    let mut shown: Vec<&Cells> = rows.iter().collect();
+    if rows.len() > limits.rows {
+        // Rows with a problem take precedence.
+        shown.sort_by_key(|row| !has_value(row, "problem"));
+        shown.truncate(limits.rows);
     }
-    let mut columns: Vec<_> = layout.columns.iter().zip(keys.iter()).collect();
-    columns.retain(|((name, _), key)| *name != FILTER && shown.iter().any(|row| has(row, key)));
-    columns.retain(|((name, _), key)| {
-        !name.ends_with('%') || shown.iter().any(|row| row.get(key).is_some_and(|it| *it != 0))
-    });
-    columns.sort_by_key(|((name, _), _)| *name == PROBLEM_COLUMN);
+    let columns = visible_columns(layout, &shown);
+
     html! {
         section {
             h2 { (layout.title) }
             .table {
                 table {
-                    thead { tr { @for ((name, kind), _) in &columns { th.number[*kind != ColumnType::Text] { (name) } } } }
+                    thead { tr { @for column in &columns { th.number[column.is_numeric] { (column.name) } } } }
                     tbody {
                         @for row in &shown {
                             tr {
-                                @for ((_, kind), key) in &columns {
-                                    @let text = row.get(key).map(|cell| room.truncate(&cell.to_string())).unwrap_or_default();
-                                    td.number[*kind != ColumnType::Text].long[text.len() > SHORT] { (text) }
+                                @for column in &columns {
+                                    @let text = limits.cell_text(row, &column.key);
+                                    td.number[column.is_numeric].long[text.len() > MAX_UNWRAPPED_BYTES] { (text) }
                                 }
                             }
                         }
@@ -65,4 +69,27 @@ fn table(layout: &TableSection, rows: &[Cells], room: PageLimits) -> Markup {
             (omitted_note((rows.len() - shown.len()) as u64, "row"))
         }
     }
+}
+
+/// The columns to show, with the problem last. Empty columns are omitted, and so are percentages that are always 0.
+fn visible_columns(layout: &TableSection, rows: &[&Cells]) -> Vec<HtmlColumn> {
+    let mut columns = Vec::new();
+    for (&(name, column_type), key) in layout.columns.iter().zip(layout.keys().iter()) {
+        let is_empty = !rows.iter().any(|row| has_value(row, key));
+        let is_always_zero = rows.iter().all(|row| row.get(key).is_none_or(|cell| *cell == 0));
+        if name == FILTER_COLUMN || is_empty || (name.ends_with('%') && is_always_zero) {
+            continue;
+        }
+        columns.push(HtmlColumn {
+            name,
+            key: key.clone(),
+            is_numeric: column_type != ColumnType::Text,
+        });
+    }
+    columns.sort_by_key(|column| column.name == PROBLEM_COLUMN);
+    columns
+}
+
+fn has_value(row: &Cells, key: &str) -> bool {
+    row.get(key).is_some_and(|cell| *cell != Cell::Unknown)
 }

@@ -1,14 +1,15 @@
-//! The brokers table: a row for each process of a broker. If two processes have the same node.id, both have a row.
+//! The brokers table, with a row for each broker process. Two processes with the same `node.id` have a row each.
 
 use std::fmt::Write;
 
-use super::failures::failures;
+use super::failures;
 use super::problems::RowProblems;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::bytes::name::{Name, RedactableText};
 use crate::bytes::pdu::{Direction, FrameRef};
 use crate::bytes::time::TimeDelta;
+use crate::findings::problem::ProblemId;
 use crate::findings::sentence::Argument;
 use crate::findings::subject::Who;
 use crate::report::rows::{
@@ -22,56 +23,56 @@ use crate::state::heartbeat::SessionEnd;
 use crate::state::process::{BrokerProcess, MAX_PROCESSES, ProcessId, RegistrationStatus};
 use crate::state::status::ProcessStatus;
 
-/// A process of a broker, and what is counted for it.
+/// The counters of a broker process.
 #[derive(Debug)]
 pub(crate) struct BrokerRow {
     process: ProcessId,
-    /// Where its requests come from.
+    /// The source address of its requests.
     host: Option<Name>,
-    why: RowProblems,
-    /// When it was accepted.
+    problems: RowProblems,
+    /// When its registration was accepted.
     accepted: Option<FrameRef>,
-    /// When a record of the metadata log with its registration was read.
+    /// When its registration was seen in the metadata log.
     logged: Option<FrameRef>,
     unfenced: Option<FrameRef>,
     last_seen: FrameRef,
     heartbeats: u32,
     last_heartbeat: Option<FrameRef>,
-    longest_gap: TimeDelta,
-    attempts: u32,
-    /// Whether it has requested a shutdown.
-    is_leaving: bool,
+    max_heartbeat_gap: TimeDelta,
+    registration_attempts: u32,
+    /// Whether the broker has requested a controlled shutdown.
+    is_shutting_down: bool,
 }
 
 impl Row for BrokerRow {
-    const SECTION: (&'static str, &'static str) = ("brokers", "Brokers");
+    const NAME: &'static str = "brokers";
+    const TITLE: &'static str = "Brokers";
     const COLUMNS: &'static [Column<BrokerRow>] = &[
-        number("Broker", |row, analysis| Some(row.of(analysis)?.broker)),
+        number("Broker", |row, analysis| Some(row.process(analysis)?.broker)),
         text("Address", BrokerRow::write_address),
         text("State", BrokerRow::write_state),
-        text("Problem", BrokerRow::write_why),
+        text("Problem", BrokerRow::write_problem),
         text("Registered", BrokerRow::write_registered),
         text("Unfenced", |row, analysis, out| {
-            row.unfenced
-                .into_iter()
-                .for_each(|at| write_time_and_frame(at, analysis, out))
+            if let Some(at) = row.unfenced {
+                write_time_and_frame(at, analysis, out);
+            }
         }),
         timestamp("Last seen", |row| row.last_seen.time),
         count("Heartbeats", |row| row.heartbeats),
-        seconds("Longest gap", |row| row.longest_gap),
-        count("Attempts", |row| row.attempts),
+        seconds("Longest gap", |row| row.max_heartbeat_gap),
+        count("Attempts", |row| row.registration_attempts),
         text("Process", |row, analysis, out| {
-            let incarnation = row.of(analysis).and_then(|process| process.incarnation);
-            incarnation
-                .into_iter()
-                .for_each(|id| Argument::Process(id).write(&analysis.state.names, out));
+            if let Some(id) = row.process(analysis).and_then(|process| process.incarnation) {
+                Argument::Process(id).write(&analysis.state.names, out);
+            }
         }),
         text("Filter", |row, analysis, out| {
-            let id = row.of(analysis).map_or(-1, |process| process.broker);
+            let id = row.process(analysis).map_or(-1, |process| process.broker);
             let _ = write!(out.text, "kraft.broker_id == {id}");
         }),
         text("Cluster", |row, analysis, out| {
-            write_cluster(row.of(analysis).and_then(|process| process.cluster), analysis, out);
+            write_cluster(row.process(analysis).and_then(|process| process.cluster), analysis, out);
         }),
     ];
 }
@@ -81,33 +82,29 @@ impl BrokerRow {
         BrokerRow {
             process,
             host: None,
-            why: RowProblems::default(),
+            problems: RowProblems::default(),
             accepted: None,
             logged: None,
             unfenced: None,
             last_seen: at,
             heartbeats: 0,
             last_heartbeat: None,
-            longest_gap: TimeDelta::ZERO,
-            attempts: 0,
-            is_leaving: false,
+            max_heartbeat_gap: TimeDelta::ZERO,
+            registration_attempts: 0,
+            is_shutting_down: false,
         }
     }
 
-    fn of<'a>(&self, analysis: &'a Analysis) -> Option<&'a BrokerProcess> {
+    fn process<'a>(&self, analysis: &'a Analysis) -> Option<&'a BrokerProcess> {
         analysis.state.processes.get(self.process)
     }
 
     fn write_address(&self, analysis: &Analysis, out: &mut RedactableText) {
-        match (
-            self.of(analysis)
-                .map(|process| process.listener)
-                .filter(|listener| listener.is_known()),
-            self.host,
-        ) {
-            (Some(listener), _) => analysis.state.names.write_endpoint(listener, out),
-            (None, Some(host)) => analysis.state.names.write(host, out),
-            (None, None) => {}
+        let listener = self.process(analysis).map(|process| process.listener);
+        if let Some(listener) = listener.filter(|listener| listener.is_known()) {
+            analysis.state.names.write_endpoint(listener, out);
+        } else if let Some(host) = self.host {
+            analysis.state.names.write(host, out);
         }
     }
 
@@ -117,29 +114,24 @@ impl BrokerRow {
             ProcessStatus::Rejected => out.text.push_str("rejected"),
             ProcessStatus::Known(state) => out.text.push_str(state.name()),
             ProcessStatus::SessionEnded(_, SessionEnd::FencedInLog(_)) => {
-                out.text.push_str(BrokerStatus::Fenced.name())
+                out.text.push_str(BrokerStatus::Fenced.name());
             }
             ProcessStatus::SessionEnded(_, SessionEnd::TimedOut(_)) => out.text.push_str(BrokerStatus::Gone.name()),
-            ProcessStatus::NoController(answer) => {
-                _ = write!(
-                    out.text,
-                    "unknown since frame {}",
-                    analysis.state.pdus.frame(answer).unwrap_or_default()
-                )
+            ProcessStatus::NoController(response) => {
+                let frame = analysis.state.pdus.frame(response).unwrap_or_default();
+                let _ = write!(out.text, "unknown since frame {frame}");
             }
         }
     }
 
-    fn write_why(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let ProcessStatus::SessionEnded(heartbeat, over) = analysis.state.process_status(self.process) else {
-            return self.why.write(analysis, out);
+    fn write_problem(&self, analysis: &Analysis, out: &mut RedactableText) {
+        let ProcessStatus::SessionEnded(heartbeat, session_end) = analysis.state.process_status(self.process) else {
+            self.problems.write(analysis, out);
+            return;
         };
-        let _ = write!(
-            out.text,
-            "No heartbeat since frame {}, ",
-            analysis.state.pdus.frame(heartbeat).unwrap_or_default()
-        );
-        let _ = match over {
+        let frame = analysis.state.pdus.frame(heartbeat).unwrap_or_default();
+        let _ = write!(out.text, "No heartbeat since frame {frame}, ");
+        let _ = match session_end {
             SessionEnd::FencedInLog(offset) => {
                 write!(out.text, "so the controller fenced the broker (offset {offset})")
             }
@@ -154,43 +146,59 @@ impl BrokerRow {
     }
 
     fn write_registered(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let Some(process) = self.of(analysis) else { return };
-        let logged = self
-            .logged
-            .filter(|_| process.registration == RegistrationStatus::NotCaptured);
-        if let Some((at, epoch)) = self.accepted.or(logged).zip(process.epoch) {
+        let Some(process) = self.process(analysis) else { return };
+        let registered = match process.registration {
+            RegistrationStatus::NotCaptured => self.accepted.or(self.logged),
+            _ => self.accepted,
+        };
+        if let (Some(at), Some(epoch)) = (registered, process.epoch) {
             write_time_and_frame(at, analysis, out);
             let _ = write!(out.text, ", epoch {epoch}");
         }
     }
 
     /// Counts a request of the process, or the response to it.
-    fn count(&mut self, seen: &TappedPdu) {
-        if seen.direction == Direction::Request {
-            self.last_seen = seen.frame_ref;
+    fn count(&mut self, pdu: &TappedPdu) {
+        if pdu.direction == Direction::Request {
+            self.last_seen = pdu.frame_ref;
         }
-        self.host = Some(seen.client.host);
-        if seen.is_request_of(REGISTRATION.key) {
-            self.attempts += 1;
+        self.host = Some(pdu.client.host);
+        if pdu.is_request_of(REGISTRATION.key) {
+            self.registration_attempts += 1;
         }
-        if seen.is_request_of(HEARTBEAT.key) {
+        if pdu.is_request_of(HEARTBEAT.key) {
             self.heartbeats += 1;
             let gap = self
                 .last_heartbeat
-                .map_or(TimeDelta::ZERO, |last| seen.frame_ref.time - last.time);
-            self.longest_gap = self.longest_gap.max(gap);
-            self.last_heartbeat = Some(seen.frame_ref);
+                .map_or(TimeDelta::ZERO, |last| pdu.frame_ref.time - last.time);
+            self.max_heartbeat_gap = self.max_heartbeat_gap.max(gap);
+            self.last_heartbeat = Some(pdu.frame_ref);
         }
     }
 }
 
-/// The table.
+/// The table `-z kraft,brokers`.
 #[derive(Debug, Default)]
 pub(crate) struct BrokerTable {
     brokers: Rows<ProcessId, BrokerRow, MAX_PROCESSES>,
 }
 
 impl BrokerTable {
+    /// Adds a finding about a metadata record to the row of the broker that the record names.
+    fn add_log_finding(&mut self, problem: ProblemId, pdu: &TappedPdu, analysis: &Analysis) {
+        let Some(Who::Broker(_, broker)) = analysis.journal.problem(problem).map(|problem| problem.subject.who) else {
+            return;
+        };
+        let Some(row) = self.row(pdu.process_of(broker, &analysis.state), pdu.frame_ref) else {
+            return;
+        };
+        // Being fenced is normal for a broker that has requested a shutdown.
+        if !row.is_shutting_down {
+            row.problems.add(problem, pdu.frame_ref.frame, analysis);
+        }
+    }
+
+    /// The row of a process, which is created if it is new.
     fn row(&mut self, process: Option<ProcessId>, at: FrameRef) -> Option<&mut BrokerRow> {
         let process = process?;
         Some(self.brokers.get_or_insert_with(process, || BrokerRow::new(process, at)))
@@ -200,8 +208,11 @@ impl BrokerTable {
     fn count_change(&mut self, change: Change, process: Option<ProcessId>, at: FrameRef) {
         let Some(row) = self.row(process, at) else { return };
         match change {
-            Change::RegistrationAccepted(_) => (row.accepted, row.is_leaving) = (Some(at), false),
-            Change::Broker(_, BrokerChange::ShutdownRequested) => row.is_leaving = true,
+            Change::RegistrationAccepted(_) => {
+                row.accepted = Some(at);
+                row.is_shutting_down = false;
+            }
+            Change::Broker(_, BrokerChange::ShutdownRequested) => row.is_shutting_down = true,
             Change::Broker(_, BrokerChange::RegisteredInLog { .. }) => row.logged = Some(at),
             Change::Broker(_, BrokerChange::Unfenced | BrokerChange::FencingInLog { is_fenced: false, .. }) => {
                 row.unfenced = Some(at);
@@ -212,42 +223,31 @@ impl BrokerTable {
 }
 
 impl Table for BrokerTable {
-    fn names(&self) -> (&'static str, &'static str) {
-        ("brokers", "Kafka KRaft Brokers")
+    fn name(&self) -> &'static str {
+        "brokers"
     }
 
-    fn add_pdu(&mut self, seen: &TappedPdu, analysis: &Analysis) {
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Brokers"
+    }
+
+    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         let state = &analysis.state;
-        if let Some(row) = self.row(seen.process(state), seen.frame_ref) {
-            row.count(seen);
-            row.why.add_findings(seen, analysis);
+        if let Some(row) = self.row(pdu.process(state), pdu.frame_ref) {
+            row.count(pdu);
+            row.problems.add_findings(pdu, analysis);
         }
-        for (_, change) in state.changes.caused_by(seen.id) {
-            self.count_change(change, seen.changed_process(change, state), seen.frame_ref);
+        for (_, change) in state.changes.caused_by(pdu.id) {
+            self.count_change(change, pdu.changed_process(change, state), pdu.frame_ref);
         }
-        for finding in analysis
-            .journal
-            .findings_of(seen.id)
-            .iter()
-            .filter(|finding| finding.rule.is_about_log)
-        {
-            let who = analysis
-                .journal
-                .problem(finding.problem)
-                .map(|trouble| trouble.subject.who);
-            let process = if let Some(Who::Broker(_, broker)) = who {
-                seen.process_of(broker, state)
-            } else {
-                None
-            };
-            // After its own request to shut down, it is normal that a broker is fenced.
-            if let Some(row) = self.row(process, seen.frame_ref).filter(|row| !row.is_leaving) {
-                row.why.add(finding.problem, seen.frame_ref.frame, analysis);
+        for finding in analysis.journal.findings_of(pdu.id) {
+            if finding.rule.is_about_log {
+                self.add_log_finding(finding.problem, pdu, analysis);
             }
         }
     }
 
     fn sections(&mut self, analysis: &Analysis, selection: &Selection) -> Vec<TableSection> {
-        vec![self.brokers.section(analysis), failures(analysis, selection)]
+        vec![self.brokers.section(analysis), failures::section(analysis, selection)]
     }
 }

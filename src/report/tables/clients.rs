@@ -1,4 +1,4 @@
-//! The clients table: a row for each client id on each machine.
+//! The clients table, with a row for each client id on each host.
 
 use super::problems::RowProblems;
 use super::table::Table;
@@ -7,122 +7,143 @@ use crate::bytes::expert::Severity;
 use crate::bytes::name::{Name, RedactableText};
 use crate::bytes::pdu::ConnectionId;
 use crate::facts::client::ClientKey;
-use crate::findings::problem::ProblemId;
 use crate::findings::subject::Who;
 use crate::report::rows::{Column, Row, Rows, TableSection, count, text, total, write_filter};
 use crate::report::selection::{Selection, TappedPdu};
 use crate::schema::Direction;
-use crate::state::connection::Session;
 
-/// A client, and what is counted for it.
+/// The counters of a client.
 #[derive(Debug)]
 pub(crate) struct ClientRow {
     id: Name,
     host: Name,
-    /// The last of its connections on which it has introduced itself.
+    /// The last connection on which the client has named its software.
     connection: ConnectionId,
-    /// Its software and its user, for when that connection is forgotten.
-    said: [Option<Name>; 2],
-    why: RowProblems,
+    /// Copies from that connection, for when it is evicted.
+    software: Option<Name>,
+    user: Option<Name>,
+    problems: RowProblems,
     requests: u32,
     errors: u32,
     bytes: i64,
 }
 
 impl Row for ClientRow {
-    const SECTION: (&'static str, &'static str) = ("clients", "Clients");
+    const NAME: &'static str = "clients";
+    const TITLE: &'static str = "Clients";
     const COLUMNS: &'static [Column<ClientRow>] = &[
         text("Client", |row, analysis, out| analysis.state.names.write(row.id, out)),
-        text("Problem", |row, analysis, out| row.why.write(analysis, out)),
-        text("Software", |row, analysis, out| row.write_said(0, analysis, out)),
+        text("Problem", |row, analysis, out| row.problems.write(analysis, out)),
+        text("Software", ClientRow::write_software),
         text("Address", |row, analysis, out| {
-            analysis.state.names.write(row.host, out)
+            analysis.state.names.write(row.host, out);
         }),
-        text("User", |row, analysis, out| row.write_said(1, analysis, out)),
+        text("User", ClientRow::write_user),
         count("Requests", |row| row.requests),
         count("Errors", |row| row.errors),
         total("Bytes", |row, _| Some(row.bytes)),
         text("Filter", |row, analysis, out| {
-            write_filter("kraft.client_id", row.id, analysis, out)
+            write_filter("kraft.client_id", row.id, analysis, out);
         }),
     ];
 }
 
 impl ClientRow {
-    fn write_said(&self, place: usize, analysis: &Analysis, out: &mut RedactableText) {
-        let name = said(self.connection, analysis)[place].or(self.said[place]);
-        name.into_iter().for_each(|name| analysis.state.names.write(name, out));
+    fn new(id: Name, host: Name, connection: ConnectionId) -> ClientRow {
+        ClientRow {
+            id,
+            host,
+            connection,
+            software: None,
+            user: None,
+            problems: RowProblems::default(),
+            requests: 0,
+            errors: 0,
+            bytes: 0,
+        }
+    }
+
+    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        let session = &analysis.state.connection(pdu.connection).session;
+        if session.software.is_some() || pdu.connection == self.connection {
+            self.connection = pdu.connection;
+            self.software = session.software;
+            self.user = session.user;
+        }
+
+        if pdu.direction == Direction::Request {
+            self.requests += 1;
+        }
+        if pdu.traffic.error.is_some() {
+            self.errors += 1;
+        }
+        self.bytes += i64::from(pdu.bytes);
+
+        // The problems of a broker or controller also belong to the client that it is here. The problems of other
+        // clients name those clients, and are added when the table is rendered.
+        for finding in analysis.journal.findings_of(pdu.id) {
+            if finding.rule.severity <= Severity::Note {
+                continue;
+            }
+            let problem = analysis.journal.problem(finding.problem);
+            if problem.is_some_and(|problem| !matches!(problem.subject.who, Who::Client(_))) {
+                self.problems.add(finding.problem, pdu.frame_ref.frame, analysis);
+            }
+        }
+    }
+
+    fn write_software(&self, analysis: &Analysis, out: &mut RedactableText) {
+        let session = &analysis.state.connection(self.connection).session;
+        if let Some(software) = session.software.or(self.software) {
+            analysis.state.names.write(software, out);
+        }
+    }
+
+    fn write_user(&self, analysis: &Analysis, out: &mut RedactableText) {
+        let session = &analysis.state.connection(self.connection).session;
+        if let Some(user) = session.user.or(self.user) {
+            analysis.state.names.write(user, out);
+        }
     }
 }
 
-/// The software and the user of a connection.
-fn said(connection: ConnectionId, analysis: &Analysis) -> [Option<Name>; 2] {
-    let Session { software, user, .. } = analysis.state.connection(connection).session;
-    [software, user]
-}
-
-/// The table.
+/// The table `-z kraft,clients`.
 #[derive(Debug, Default)]
 pub(crate) struct ClientTable {
     clients: Rows<ClientKey, ClientRow>,
 }
 
 impl Table for ClientTable {
-    fn names(&self) -> (&'static str, &'static str) {
-        ("clients", "Kafka KRaft Clients")
+    fn name(&self) -> &'static str {
+        "clients"
     }
 
-    fn add_pdu(&mut self, seen: &TappedPdu, analysis: &Analysis) {
-        let (ClientKey { id: Some(id), host }, connection) = (seen.client, seen.connection) else {
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Clients"
+    }
+
+    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        let ClientKey { id: Some(id), host } = pdu.client else {
             return;
         };
-        let row = self.clients.get_or_insert_with(seen.client, || ClientRow {
-            id,
-            host,
-            connection,
-            said: [None; 2],
-            why: RowProblems::default(),
-            requests: 0,
-            errors: 0,
-            bytes: 0,
-        });
-        let said @ [software, _] = said(connection, analysis);
-        if software.is_some() || connection == row.connection {
-            row.connection = connection;
-            row.said = said;
-        }
-        row.requests += u32::from(seen.direction == Direction::Request);
-        row.errors += u32::from(seen.traffic.error.is_some());
-        row.bytes += i64::from(seen.bytes);
-        let findings = analysis
-            .journal
-            .findings_of(seen.id)
-            .iter()
-            .filter(|finding| finding.rule.severity > Severity::Note);
-        // A broker or node is this client, too. The troubles of all others know whose they are.
-        let is_of_node = |id: &ProblemId| {
-            analysis
-                .journal
-                .problem(*id)
-                .is_some_and(|it| !matches!(it.subject.who, Who::Client(_)))
-        };
-        findings
-            .map(|finding| finding.problem)
-            .filter(is_of_node)
-            .for_each(|id| row.why.add(id, seen.frame_ref.frame, analysis));
+        let row = self
+            .clients
+            .get_or_insert_with(pdu.client, || ClientRow::new(id, host, pdu.connection));
+        row.add_pdu(pdu, analysis);
     }
 
     fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<TableSection> {
-        for (id, trouble) in analysis.journal.problems() {
-            let Some(said) = trouble.explanation().filter(|said| said.rule.severity > Severity::Note) else {
+        for (id, problem) in analysis.journal.problems() {
+            let Some(explanation) = problem.explanation() else {
                 continue;
             };
-            for who in trouble.who() {
-                let Who::Client(client) = who else { continue };
-                self.clients
-                    .get_mut(&client)
-                    .into_iter()
-                    .for_each(|row| row.why.add(id, said.at.frame, analysis));
+            if explanation.rule.severity <= Severity::Note {
+                continue;
+            }
+            for client in problem.who().filter_map(Who::client) {
+                if let Some(row) = self.clients.get_mut(&client) {
+                    row.problems.add(id, explanation.at.frame, analysis);
+                }
             }
         }
         vec![self.clients.section(analysis)]

@@ -1,6 +1,6 @@
-//! The section for connections that failed, with a row for each server and cause. Several tables have it.
+//! The section for failed connections, with a row for each server and cause. Several tables include it.
 //!
-//! A client that was rejected before its first request has no id, so these rows have none.
+//! A client that is rejected before its first request has no client id, so these rows do not name clients.
 
 use std::fmt::Write;
 
@@ -12,48 +12,57 @@ use crate::findings::problem::Explanation;
 use crate::report::rows::{Column, Row, Rows, TableSection, text, timestamp};
 use crate::report::selection::Selection;
 
-/// A server and why connections to it fail.
+/// A server, and why connections to it fail.
 #[derive(Clone, Debug)]
 struct FailureRow {
     server: Endpoint,
-    said: Explanation,
+    explanation: Explanation,
     last: FrameRef,
 }
 
 impl Row for FailureRow {
-    const SECTION: (&'static str, &'static str) = ("failed_connections", "Failed connections");
+    const NAME: &'static str = "failed_connections";
+    const TITLE: &'static str = "Failed connections";
     const COLUMNS: &'static [Column<FailureRow>] = &[
         text("Address", |row, analysis, out| {
-            analysis.state.names.write_endpoint(row.server, out)
+            analysis.state.names.write_endpoint(row.server, out);
         }),
-        text("State", |row, _, out| out.text.extend(row.said.rule.outcome)),
+        text("State", |row, _, out| out.text.extend(row.explanation.rule.outcome)),
         text("Problem", |row, analysis, out| {
-            row.said.write(&analysis.state.names, out);
-            let _ = write!(out.text, " (frame {})", row.said.at.frame);
+            row.explanation.write(&analysis.state.names, out);
+            let _ = write!(out.text, " (frame {})", row.explanation.at.frame);
         }),
         timestamp("Last seen", |row| row.last.time),
         text("Filter", |row, _, out| {
-            _ = write!(out.text, "tcp.port == {}", row.server.port)
+            let _ = write!(out.text, "tcp.port == {}", row.server.port);
         }),
     ];
 }
 
-/// The section. Of what TCP and TLS show of a server, it has the most serious.
-pub(crate) fn failures(analysis: &Analysis, selection: &Selection) -> TableSection {
+/// Builds the section. Each row shows its most severe failure, and of those the last one.
+pub(crate) fn section(analysis: &Analysis, selection: &Selection) -> TableSection {
     let mut rows: Rows<_, FailureRow> = Rows::default();
-    for trouble in selection.problems(&analysis.journal) {
-        let Some(said) = trouble.explanation().filter(|said| said.rule.outcome.is_some()) else {
+    for problem in selection.problems(&analysis.journal) {
+        let Some(explanation) = problem
+            .explanation()
+            .filter(|explanation| explanation.rule.outcome.is_some())
+        else {
             continue;
         };
         let failure = FailureRow {
-            server: trouble.subject.server,
-            said: said.clone(),
-            last: trouble.occurrences.last,
+            server: problem.subject.server,
+            explanation: explanation.clone(),
+            last: problem.occurrences.last,
         };
-        let cause = (said.rule.group != ExpertGroup::Sequence).then(|| said.cause_key());
-        let known = rows.get_or_insert_with((failure.server, cause), || failure.clone());
-        if known.said.rule.severity <= said.rule.severity {
-            *known = failure;
+        // Failures that only TCP shows share one row for each server.
+        let cause = if explanation.rule.group == ExpertGroup::Sequence {
+            None
+        } else {
+            Some(explanation.cause_key())
+        };
+        let row = rows.get_or_insert_with((failure.server, cause), || failure.clone());
+        if row.explanation.rule.severity <= explanation.rule.severity {
+            *row = failure;
         }
     }
     rows.section(analysis)

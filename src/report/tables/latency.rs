@@ -1,4 +1,5 @@
-//! The time table: where the time of each client goes at each broker, how long the calls of each API take, and the slowest ones.
+//! The latency table: the latency breakdown of each client at each broker, the latency of each API, and the slowest
+//! requests.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -19,30 +20,31 @@ use crate::state::latency::breakdown::{
     BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTimes, RequestStats,
 };
 
-/// The number of the slowest calls that are listed.
-const SLOWEST: usize = 10;
+/// The length of the list of the slowest requests.
+const MAX_SLOWEST: usize = 10;
 
-/// A client with a broker.
+/// The latency breakdown of one client at one broker.
 #[derive(Debug)]
 struct BreakdownRow {
     key: BreakdownKey,
-    shares: PhaseTimes,
+    phases: PhaseTimes,
     round_trip: Option<TimeDelta>,
-    load: RequestStats,
+    stats: RequestStats,
 }
 
 impl Row for BreakdownRow {
-    const SECTION: (&'static str, &'static str) = ("latency", "Latency breakdown");
+    const NAME: &'static str = "latency";
+    const TITLE: &'static str = "Latency breakdown";
     const COLUMNS: &'static [Column<BreakdownRow>] = &[
         text("Client", |row, analysis, out| {
-            write_client(row.key.client, analysis, out)
+            write_client(row.key.client, analysis, out);
         }),
         text("Broker", |row, analysis, out| {
-            analysis.state.names.write_endpoint(row.key.server, out)
+            analysis.state.names.write_endpoint(row.key.server, out);
         }),
-        text("Role", |row, _, out| out.text.push_str(job_name(row.key.role))),
-        count("Requests", |row| row.load.requests),
-        seconds("Time", |row| row.shares.total()),
+        text("Role", |row, _, out| out.text.push_str(role_name(row.key.role))),
+        count("Requests", |row| row.stats.requests),
+        seconds("Time", |row| row.phases.total()),
         number("Client %", |row, _| {
             row.percent(&[Phase::Client, Phase::ClientZeroWindow])
         }),
@@ -59,30 +61,37 @@ impl Row for BreakdownRow {
         number("Idle %", |row, _| row.percent(&[Phase::Idle])),
         number("Not captured %", |row, _| row.percent(&[Phase::NotCaptured])),
         optional_seconds("RTT", |row| row.round_trip),
-        optional_seconds("Queue time", |row| row.load.mean(row.load.queue)),
-        optional_seconds("Service time", |row| row.load.mean(row.load.service)),
-        total("Records/request", |row, _| row.records_a_call()),
+        optional_seconds("Queue time", |row| row.stats.mean(row.stats.queue)),
+        optional_seconds("Service time", |row| row.stats.mean(row.stats.service)),
+        total("Records/request", |row, _| row.records_per_request()),
         text("Address", |row, analysis, out| {
-            analysis.state.names.write(row.key.client.host, out)
+            analysis.state.names.write(row.key.client.host, out);
         }),
     ];
 }
 
 impl BreakdownRow {
-    fn percent(&self, owners: &[Phase]) -> Option<i32> {
-        let total = Some(self.shares.total()).filter(|total| *total > TimeDelta::ZERO)?;
-        Some(self.shares.sum(owners).percent_of(total) as i32)
+    /// The share of these phases in the total time. Returns `None` if no time was accounted for.
+    fn percent(&self, phases: &[Phase]) -> Option<i32> {
+        let total = self.phases.total();
+        if total <= TimeDelta::ZERO {
+            return None;
+        }
+        Some(self.phases.sum(phases).percent_of(total) as i32)
     }
 
-    fn records_a_call(&self) -> Option<i64> {
-        let has_records =
-            [ConnectionRole::Producer, ConnectionRole::Consumer].contains(&self.key.role) && self.load.records > 0;
-        has_records.then(|| (self.load.records as f64 / f64::from(self.load.requests)).round() as i64)
+    fn records_per_request(&self) -> Option<i64> {
+        let carries_records = matches!(self.key.role, ConnectionRole::Producer | ConnectionRole::Consumer);
+        if !carries_records || self.stats.records == 0 {
+            return None;
+        }
+        let mean = self.stats.records as f64 / f64::from(self.stats.requests);
+        Some(mean.round() as i64)
     }
 }
 
-const fn job_name(job: ConnectionRole) -> &'static str {
-    match job {
+const fn role_name(role: ConnectionRole) -> &'static str {
+    match role {
         ConnectionRole::Producer => "producer",
         ConnectionRole::Consumer => "consumer",
         ConnectionRole::Cluster => "cluster",
@@ -94,143 +103,165 @@ fn write_client(client: ClientKey, analysis: &Analysis, out: &mut RedactableText
     analysis.state.names.write(client.id.unwrap_or(client.host), out);
 }
 
-/// The calls of an API.
+/// The request latency of one API.
 #[derive(Debug)]
 struct ApiRow {
     api: &'static Api,
-    /// Whether they are the Fetch requests of brokers or nodes.
-    is_of_cluster: bool,
-    /// Their times in microseconds, to 1 %.
-    times: Histogram<u32>,
-    longest: TimeDelta,
+    /// Whether the row is for the Fetch requests of brokers and controllers.
+    is_replication: bool,
+    /// The latencies in microseconds, with a precision of 1 %.
+    histogram: Histogram<u32>,
+    max: TimeDelta,
 }
 
 impl Row for ApiRow {
-    const SECTION: (&'static str, &'static str) = ("latency_by_api", "Request latency by API, excluding long polls");
+    const NAME: &'static str = "latency_by_api";
+    const TITLE: &'static str = "Request latency by API, excluding long polls";
     const COLUMNS: &'static [Column<ApiRow>] = &[
         text("API", |row, _, out| out.text.push_str(row.api.name)),
         text("Role", |row, _, out| {
-            out.text.push_str(if row.is_of_cluster {
-                job_name(ConnectionRole::Cluster)
-            } else {
-                ""
-            })
+            if row.is_replication {
+                out.text.push_str(role_name(ConnectionRole::Cluster));
+            }
         }),
-        count("Requests", |row| row.times.len().try_into().unwrap_or(u32::MAX)),
+        count("Requests", |row| row.histogram.len().try_into().unwrap_or(u32::MAX)),
         seconds("p50", |row| row.quantile(0.5)),
         seconds("p99", |row| row.quantile(0.99)),
-        seconds("Max", |row| row.longest),
+        seconds("Max", |row| row.max),
     ];
 }
 
 impl ApiRow {
-    fn quantile(&self, share: f64) -> TimeDelta {
-        (TimeDelta(self.times.value_at_quantile(share) as i64) * 1000).min(self.longest)
+    fn quantile(&self, quantile: f64) -> TimeDelta {
+        let micros = self.histogram.value_at_quantile(quantile);
+        (TimeDelta(micros as i64) * 1000).min(self.max)
     }
 }
 
-/// One of the slowest calls.
+/// One of the slowest requests.
 #[derive(Debug)]
 struct SlowRequestRow {
     client: ClientKey,
     server: Endpoint,
     api: &'static Api,
-    time: TimeDelta,
+    latency: TimeDelta,
     queue_and_service: Option<(TimeDelta, TimeDelta)>,
-    /// The frame of its response.
+    /// The frame of the response.
     frame: u32,
 }
 
 impl Row for SlowRequestRow {
-    const SECTION: (&'static str, &'static str) = ("slowest_requests", "Slowest requests");
+    const NAME: &'static str = "slowest_requests";
+    const TITLE: &'static str = "Slowest requests";
     const COLUMNS: &'static [Column<SlowRequestRow>] = &[
         text("Client", |row, analysis, out| write_client(row.client, analysis, out)),
         text("Broker", |row, analysis, out| {
-            analysis.state.names.write_endpoint(row.server, out)
+            analysis.state.names.write_endpoint(row.server, out);
         }),
         text("API", |row, _, out| out.text.push_str(row.api.name)),
-        seconds("Latency", |row| row.time),
+        seconds("Latency", |row| row.latency),
         optional_seconds("Queue time", |row| Some(row.queue_and_service?.0)),
         optional_seconds("Service time", |row| Some(row.queue_and_service?.1)),
         text("Filter", |row, _, out| {
-            _ = write!(out.text, "frame.number == {0} or kraft.response_in == {0}", row.frame)
+            let _ = write!(out.text, "frame.number == {0} or kraft.response_in == {0}", row.frame);
         }),
     ];
 }
 
-/// The table.
+/// The table `-z kraft,latency`.
 #[derive(Debug, Default)]
 pub(crate) struct LatencyTable {
-    /// The clients and brokers with a message that has passed the filter.
+    /// The pairs of client and broker for which a message has passed the filter.
     pairs: Rows<(ClientKey, Endpoint), ()>,
+    /// By API key and [`ApiRow::is_replication`].
     apis: BTreeMap<(i16, bool), ApiRow>,
-    /// The slowest first.
+    /// Sorted by descending latency.
     slowest: Vec<SlowRequestRow>,
 }
 
+impl LatencyTable {
+    /// Adds a request to the list of the slowest ones, if it is slow enough.
+    fn add_if_slow(&mut self, row: SlowRequestRow) {
+        let index = self.slowest.partition_point(|slower| slower.latency >= row.latency);
+        if index < MAX_SLOWEST {
+            self.slowest.insert(index, row);
+            self.slowest.truncate(MAX_SLOWEST);
+        }
+    }
+}
+
 impl Table for LatencyTable {
-    fn names(&self) -> (&'static str, &'static str) {
-        ("latency", "Kafka KRaft Latency")
+    fn name(&self) -> &'static str {
+        "latency"
     }
 
-    fn add_pdu(&mut self, seen: &TappedPdu, _: &Analysis) {
-        let TappedPdu { client, server, .. } = *seen;
-        if seen.request.is_none() {
-            return *self.pairs.get_or_insert_with((client, server), || ());
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Latency"
+    }
+
+    fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
+        let TappedPdu { client, server, .. } = *pdu;
+        if pdu.request.is_none() {
+            self.pairs.get_or_insert_with((client, server), || ());
+            return;
         }
-        let api = seen.api.and_then(|(key, _)| schema::api(key));
-        let (Some(time), Some((_, timing)), Some(api)) = (seen.latency(), seen.timing, api) else {
+        let api = pdu.api_key().and_then(schema::api);
+        let (Some(latency), Some((_, timing)), Some(api)) = (pdu.latency(), pdu.timing, api) else {
             return;
         };
         self.pairs.get_or_insert_with((client, server), || ());
-        let is_of_cluster = seen.is_replication();
+
+        let is_replication = pdu.is_replication();
         let row = self
             .apis
-            .entry((api.request.key, is_of_cluster))
+            .entry((api.request.key, is_replication))
             .or_insert_with(|| ApiRow {
                 api,
-                is_of_cluster,
-                times: Histogram::new(2).expect("two digits are within its limits"),
-                longest: time,
+                is_replication,
+                histogram: Histogram::new(2).expect("two significant digits are within the limits"),
+                max: latency,
             });
-        row.times.record(time.0 as u64 / 1000).expect("it grows as needed");
-        row.longest = row.longest.max(time);
-        if !is_of_cluster && self.slowest.get(SLOWEST - 1).is_none_or(|last| last.time < time) {
+        row.histogram
+            .record(latency.0 as u64 / 1000)
+            .expect("the histogram grows as needed");
+        row.max = row.max.max(latency);
+
+        if !is_replication {
             let queue_and_service = timing
                 .queue_and_service
                 .map(|(queue, service)| (queue, service - timing.long_poll));
-            let call = SlowRequestRow {
+            self.add_if_slow(SlowRequestRow {
                 client,
                 server,
                 api,
-                time,
+                latency,
                 queue_and_service,
-                frame: seen.frame_ref.frame,
-            };
-            self.slowest
-                .insert(self.slowest.partition_point(|it| it.time >= time), call);
-            self.slowest.truncate(SLOWEST);
+                frame: pdu.frame_ref.frame,
+            });
         }
     }
 
     fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<TableSection> {
-        let is_shown = |(key, account): &(BreakdownKey, &LatencyBreakdown)| {
-            // Each client has a short connection on which it only finds the brokers.
-            (account.has_worked || account.phases.total() >= TimeDelta::from_secs(1))
+        let is_shown = |(key, breakdown): &(BreakdownKey, &LatencyBreakdown)| {
+            // This omits the short bootstrap connection that every client has.
+            (breakdown.has_worked || breakdown.phases.total() >= TimeDelta::from_secs(1))
                 && self.pairs.contains(&(key.client, key.server))
         };
-        let mut accounts: Vec<_> = analysis.state.latency.breakdowns.iter().filter(is_shown).collect();
-        accounts.sort_by_key(|(key, account)| (key.role, account.exchanges.first.pdu));
-        let left_out = self.pairs.evicted().max(accounts.len().saturating_sub(MAX_ROWS) as u64);
-        let rows = accounts.into_iter().take(MAX_ROWS);
-        let rows = rows.map(|(key, it)| BreakdownRow {
+        let mut breakdowns: Vec<_> = analysis.state.latency.breakdowns.iter().filter(is_shown).collect();
+        breakdowns.sort_by_key(|(key, breakdown)| (key.role, breakdown.exchanges.first.pdu));
+        let omitted = self
+            .pairs
+            .evicted()
+            .max(breakdowns.len().saturating_sub(MAX_ROWS) as u64);
+        let rows = breakdowns.into_iter().take(MAX_ROWS);
+        let rows = rows.map(|(key, breakdown)| BreakdownRow {
             key,
-            shares: it.phases,
-            round_trip: it.round_trip,
-            load: it.load,
+            phases: breakdown.phases,
+            round_trip: breakdown.round_trip,
+            stats: breakdown.load,
         });
         vec![
-            TableSection::from_rows::<BreakdownRow>(rows, left_out, analysis),
+            TableSection::from_rows::<BreakdownRow>(rows, omitted, analysis),
             TableSection::from_rows::<ApiRow>(self.apis.values(), 0, analysis),
             TableSection::from_rows::<SlowRequestRow>(self.slowest.iter(), 0, analysis),
         ]

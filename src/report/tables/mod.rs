@@ -1,6 +1,7 @@
-//! Statistics tables. Each has its own file, with its rows, its columns and what it counts. They cost nothing unless somebody opens them.
+//! The statistics tables. Each has its own file, with its rows, columns and counters. A table costs nothing unless it
+//! is opened.
 //!
-//! Cells are made when a table is shown, and the first pass is over by then. So the result is the same with one or two passes.
+//! Cells are computed when a table is rendered, after the first pass. So the result is the same with one pass or two.
 
 pub(crate) mod brokers;
 pub(crate) mod clients;
@@ -12,7 +13,7 @@ pub(crate) mod quorum;
 pub(crate) mod table;
 pub(crate) mod topics;
 
-/// All tables, in the order of Wireshark's menu.
+/// A constructor for each table, in the order of Wireshark's menu.
 pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 6] = [
     new::<brokers::BrokerTable>,
     new::<quorum::QuorumTable>,

@@ -1,5 +1,6 @@
-//! The column *Why*: the finding that says most about a row.
+//! The *Problem* column, which shows the most relevant finding about a row.
 
+use std::cmp::Reverse;
 use std::fmt::Write;
 
 use foldhash::HashMap;
@@ -11,49 +12,64 @@ use crate::findings::problem::ProblemId;
 use crate::findings::rule::Tier;
 use crate::report::selection::TappedPdu;
 
-/// The troubles that were found in the messages of a row, each with the last frame that shows it.
+/// The problems that were found in the messages of a row.
 #[derive(Debug, Default)]
-pub(crate) struct RowProblems(HashMap<ProblemId, u32>);
+pub(crate) struct RowProblems {
+    /// The last frame that shows each problem.
+    last_frames: HashMap<ProblemId, u32>,
+}
+
+/// How relevant a problem is for a row. Earlier fields take precedence.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Relevance {
+    /// The severity of an unresolved problem, and `None` for any other finding.
+    unresolved_severity: Option<Severity>,
+    last_frame: u32,
+    severity: Severity,
+    id: Reverse<ProblemId>,
+}
 
 impl RowProblems {
-    /// Adds a trouble. Before much more memory is taken, those are dropped that the journal has forgotten.
-    pub(crate) fn add(&mut self, trouble: ProblemId, frame: u32, analysis: &Analysis) {
-        const FEW: usize = 100;
-        if self.0.len() > FEW && self.0.len() == self.0.capacity() && !self.0.contains_key(&trouble) {
-            self.0.retain(|id, _| analysis.journal.problem(*id).is_some());
-            self.0.reserve(self.0.len());
+    /// Records that `frame` shows a problem.
+    pub(crate) fn add(&mut self, problem: ProblemId, frame: u32, analysis: &Analysis) {
+        const MIN_SIZE_FOR_CLEANUP: usize = 100;
+
+        // Before a large map grows, drop the problems that the journal has evicted.
+        let map = &mut self.last_frames;
+        if map.len() > MIN_SIZE_FOR_CLEANUP && map.len() == map.capacity() && !map.contains_key(&problem) {
+            map.retain(|id, _| analysis.journal.problem(*id).is_some());
+            map.reserve(map.len());
         }
-        self.0.insert(trouble, frame);
+        map.insert(problem, frame);
     }
 
-    /// Adds the findings in a PDU, without details and those about metadata records.
-    pub(crate) fn add_findings(&mut self, seen: &TappedPdu, analysis: &Analysis) {
-        let findings = analysis.journal.findings_of(seen.id).iter();
-        findings
-            .filter(|it| it.rule.severity > Severity::Chat && !it.rule.is_about_log)
-            .for_each(|it| self.add(it.problem, seen.frame_ref.frame, analysis));
+    /// Adds the findings in a PDU, except for those with the severity *Chat* and those about metadata records.
+    pub(crate) fn add_findings(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        for finding in analysis.journal.findings_of(pdu.id) {
+            if finding.rule.severity > Severity::Chat && !finding.rule.is_about_log {
+                self.add(finding.problem, pdu.frame_ref.frame, analysis);
+            }
+        }
     }
 
-    /// Writes the worst trouble that is open, or else the last finding.
+    /// Writes the most severe unresolved problem, or else the last finding.
     pub(crate) fn write(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let found = self
-            .0
-            .iter()
-            .filter_map(|(id, frame)| Some((*id, analysis.journal.problem(*id)?, *frame)));
-
-        let explained = found.filter_map(|(id, trouble, frame)| Some((id, trouble, trouble.explanation()?, frame)));
-        let best = explained.max_by_key(|(id, trouble, said, frame)| {
-            let is_open = matches!(said.rule.tier, Tier::Problem) && !trouble.is_resolved(&analysis.state);
-            (
-                is_open.then_some(said.rule.severity),
-                *frame,
-                said.rule.severity,
-                std::cmp::Reverse(*id),
-            )
+        let candidates = self.last_frames.iter().filter_map(|(&id, &last_frame)| {
+            let problem = analysis.journal.problem(id)?;
+            let explanation = problem.explanation()?;
+            let severity = explanation.rule.severity;
+            let is_unresolved = matches!(explanation.rule.tier, Tier::Problem) && !problem.is_resolved(&analysis.state);
+            let relevance = Relevance {
+                unresolved_severity: if is_unresolved { Some(severity) } else { None },
+                last_frame,
+                severity,
+                id: Reverse(id),
+            };
+            Some((relevance, explanation))
         });
-        if let Some((_, _, said, frame)) = best {
-            said.write(&analysis.state.names, out);
-            let _ = write!(out.text, " (frame {frame})");
+        if let Some((relevance, explanation)) = candidates.max_by_key(|(relevance, _)| *relevance) {
+            explanation.write(&analysis.state.names, out);
+            let _ = write!(out.text, " (frame {})", relevance.last_frame);
         }
     }
 }

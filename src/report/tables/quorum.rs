@@ -1,9 +1,9 @@
-//! The quorum table: a row for each node that reads the metadata log, and the leader of each epoch.
+//! The quorum table, with a row for each node that fetches the metadata log, and a row for the leader of each epoch.
 
 use std::fmt::Write;
 use std::ops::RangeInclusive;
 
-use super::failures::failures;
+use super::failures;
 use super::problems::RowProblems;
 use super::table::Table;
 use crate::analysis::Analysis;
@@ -17,20 +17,39 @@ use crate::schema::messages::{
     BEGIN_QUORUM_EPOCH_REQUEST as BEGIN, CONTROLLER_REGISTRATION_REQUEST as REGISTER, END_QUORUM_EPOCH_REQUEST as END,
     FETCH_REQUEST as FETCH, FETCH_SNAPSHOT_REQUEST as SNAPSHOT, VOTE_REQUEST as VOTE,
 };
+use crate::state::State;
 use crate::state::changes::{Change, ChangeId, ElectionRound};
 use crate::state::quorum::QuorumRole;
 use crate::state::quorum_node::{QuorumNode, QuorumNodeId};
 
-/// The requests that a node sends, and the field with its id. A bit in [`NodeRow::sent`] is an index here. Requests with the same field
-/// follow each other. The last one only counts if there are no others, to keep filters short.
-const SENDER: [(i16, RangeInclusive<i16>, &str); 7] = [
-    (FETCH.key, 0..=14, "kraft.replica_id"),
-    (SNAPSHOT.key, 0..=i16::MAX, "kraft.replica_id"),
-    (FETCH.key, 15..=i16::MAX, "kraft.replica_state.replica_id"),
-    (VOTE.key, 0..=i16::MAX, "kraft.partition.replica_id"),
-    (BEGIN.key, 0..=i16::MAX, "kraft.partition.leader_id"),
-    (END.key, 0..=i16::MAX, "kraft.partition.leader_id"),
-    (REGISTER.key, 0..=i16::MAX, "kraft.controller_id"),
+/// A request that quorum nodes send, and the field in which it has the sender's node id.
+struct NodeIdField {
+    key: i16,
+    versions: RangeInclusive<i16>,
+    filter_name: &'static str,
+}
+
+impl NodeIdField {
+    const fn new(key: i16, versions: RangeInclusive<i16>, filter_name: &'static str) -> NodeIdField {
+        NodeIdField {
+            key,
+            versions,
+            filter_name,
+        }
+    }
+}
+
+const CONTROLLER_ID_FIELD: &str = "kraft.controller_id";
+
+/// The requests that quorum nodes send. Those with the same field are adjacent, so that duplicates are easy to remove.
+const NODE_ID_FIELDS: [NodeIdField; 7] = [
+    NodeIdField::new(FETCH.key, 0..=14, "kraft.replica_id"),
+    NodeIdField::new(SNAPSHOT.key, 0..=i16::MAX, "kraft.replica_id"),
+    NodeIdField::new(FETCH.key, 15..=i16::MAX, "kraft.replica_state.replica_id"),
+    NodeIdField::new(VOTE.key, 0..=i16::MAX, "kraft.partition.replica_id"),
+    NodeIdField::new(BEGIN.key, 0..=i16::MAX, "kraft.partition.leader_id"),
+    NodeIdField::new(END.key, 0..=i16::MAX, "kraft.partition.leader_id"),
+    NodeIdField::new(REGISTER.key, 0..=i16::MAX, CONTROLLER_ID_FIELD),
 ];
 
 /// The number of votes that a node has requested and received.
@@ -40,106 +59,97 @@ struct VoteCounts {
     granted: u32,
 }
 
-/// A node, and what is counted for it.
+/// The counters of a quorum node.
 #[derive(Debug)]
 pub(crate) struct NodeRow {
-    member: QuorumNodeId,
-    /// Where it answers, or else where its requests come from. The port is 0 in the second case.
+    id: QuorumNodeId,
+    /// The address at which the node responds, or else the source of its requests, with port 0.
     address: Option<Endpoint>,
-    why: RowProblems,
+    problems: RowProblems,
     last_seen: FrameRef,
-    /// The requests that it has sent; see [`SENDER`].
-    sent: u8,
+    /// A bit for each entry of [`NODE_ID_FIELDS`] that the node has sent.
+    sent_requests: u8,
     votes: VoteCounts,
     pre_votes: VoteCounts,
 }
 
 impl Row for NodeRow {
-    const SECTION: (&'static str, &'static str) = ("quorum", "Nodes");
+    const NAME: &'static str = "quorum";
+    const TITLE: &'static str = "Nodes";
     const COLUMNS: &'static [Column<NodeRow>] = &[
         number("Node", |row, analysis| {
-            Some(analysis.state.quorum_nodes.get(row.member)?.node)
+            Some(analysis.state.quorum_nodes.get(row.id)?.node)
         }),
         text("Address", |row, analysis, out| {
-            row.address
-                .into_iter()
-                .for_each(|it| analysis.state.names.write_endpoint(it, out))
+            if let Some(address) = row.address {
+                analysis.state.names.write_endpoint(address, out);
+            }
         }),
         text("State", |row, analysis, out| {
-            out.text
-                .push_str(analysis.state.quorum_node_status(row.member).role.name())
+            out.text.push_str(analysis.state.quorum_node_status(row.id).role.name());
         }),
-        text("Problem", |row, analysis, out| row.why.write(analysis, out)),
-        number("Epoch", |row, analysis| {
-            analysis.state.quorum_node_status(row.member).epoch
-        }),
+        text("Problem", |row, analysis, out| row.problems.write(analysis, out)),
+        number("Epoch", |row, analysis| analysis.state.quorum_node_status(row.id).epoch),
         total("Log end", |row, analysis| {
-            analysis.state.quorum_node_status(row.member).log_end_offset
+            analysis.state.quorum_node_status(row.id).log_end_offset
         }),
-        total("Lag", |row, analysis| analysis.state.quorum_node_status(row.member).lag),
+        total("Lag", |row, analysis| analysis.state.quorum_node_status(row.id).lag),
         timestamp("Last seen", |row| row.last_seen.time),
         text("Filter", NodeRow::write_filter),
         count("Votes requested", |row| row.votes.requested),
         count("Votes granted", |row| row.votes.granted),
         text("Pre-votes", |row, _, out| {
-            if let VoteCounts {
-                requested: requested @ 1..,
-                granted,
-            } = row.pre_votes
-            {
+            let VoteCounts { requested, granted } = row.pre_votes;
+            if requested > 0 {
                 let _ = write!(out.text, "{granted} of {requested}");
             }
         }),
-        text("Cluster", |row, analysis, out| {
-            write_cluster_of(row.member, analysis, out)
-        }),
+        text("Cluster", |row, analysis, out| write_cluster_of(row.id, analysis, out)),
     ];
 }
 
-fn write_cluster_of(member: QuorumNodeId, analysis: &Analysis, out: &mut RedactableText) {
+fn write_cluster_of(id: QuorumNodeId, analysis: &Analysis, out: &mut RedactableText) {
     write_cluster(
-        analysis.state.quorum_nodes.get(member).map(|member| member.cluster),
+        analysis.state.quorum_nodes.get(id).map(|node| node.cluster),
         analysis,
         out,
     );
 }
 
 impl NodeRow {
-    fn new(member: QuorumNodeId, last_seen: FrameRef) -> NodeRow {
-        let votes = VoteCounts::default();
-        let pre_votes = VoteCounts::default();
+    fn new(id: QuorumNodeId, last_seen: FrameRef) -> NodeRow {
         NodeRow {
-            member,
+            id,
             address: None,
-            why: RowProblems::default(),
+            problems: RowProblems::default(),
             last_seen,
-            sent: 0,
-            votes,
-            pre_votes,
+            sent_requests: 0,
+            votes: VoteCounts::default(),
+            pre_votes: VoteCounts::default(),
         }
     }
 
     /// Counts a request of the node.
-    fn count_request(&mut self, seen: &TappedPdu) {
-        let is_it = |(key, versions, _): &(i16, RangeInclusive<i16>, _)| {
-            seen.api
-                .is_some_and(|(api, version)| api == *key && versions.contains(&version))
-        };
-        let Some(kind) = SENDER.iter().position(is_it) else {
+    fn count_request(&mut self, pdu: &TappedPdu) {
+        let Some((key, version)) = pdu.api else {
             return;
         };
-        self.last_seen = seen.frame_ref;
-        self.sent = self.sent | 1 << kind;
-        self.address.get_or_insert(Endpoint::host_only(seen.client.host));
+        let is_match = |field: &NodeIdField| field.key == key && field.versions.contains(&version);
+        let Some(index) = NODE_ID_FIELDS.iter().position(is_match) else {
+            return;
+        };
+        self.last_seen = pdu.frame_ref;
+        self.sent_requests |= 1 << index;
+        self.address.get_or_insert(Endpoint::host_only(pdu.client.host));
     }
 
     /// Counts a response of the node.
-    fn count_response(&mut self, seen: &TappedPdu) {
-        self.last_seen = seen.frame_ref;
-        self.address = Some(seen.server);
+    fn count_response(&mut self, pdu: &TappedPdu) {
+        self.last_seen = pdu.frame_ref;
+        self.address = Some(pdu.server);
     }
 
-    fn ballot(&mut self, round: ElectionRound) -> &mut VoteCounts {
+    fn vote_counts(&mut self, round: ElectionRound) -> &mut VoteCounts {
         if round.pre_vote {
             &mut self.pre_votes
         } else {
@@ -149,40 +159,47 @@ impl NodeRow {
 
     /// Writes a display filter for the requests of the node, or for its connections if it sends none.
     fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let Some(QuorumNode { node, .. }) = analysis.state.quorum_nodes.get(self.member) else {
+        let Some(QuorumNode { node, .. }) = analysis.state.quorum_nodes.get(self.id) else {
             return;
         };
-        let mut fields: Vec<&str> = (0..)
-            .zip(&SENDER)
-            .filter(|(kind, _)| self.sent & 1 << kind != 0)
-            .map(|(_, (.., field))| *field)
-            .collect();
+        let mut fields = Vec::new();
+        for (index, field) in NODE_ID_FIELDS.iter().enumerate() {
+            if self.sent_requests & (1 << index) != 0 {
+                fields.push(field.filter_name);
+            }
+        }
         fields.dedup();
-        let is_registration = |field: &&str| *field == SENDER[SENDER.len() - 1].2;
-        if fields.len() > 1 && fields.last().is_some_and(is_registration) {
+        // To keep the filter short, a registration counts only if the node has sent nothing else.
+        if fields.len() > 1 && fields.last() == Some(&CONTROLLER_ID_FIELD) {
             fields.pop();
         }
-        for (number, field) in fields.iter().enumerate() {
-            let _ = write!(out.text, "{}{field} == {node}", if number > 0 { " or " } else { "" });
+
+        for (index, field) in fields.iter().enumerate() {
+            let separator = if index > 0 { " or " } else { "" };
+            let _ = write!(out.text, "{separator}{field} == {node}");
         }
-        if let Some(address) = self.address.filter(|address| fields.is_empty() && address.port > 0) {
-            let _ = write!(out.text, "tcp.port == {}", address.port);
+        if let Some(address) = self.address {
+            if fields.is_empty() && address.port > 0 {
+                let _ = write!(out.text, "tcp.port == {}", address.port);
+            }
         }
     }
 }
 
 /// The leader of an epoch.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct LeaderRow {
     node: i32,
     epoch: i32,
-    /// The first message that names it, and a node that has sent or received that.
+    /// The first message that names the leader.
     at: FrameRef,
-    witness: Option<QuorumNodeId>,
+    /// A node that has sent or received that message.
+    reporter: Option<QuorumNodeId>,
 }
 
 impl Row for LeaderRow {
-    const SECTION: (&'static str, &'static str) = ("leaders", "Leaders by epoch");
+    const NAME: &'static str = "leaders";
+    const TITLE: &'static str = "Leaders by epoch";
     const COLUMNS: &'static [Column<LeaderRow>] = &[
         number("Node", |row, _| Some(row.node)),
         text("State", |_, _, out| out.text.push_str(QuorumRole::Leader.name())),
@@ -193,17 +210,17 @@ impl Row for LeaderRow {
         number("Epoch", |row, _| Some(row.epoch)),
         timestamp("Last seen", |row| row.at.time),
         text("Filter", |row, _, out| {
-            _ = write!(out.text, "frame.number == {}", row.at.frame)
+            let _ = write!(out.text, "frame.number == {}", row.at.frame);
         }),
         text("Cluster", |row, analysis, out| {
-            row.witness
-                .into_iter()
-                .for_each(|witness| write_cluster_of(witness, analysis, out));
+            if let Some(reporter) = row.reporter {
+                write_cluster_of(reporter, analysis, out);
+            }
         }),
     ];
 }
 
-/// The table.
+/// The table `-z kraft,quorum`.
 #[derive(Debug, Default)]
 pub(crate) struct QuorumTable {
     nodes: Rows<QuorumNodeId, NodeRow>,
@@ -211,70 +228,76 @@ pub(crate) struct QuorumTable {
 }
 
 impl QuorumTable {
-    fn row(&mut self, member: Option<QuorumNodeId>, at: FrameRef) -> Option<&mut NodeRow> {
-        let member = member?;
-        Some(self.nodes.get_or_insert_with(member, || NodeRow::new(member, at)))
+    /// The row of a node, which is created if it is new.
+    fn row(&mut self, id: Option<QuorumNodeId>, at: FrameRef) -> Option<&mut NodeRow> {
+        let id = id?;
+        Some(self.nodes.get_or_insert_with(id, || NodeRow::new(id, at)))
     }
 
-    /// Counts a vote of this client.
+    /// Counts a vote that the node `client` has requested or received.
     fn count_vote(&mut self, change: Change, client: Option<QuorumNodeId>, at: FrameRef) {
         match change {
             Change::VoteRequested(round) => {
-                self.row(client, at)
-                    .into_iter()
-                    .for_each(|row| row.ballot(round).requested += 1);
+                if let Some(row) = self.row(client, at) {
+                    row.vote_counts(round).requested += 1;
+                }
             }
             Change::VoteCast {
                 vote, granted: true, ..
             } => {
-                self.row(client, at)
-                    .into_iter()
-                    .for_each(|row| row.ballot(vote).granted += 1);
+                if let Some(row) = self.row(client, at) {
+                    row.vote_counts(vote).granted += 1;
+                }
             }
             _ => {}
+        }
+    }
+
+    /// Adds the row for a new leader, and makes sure that the leader has a row among the nodes.
+    fn add_leader(&mut self, change: ChangeId, leader: LeaderRow, state: &State) {
+        self.leaders.get_or_insert_with(change, || leader);
+        if let Some(reporter) = leader.reporter.and_then(|id| state.quorum_nodes.get(id)) {
+            self.row(state.quorum_nodes.find(reporter.cluster, leader.node), leader.at);
         }
     }
 }
 
 impl Table for QuorumTable {
-    fn names(&self) -> (&'static str, &'static str) {
-        ("quorum", "Kafka KRaft Quorum")
+    fn name(&self) -> &'static str {
+        "quorum"
     }
 
-    fn add_pdu(&mut self, seen: &TappedPdu, analysis: &Analysis) {
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Quorum"
+    }
+
+    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         let state = &analysis.state;
-        let [node, server] = seen.nodes(state);
-        if let Some(row) = self.row(node, seen.frame_ref) {
-            if seen.direction == Direction::Request {
-                row.count_request(seen);
+        let nodes = pdu.nodes(state);
+        if let Some(row) = self.row(nodes.client, pdu.frame_ref) {
+            if pdu.direction == Direction::Request {
+                row.count_request(pdu);
             }
-            row.why.add_findings(seen, analysis);
+            row.problems.add_findings(pdu, analysis);
         }
-        if let Some(row) = self
-            .row(server, seen.frame_ref)
-            .filter(|_| seen.direction == Direction::Response)
-        {
-            row.count_response(seen);
+        // The server gets its row with a request already, in case it never responds.
+        if let Some(row) = self.row(nodes.server, pdu.frame_ref) {
+            if pdu.direction == Direction::Response {
+                row.count_response(pdu);
+            }
         }
-        for (number, change) in state.changes.caused_by(seen.id) {
-            if let Change::LeaderElected {
-                node: leader, epoch, ..
-            } = change
-            {
-                let witness = node.or(server);
-                self.leaders.get_or_insert_with(number, || LeaderRow {
-                    node: leader,
+
+        for (id, change) in state.changes.caused_by(pdu.id) {
+            if let Change::LeaderElected { node, epoch, .. } = change {
+                let leader = LeaderRow {
+                    node,
                     epoch,
-                    at: seen.frame_ref,
-                    witness,
-                });
-                let member = witness.and_then(|witness| state.quorum_nodes.get(witness));
-                self.row(
-                    member.and_then(|member| state.quorum_nodes.find(member.cluster, leader)),
-                    seen.frame_ref,
-                );
+                    at: pdu.frame_ref,
+                    reporter: nodes.client.or(nodes.server),
+                };
+                self.add_leader(id, leader, state);
             }
-            self.count_vote(change, node, seen.frame_ref);
+            self.count_vote(change, nodes.client, pdu.frame_ref);
         }
     }
 
@@ -282,7 +305,7 @@ impl Table for QuorumTable {
         vec![
             self.nodes.section(analysis),
             self.leaders.section(analysis),
-            failures(analysis, selection),
+            failures::section(analysis, selection),
         ]
     }
 }

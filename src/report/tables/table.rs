@@ -1,18 +1,21 @@
-//! What a table is.
+//! The interface of all statistics tables.
 
 use crate::analysis::Analysis;
 use crate::report::rows::TableSection;
 use crate::report::selection::{Selection, TappedPdu};
 
-/// A table. It counts the messages that pass a filter, and shows the state at the end of the capture. It reads no message and decides
-/// nothing, so two tables cannot contradict each other.
+/// A statistics table. It counts the messages that pass a filter, and shows the state at the end of the capture. A
+/// table neither decodes nor diagnoses anything, so two tables cannot contradict each other.
 pub(crate) trait Table {
-    /// Its name in `-z kraft,NAME`, and its title in Wireshark's menu.
-    fn names(&self) -> (&'static str, &'static str);
+    /// The name in `-z kraft,NAME`.
+    fn name(&self) -> &'static str;
 
-    /// Counts a PDU.
-    fn add_pdu(&mut self, seen: &TappedPdu, analysis: &Analysis);
+    /// The title in Wireshark's menu.
+    fn title(&self) -> &'static str;
 
-    /// Its sections, from top to bottom. Columns with the same name have the same type.
+    /// Counts a PDU that has passed the filter.
+    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis);
+
+    /// Renders the sections, from top to bottom. Columns with the same name must have the same type.
     fn sections(&mut self, analysis: &Analysis, selection: &Selection) -> Vec<TableSection>;
 }

@@ -1,4 +1,4 @@
-//! The topics table: who writes each topic, who reads it, how much, and how soon.
+//! The topics table: the producers and consumers of each topic, their throughput, and the end-to-end latency.
 
 use std::fmt::Write;
 
@@ -18,49 +18,55 @@ use crate::report::rows::{
 use crate::report::selection::{RecentProduces, Selection, TappedPdu};
 
 /// The maximum number of clients that are kept for each topic.
-const MOST_CLIENTS: usize = 6;
-/// The maximum number of batches that wait for a reader. Many are never read in the capture.
-const MAX_UNREAD: usize = 100_000;
+const MAX_CLIENTS: usize = 6;
+/// The maximum number of batches that wait for a consumer. Many are never consumed during the capture.
+const MAX_UNCONSUMED_BATCHES: usize = 100_000;
 
-/// What clients do with a topic: who they are, and how much they write or read.
+/// The producers or the consumers of a topic, and their traffic.
 #[derive(Debug, Default)]
 struct TopicThroughput {
-    clients: SmallVec<[Name; MOST_CLIENTS]>,
+    clients: SmallVec<[Name; MAX_CLIENTS]>,
     records: i64,
     bytes: i64,
-    /// The first and the last message.
-    span: Option<(FrameRef, FrameRef)>,
+    /// The first message.
+    first: Option<FrameRef>,
+    /// The last message.
+    last: Option<FrameRef>,
 }
 
 impl TopicThroughput {
-    fn add(&mut self, load: &TopicTraffic, records: i64, client: Option<Name>, at: FrameRef) {
-        self.span = Some((self.span.map_or(at, |(first, _)| first), at));
+    fn add(&mut self, traffic: &TopicTraffic, records: i64, client: Option<Name>, at: FrameRef) {
+        self.first.get_or_insert(at);
+        self.last = Some(at);
         self.records += records;
-        self.bytes += i64::from(load.bytes);
-        client.into_iter().for_each(|client| self.add_client(client));
+        self.bytes += i64::from(traffic.bytes);
+        if let Some(client) = client {
+            self.add_client(client);
+        }
     }
 
-    fn take_over(&mut self, earlier: TopicThroughput) {
-        self.span = earlier
-            .span
-            .map(|(first, last)| (first, self.span.map_or(last, |(_, last)| last)))
-            .or(self.span);
-        self.records = self.records + earlier.records;
-        self.bytes = self.bytes + earlier.bytes;
-        earlier.clients.into_iter().for_each(|client| self.add_client(client));
+    fn merge_earlier(&mut self, earlier: TopicThroughput) {
+        self.first = earlier.first.or(self.first);
+        self.last = self.last.or(earlier.last);
+        self.records += earlier.records;
+        self.bytes += earlier.bytes;
+        for client in earlier.clients {
+            self.add_client(client);
+        }
     }
 
     fn add_client(&mut self, client: Name) {
-        if !self.clients.contains(&client) && self.clients.len() < MOST_CLIENTS {
+        if !self.clients.contains(&client) && self.clients.len() < MAX_CLIENTS {
             self.clients.push(client);
         }
     }
 
     /// Writes `80.0 records, 6.3 kB`. Less than a second of traffic has no rate.
     fn write_rate(&self, out: &mut RedactableText) {
-        let seconds = self
-            .span
-            .map_or(0.0, |(first, last)| (last.time - first.time).as_secs_f64());
+        let (Some(first), Some(last)) = (self.first, self.last) else {
+            return;
+        };
+        let seconds = (last.time - first.time).as_secs_f64();
         if seconds >= 1.0 && self.bytes > 0 {
             let records = self.records as f64 / seconds;
             let bytes = self.bytes as f64 / seconds;
@@ -70,26 +76,32 @@ impl TopicThroughput {
 
     fn write_clients(&self, analysis: &Analysis, out: &mut RedactableText) {
         write_list(self.clients.iter(), out, |client, out| {
-            analysis.state.names.write(*client, out)
+            analysis.state.names.write(*client, out);
         });
     }
 }
 
-/// The times from the Produce request with a batch to the first response that brings it to a consumer, in seconds.
+/// The times from a batch's Produce request to the first Fetch response that delivers it to a consumer, in seconds.
 #[derive(Debug, Default)]
 struct EndToEndLatency {
     count: u32,
     sum: f64,
-    longest: f64,
+    max: f64,
 }
 
 impl EndToEndLatency {
     fn add(&mut self, seconds: f64) {
-        *self = EndToEndLatency {
-            count: self.count + 1,
-            sum: self.sum + seconds,
-            longest: self.longest.max(seconds),
-        };
+        self.merge(&EndToEndLatency {
+            count: 1,
+            sum: seconds,
+            max: seconds,
+        });
+    }
+
+    fn merge(&mut self, other: &EndToEndLatency) {
+        self.count += other.count;
+        self.sum += other.sum;
+        self.max = self.max.max(other.max);
     }
 
     /// Writes the mean and the maximum: `mean 4.12 ms, max 20 ms`.
@@ -99,82 +111,71 @@ impl EndToEndLatency {
                 out.text,
                 "mean {}, max {}",
                 DisplayDuration(self.sum / f64::from(self.count)),
-                DisplayDuration(self.longest)
+                DisplayDuration(self.max)
             );
         }
     }
 }
 
-/// A topic, and what is counted for it.
+/// The counters of a topic.
 #[derive(Debug)]
 pub(crate) struct TopicRow {
     topic: Name,
-    /// Its id, if that stands for its name.
-    unnamed: Option<[u8; 16]>,
-    written: TopicThroughput,
-    read: TopicThroughput,
+    /// The topic id, if the name was unknown and `topic` is a placeholder.
+    unresolved_id: Option<[u8; 16]>,
+    produced: TopicThroughput,
+    consumed: TopicThroughput,
     errors: u32,
-    delays: EndToEndLatency,
+    latency: EndToEndLatency,
 }
 
 impl Row for TopicRow {
-    const SECTION: (&'static str, &'static str) = ("topics", "Topics");
+    const NAME: &'static str = "topics";
+    const TITLE: &'static str = "Topics";
     const COLUMNS: &'static [Column<TopicRow>] = &[
         text("Topic", |row, analysis, out| analysis.state.names.write(row.topic, out)),
         text("Producers", |row, analysis, out| {
-            row.written.write_clients(analysis, out)
+            row.produced.write_clients(analysis, out);
         }),
-        total("Records produced", |row, _| Some(row.written.records)),
-        total("Bytes produced", |row, _| Some(row.written.bytes)),
-        text("Consumers", |row, analysis, out| row.read.write_clients(analysis, out)),
-        total("Records consumed", |row, _| Some(row.read.records)),
-        total("Bytes consumed", |row, _| Some(row.read.bytes)),
+        total("Records produced", |row, _| Some(row.produced.records)),
+        total("Bytes produced", |row, _| Some(row.produced.bytes)),
+        text("Consumers", |row, analysis, out| {
+            row.consumed.write_clients(analysis, out);
+        }),
+        total("Records consumed", |row, _| Some(row.consumed.records)),
+        total("Bytes consumed", |row, _| Some(row.consumed.bytes)),
         count("Errors", |row| row.errors),
-        text("Produced/s", |row, _, out| row.written.write_rate(out)),
-        text("Consumed/s", |row, _, out| row.read.write_rate(out)),
-        text("End-to-end latency", |row, _, out| row.delays.write(out)),
+        text("Produced/s", |row, _, out| row.produced.write_rate(out)),
+        text("Consumed/s", |row, _, out| row.consumed.write_rate(out)),
+        text("End-to-end latency", |row, _, out| row.latency.write(out)),
         text("Filter", TopicRow::write_filter),
     ];
 }
 
 impl TopicRow {
-    fn new(topic: Name, unnamed: Option<[u8; 16]>) -> TopicRow {
-        let (written, read, errors, delays) = Default::default();
+    fn new(topic: Name, unresolved_id: Option<[u8; 16]>) -> TopicRow {
         TopicRow {
             topic,
-            unnamed,
-            written,
-            read,
-            errors,
-            delays,
+            unresolved_id,
+            produced: TopicThroughput::default(),
+            consumed: TopicThroughput::default(),
+            errors: 0,
+            latency: EndToEndLatency::default(),
         }
     }
 
-    /// Adds what was counted before the name of the topic was known.
-    fn take_over(
-        &mut self,
-        TopicRow {
-            written,
-            read,
-            errors,
-            delays,
-            ..
-        }: TopicRow,
-    ) {
-        self.written.take_over(written);
-        self.read.take_over(read);
-        self.errors = self.errors.saturating_add(errors);
-        let EndToEndLatency { count, sum, longest } = self.delays;
-        self.delays = EndToEndLatency {
-            count: count + delays.count,
-            sum: sum + delays.sum,
-            longest: longest.max(delays.longest),
-        };
+    /// Adds the row that was counted under the topic's id before its name was known.
+    fn merge_earlier(&mut self, earlier: TopicRow) {
+        self.produced.merge_earlier(earlier.produced);
+        self.consumed.merge_earlier(earlier.consumed);
+        self.errors = self.errors.saturating_add(earlier.errors);
+        self.latency.merge(&earlier.latency);
     }
 
     fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let Some(id) = self.unnamed.map(rfc4122) else {
-            return write_filter("kraft.topic.name", self.topic, analysis, out);
+        let Some(id) = self.unresolved_id.map(rfc4122) else {
+            write_filter("kraft.topic.name", self.topic, analysis, out);
+            return;
         };
         for field in ["kraft.topic_produce_data", " or kraft.topic", " or kraft.response"] {
             let _ = write!(out.text, "{field}.topic_id == ");
@@ -183,52 +184,71 @@ impl TopicRow {
     }
 }
 
-/// The table.
+/// The table `-z kraft,topics`.
 #[derive(Debug, Default)]
 pub(crate) struct TopicTable {
     topics: Rows<Name, TopicRow>,
-    sent: RecentProduces,
-    /// When the batches that no consumer has read were written, by topic and checksum.
-    unread: BoundedMap<(Name, u32), Timestamp, MAX_UNREAD>,
+    recent_produces: RecentProduces,
+    /// When each batch that has not been consumed yet was produced, by topic and checksum.
+    unconsumed: BoundedMap<(Name, u32), Timestamp, MAX_UNCONSUMED_BATCHES>,
 }
 
 impl Table for TopicTable {
-    fn names(&self) -> (&'static str, &'static str) {
-        ("topics", "Kafka KRaft Topics")
+    fn name(&self) -> &'static str {
+        "topics"
     }
 
-    fn add_pdu(&mut self, seen: &TappedPdu, _: &Analysis) {
-        let client = seen.client.id;
-        // Replication is not reading.
-        for load in seen.traffic.topics.iter().filter(|_| !seen.is_replica) {
-            let Some(topic) = load.topic else { continue };
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Topics"
+    }
+
+    fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
+        // Replication does not count as consuming.
+        if pdu.is_replica {
+            return;
+        }
+        let now = pdu.frame_ref.time;
+        for traffic in &pdu.traffic.topics {
+            let Some(topic) = traffic.topic else {
+                continue;
+            };
             let row = self
                 .topics
-                .get_or_insert_with(topic, || TopicRow::new(topic, load.unresolved_id));
-            row.errors = row.errors.saturating_add(load.failed_partitions.len() as u32);
-            let batches = load.batch_checksums.iter().map(|checksum| (topic, *checksum));
-            match load.usage {
+                .get_or_insert_with(topic, || TopicRow::new(topic, traffic.unresolved_id));
+            row.errors = row.errors.saturating_add(traffic.failed_partitions.len() as u32);
+            match traffic.usage {
                 TopicUse::Produce => {
-                    row.written
-                        .add(load, self.sent.produced_delta(seen, load), client, seen.frame_ref);
-                    batches.for_each(|batch| _ = self.unread.get_or_insert_with(batch, || seen.frame_ref.time));
+                    let records = self.recent_produces.produced_delta(pdu, traffic);
+                    row.produced.add(traffic, records, pdu.client.id, pdu.frame_ref);
+                    for checksum in &traffic.batch_checksums {
+                        self.unconsumed.get_or_insert_with((topic, *checksum), || now);
+                    }
                 }
                 TopicUse::Consume => {
-                    row.read.add(load, load.records.into(), client, seen.frame_ref);
-                    let written = batches.filter_map(|batch| self.unread.remove(&batch));
-                    written.for_each(|at| row.delays.add((seen.frame_ref.time - at).as_secs_f64()));
+                    row.consumed
+                        .add(traffic, traffic.records.into(), pdu.client.id, pdu.frame_ref);
+                    for checksum in &traffic.batch_checksums {
+                        if let Some(produced_at) = self.unconsumed.remove(&(topic, *checksum)) {
+                            row.latency.add((now - produced_at).as_secs_f64());
+                        }
+                    }
                 }
             }
         }
     }
 
     fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<TableSection> {
-        let named = |row: &TopicRow| Some((row.topic, analysis.state.names.topic_name(row.unnamed?)?.0));
-        for (id, name) in self.topics.in_order().filter_map(named).collect::<Vec<_>>() {
-            if let Some(row) = self.topics.remove(&id) {
-                self.topics
-                    .get_or_insert_with(name, || TopicRow::new(name, None))
-                    .take_over(row);
+        // Merge the rows of topic ids whose name has become known since.
+        let mut renames = Vec::new();
+        for row in self.topics.in_order() {
+            if let Some((name, _)) = row.unresolved_id.and_then(|id| analysis.state.names.topic_name(id)) {
+                renames.push((row.topic, name));
+            }
+        }
+        for (placeholder, name) in renames {
+            if let Some(earlier) = self.topics.remove(&placeholder) {
+                let row = self.topics.get_or_insert_with(name, || TopicRow::new(name, None));
+                row.merge_earlier(earlier);
             }
         }
         vec![self.topics.section(analysis)]

@@ -1,4 +1,4 @@
-//! Lines of text: how they are wrapped and colored, and how they name times and numbers.
+//! Wrapping and coloring of text output, and the formats of times and counts.
 
 use std::io::{self, IsTerminal};
 
@@ -11,23 +11,24 @@ use crate::bytes::time::Timestamp;
 /// How text is laid out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Style {
-    /// The number of columns at which text wraps. Without it, a sentence is one line.
+    /// The number of columns at which text wraps. With `None`, each paragraph is one line.
     pub width: Option<usize>,
-    /// The number of lines of the screen. What is less important is left out if it would push the answer off the screen.
+    /// The number of lines on the screen. Less important parts are omitted if they would push the verdict off the
+    /// screen. With `None`, there is no such limit.
     pub height: Option<usize>,
     /// Whether to use colors.
     pub color: bool,
 }
 
 impl Style {
-    /// For a pipe or a file.
+    /// The style for a pipe or a file: no wrapping and no colors.
     pub const PLAIN: Style = Style {
         width: None,
         height: None,
         color: false,
     };
 
-    /// What suits the standard output. A terminal gets colors, unless `NO_COLOR` is set or it cannot show them.
+    /// The style that suits standard output. A terminal gets colors, unless `NO_COLOR` is set or it cannot show them.
     pub fn of_stdout() -> Style {
         if !io::stdout().is_terminal() {
             return Style::PLAIN;
@@ -44,31 +45,34 @@ impl Style {
     }
 }
 
-/// The looks of a line.
+/// The color and weight of a line.
 pub(crate) type TextStyle = anstyle::Style;
 /// Most text.
 pub(crate) const NORMAL: TextStyle = TextStyle::new();
 /// A heading.
 pub(crate) const BOLD: TextStyle = TextStyle::new().bold();
-/// What few readers need.
+/// Details that few readers need.
 pub(crate) const FAINT: TextStyle = TextStyle::new().dimmed();
 
 /// Lines that are ready to be printed.
 #[derive(Debug)]
 pub(crate) struct Lines {
     style: Style,
-    all: Vec<String>,
+    lines: Vec<String>,
 }
 
 impl Lines {
-    /// No lines yet.
+    /// Creates an empty list of lines.
     pub(crate) fn new(style: Style) -> Lines {
-        Lines { style, all: Vec::new() }
+        Lines {
+            style,
+            lines: Vec::new(),
+        }
     }
 
-    /// How many there are.
+    /// The number of lines.
     pub(crate) fn count(&self) -> usize {
-        self.all.len()
+        self.lines.len()
     }
 
     /// Whether a text fits into one line.
@@ -76,52 +80,62 @@ impl Lines {
         self.style.width.is_none_or(|width| width_of(text) <= width)
     }
 
-    /// Adds a line as it is. All text passes here, so that no control character does: JSON may come from anywhere.
-    pub(crate) fn line(&mut self, look: TextStyle, text: &str) {
-        let look = if self.style.color { look } else { NORMAL };
+    /// Adds a line without wrapping it. All text passes through here and is sanitized, because a report that was read
+    /// from JSON may come from anywhere.
+    pub(crate) fn line(&mut self, text_style: TextStyle, text: &str) {
+        let text_style = if self.style.color { text_style } else { NORMAL };
         let text = sanitize(text);
-        self.all.push(format!("{look}{}{look:#}", text.trim_end()));
+        self.lines
+            .push(format!("{text_style}{}{text_style:#}", text.trim_end()));
     }
 
-    /// Adds a text behind a margin. Further lines begin below the start of the text.
-    pub(crate) fn paragraph(&mut self, look: TextStyle, margin: &str, text: &str) {
+    /// Adds a wrapped text after `margin`. Further lines are indented by the width of the margin.
+    pub(crate) fn paragraph(&mut self, text_style: TextStyle, margin: &str, text: &str) {
         let Some(width) = self.style.width else {
-            return self.line(look, &format!("{margin}{text}"));
+            self.line(text_style, &format!("{margin}{text}"));
+            return;
         };
         let indent = " ".repeat(width_of(margin));
-        // People copy names and addresses, so these stay whole.
+        // People copy names and addresses, so words are never split.
         let options = Options::new(width)
             .break_words(false)
-            .word_splitter(WordSplitter::NoHyphenation);
-        for line in textwrap::wrap(
-            &sanitize(text),
-            options.initial_indent(margin).subsequent_indent(&indent),
-        ) {
-            self.line(look, &line);
+            .word_splitter(WordSplitter::NoHyphenation)
+            .initial_indent(margin)
+            .subsequent_indent(&indent);
+        for line in textwrap::wrap(&sanitize(text), options) {
+            self.line(text_style, &line);
         }
     }
 
     /// Adds an empty line, unless it would be the first.
     pub(crate) fn blank_line(&mut self) {
-        self.all.extend((!self.all.is_empty()).then(String::new));
+        if !self.lines.is_empty() {
+            self.lines.push(String::new());
+        }
     }
 
-    /// Adds other lines.
+    /// Adds all lines of `other`.
     pub(crate) fn append(&mut self, other: Lines) {
-        self.all.extend(other.all);
+        self.lines.extend(other.lines);
     }
 
-    /// Prints them.
+    /// Writes all lines.
+    ///
+    /// # Errors
+    /// Fails if `out` fails.
     pub(crate) fn write(&self, out: &mut impl io::Write) -> io::Result<()> {
-        self.all.iter().try_for_each(|line| writeln!(out, "{line}"))
+        for line in &self.lines {
+            writeln!(out, "{line}")?;
+        }
+        Ok(())
     }
 }
 
-/// A text without characters that a terminal would execute.
+/// Escapes the characters that a terminal would interpret.
 pub(crate) fn sanitize(text: &str) -> String {
-    let mut shown = String::new();
-    write_text(text.as_bytes(), &mut shown);
-    shown
+    let mut sanitized = String::new();
+    write_text(text.as_bytes(), &mut sanitized);
+    sanitized
 }
 
 /// The number of columns that a text takes.
@@ -129,22 +143,24 @@ pub(crate) fn width_of(text: &str) -> usize {
     textwrap::core::display_width(text)
 }
 
-/// `1 broker`, `2 brokers`.
-pub(crate) fn pluralize(number: u64, one: &str) -> String {
-    format!("{number} {one}{}", if number == 1 { "" } else { "s" })
+/// A count with its noun: `1 broker`, `2 brokers`.
+pub(crate) fn pluralize(count: u64, singular: &str) -> String {
+    let suffix = if count == 1 { "" } else { "s" };
+    format!("{count} {singular}{suffix}")
 }
 
-/// Tells the time of day, in UTC.
+/// Formats the time of day, in UTC.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TimeFormat {
-    /// Whether it tells the date, too.
+    /// Whether to include the date.
     pub(crate) has_date: bool,
 }
 
 impl TimeFormat {
-    /// `12:04:10`.
+    /// Formats a time as `12:04:10`.
     pub(crate) fn seconds(self, time: Timestamp) -> String {
-        let (time, (hour, minute, second)) = (time.date_time(), time.date_time().to_hms());
+        let time = time.date_time();
+        let (hour, minute, second) = time.to_hms();
         let date = if self.has_date {
             format!("{} ", time.date())
         } else {
@@ -153,14 +169,15 @@ impl TimeFormat {
         format!("{date}{hour:02}:{minute:02}:{second:02}")
     }
 
-    /// `12:04:10.500`, as in Kafka's logs.
+    /// Formats a time as `12:04:10.500`, like Kafka's logs.
     pub(crate) fn millis(self, time: Timestamp) -> String {
         format!("{}.{:03}", self.seconds(time), time.date_time().millisecond())
     }
 
-    /// `12:04:10 to 12:05:12`, or one time if they look the same.
+    /// Formats `12:04:10 to 12:05:12`, or a single time if both are in the same second.
     pub(crate) fn range(self, first: Timestamp, last: Timestamp) -> String {
-        let [first, last] = [first, last].map(|time| self.seconds(time));
+        let first = self.seconds(first);
+        let last = self.seconds(last);
         if first == last {
             first
         } else {

@@ -1,4 +1,5 @@
-//! The report as text for people. It prints only what JSON has, too, so a report that was read back gives the same text.
+//! The report as text. Only data that is also in the JSON is printed, so a report that was read back gives the same
+//! text.
 
 pub(super) mod lines;
 pub(super) mod report;

@@ -1,4 +1,4 @@
-//! The story: the answer first, then as much of the rest as there is room for.
+//! The text report: the verdict first, then as much of the rest as fits on the screen.
 
 use std::fmt::{self, Display};
 use std::io;
@@ -14,78 +14,81 @@ use crate::report::updates::ProblemUpdate;
 use crate::report::{CaptureSummary, Report, Verdict};
 
 const INDENT: &str = "  ";
-/// So many troubles are shown even if the screen is too small for them. They are the answer.
-const ALWAYS_SHOWN: usize = 10;
-/// The lines of a screen that the command, the next prompt and the words about what is left out need.
-const RESERVED: usize = 5;
+const SENTENCE_ENDS: [char; 2] = ['.', '?'];
+/// This many problems are shown even if the screen is too small for them, because they are the result.
+const MIN_PROBLEMS_SHOWN: usize = 10;
+/// The lines of the screen that the command, the next prompt and the footer need.
+const RESERVED_LINES: usize = 5;
 
-/// What a masked report says of itself.
+/// The notice in a masked report.
 pub(crate) const MASKED: &str =
     "Names are masked. The capture itself is not: it has all names, and may have records and passwords.";
 
-/// The entries of one kind.
+/// One of the lists of a report: problems, resolved problems or notes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct EntryList<'a> {
     /// The heading.
     pub(crate) title: &'static str,
-    /// What one of them is called.
+    /// The noun for one entry, in lower case.
     pub(crate) singular: &'static str,
     /// The entries.
     pub(crate) entries: &'a [Entry],
 }
 
 impl EntryList<'_> {
-    /// What the entry at a place is called: `Earlier trouble 2`.
-    pub(crate) fn name_of(&self, place: usize) -> String {
-        format!(
-            "{}{} {}",
-            self.singular[..1].to_uppercase(),
-            &self.singular[1..],
-            place + 1
-        )
+    /// The heading of the entry at `index`: `Resolved problem 2`.
+    pub(crate) fn name_of(&self, index: usize) -> String {
+        let (initial, rest) = self.singular.split_at(1);
+        format!("{}{rest} {}", initial.to_uppercase(), index + 1)
     }
 }
 
 impl Report {
-    /// Writes the story: what is wrong, what to do, and what happened last. It says what it leaves out.
+    /// Writes the report as text: the problems, their remedies, and the latest events. The text says what it omits.
+    ///
+    /// # Errors
+    /// Fails if `out` fails.
     pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
         self.write_text_with_selection(style, None, out)
     }
 
-    /// The same for a window, in which one of the [entries](Report::numbered) is chosen. It comes first.
+    /// Like [`write_text`](Report::write_text), but shows one entry before all others. `selected` is an index into
+    /// [`numbered_entries`](Report::numbered_entries).
+    ///
+    /// # Errors
+    /// Fails if `out` fails.
     pub(crate) fn write_text_with_selection(
         &self,
         style: Style,
-        chosen: Option<usize>,
+        selected: Option<usize>,
         out: &mut impl io::Write,
     ) -> io::Result<()> {
-        let room = style
-            .height
-            .map_or(usize::MAX, |height| height.saturating_sub(RESERVED));
-        let mut story = ReportWriter {
+        let mut writer = ReportWriter {
             report: self,
             style,
-            room,
+            max_lines: style
+                .height
+                .map_or(usize::MAX, |height| height.saturating_sub(RESERVED_LINES)),
             lines: Lines::new(style),
-            chosen: None,
-            left_out: Vec::new(),
+            selected: None,
+            omitted: Vec::new(),
         };
-        story.head();
-        chosen
-            .and_then(|place| self.numbered_entries().nth(place))
-            .into_iter()
-            .for_each(|it| story.choose(it));
+        writer.add_header();
+        if let Some((list, index)) = selected.and_then(|index| self.numbered_entries().nth(index)) {
+            writer.add_selected(list, index);
+        }
+
         let [problems, resolved, notes] = self.lists();
-        story.entries(problems, ALWAYS_SHOWN);
-        not_read(self, &mut story.lines);
-        story.entries(resolved, 0);
-        story.entries(notes, 0);
-        let events_left_out = story.history();
-        story.foot(events_left_out);
-        story.lines.write(out)
+        writer.add_entries(problems, MIN_PROBLEMS_SHOWN);
+        add_not_read(self, &mut writer.lines);
+        writer.add_entries(resolved, 0);
+        writer.add_entries(notes, 0);
+        let omitted_events = writer.add_events();
+        writer.add_footer(omitted_events);
+        writer.lines.write(out)
     }
 
-    /// The troubles, the earlier ones and the notes.
+    /// The problems, the resolved problems and the notes.
     pub(crate) fn lists(&self) -> [EntryList<'_>; 3] {
         [
             EntryList {
@@ -106,59 +109,60 @@ impl Report {
         ]
     }
 
-    /// All entries, each with its list and its place there.
+    /// All entries in the order in which they are shown, each as its list and its index there.
     pub(crate) fn numbered_entries(&self) -> impl Iterator<Item = (EntryList<'_>, usize)> {
         self.lists()
             .into_iter()
-            .flat_map(|list| (0..list.entries.len()).map(move |place| (list, place)))
+            .flat_map(|list| (0..list.entries.len()).map(move |index| (list, index)))
     }
 
-    /// What was looked at, if there is a frame: `Kafka, 2026-12-25 12:04:10 to 12:05:12 UTC: 1 broker, 67 records written, 3 read`.
+    /// Describes the capture: `Kafka, 2026-12-25 12:04:10 to 12:05:12 UTC: 1 broker, 67 records produced, 3 consumed`.
+    /// Returns `None` if it has no frames.
     pub(crate) fn capture_line(&self) -> Option<String> {
-        let Report { verdict, capture, .. } = self;
-        let mut numbers: Vec<String> = participants(capture).collect();
-        numbers.push(format!(
-            "{} produced, {} consumed",
-            pluralize(capture.records_produced, "record"),
-            capture.records_consumed
-        ));
-        if capture.messages == 0 {
-            numbers = vec![pluralize(capture.frames.into(), "frame")];
-        }
-        let what = if *verdict == Verdict::NoKafka {
+        let capture = &self.capture;
+        let start = TimeFormat { has_date: true }.seconds(capture.start?);
+        let end = self.time_format().seconds(capture.end?);
+        let subject = if self.verdict == Verdict::NoKafka {
             "Capture"
         } else {
             "Kafka"
         };
-        let start = TimeFormat { has_date: true }.seconds(capture.start?);
-        let end = self.time_format().seconds(capture.end?);
-        Some(format!("{what}, {start} to {end} UTC: {}", numbers.join(", ")))
+
+        let counts = if capture.messages == 0 {
+            pluralize(capture.frames.into(), "frame")
+        } else {
+            let produced = pluralize(capture.records_produced, "record");
+            let mut counts = participants(capture);
+            counts.push(format!("{produced} produced, {} consumed", capture.records_consumed));
+            counts.join(", ")
+        };
+        Some(format!("{subject}, {start} to {end} UTC: {counts}"))
     }
 
-    /// The events, without the sentences that the entries say.
+    /// The events, each with the part of its text that no entry repeats. Events with no such part are left out.
     pub(crate) fn events_without_repeats(&self) -> Vec<(&Event, &str)> {
-        let texts = self
-            .lists()
-            .into_iter()
-            .flat_map(|list| list.entries)
-            .flat_map(|entry| [&entry.text, &entry.remedy]);
-        let said: HashSet<&str> = texts.flat_map(|text| sentences(text)).map(gist).collect();
+        let mut in_entries: HashSet<&str> = HashSet::default();
+        for entry in self.lists().into_iter().flat_map(|list| list.entries) {
+            in_entries.extend(sentences(&entry.text).into_iter().map(normalize));
+            in_entries.extend(sentences(&entry.remedy).into_iter().map(normalize));
+        }
         self.events
             .iter()
-            .map(|event| (event, without(&said, &event.text)))
+            .map(|event| (event, strip_known_sentences(&event.text, &in_entries)))
             .filter(|(_, text)| !text.is_empty())
             .collect()
     }
 
-    /// The clock for its times. A capture that goes past midnight needs dates.
+    /// The format for the times in this report. A capture that spans midnight needs dates.
     pub(crate) fn time_format(&self) -> TimeFormat {
-        let [start, end] = [self.capture.start, self.capture.end].map(|time| Some(time?.date_time().date()));
+        let start = self.capture.start.map(|time| time.date_time().date());
+        let end = self.capture.end.map(|time| time.date_time().date());
         TimeFormat { has_date: start != end }
     }
 }
 
 impl Display for Report {
-    /// The story, as in a pipe.
+    /// Writes the text report in [`Style::PLAIN`].
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut text = Vec::new();
         self.write_text(Style::PLAIN, &mut text).map_err(|_| fmt::Error)?;
@@ -167,32 +171,29 @@ impl Display for Report {
 }
 
 impl ProblemUpdate {
-    /// Writes that a trouble has begun, with its remedy, or that it has ended.
+    /// Writes that a problem has started, with its remedy, or that it was resolved.
+    ///
+    /// # Errors
+    /// Fails if `out` fails.
     pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
-        let trouble = &self.problem;
+        let problem = &self.problem;
         let mut lines = Lines::new(style);
-        let clock = TimeFormat { has_date: false };
-        let text = with_full_stop(&trouble.text);
-        if let Some(ended) = self.resolved_at {
-            lines.paragraph(
-                Green.on_default(),
-                "",
-                &format!("Resolved at {} UTC: {text}", clock.seconds(ended)),
-            );
+        let time_format = TimeFormat { has_date: false };
+        let text = with_full_stop(&problem.text);
+        if let Some(resolved_at) = self.resolved_at {
+            let time = time_format.seconds(resolved_at);
+            lines.paragraph(Green.on_default(), "", &format!("Resolved at {time} UTC: {text}"));
         } else {
-            lines.paragraph(
-                trouble.look(),
-                "",
-                &format!("Problem since {} UTC: {text}", clock.seconds(trouble.first_time)),
-            );
-            add_remedy(&trouble.remedy, &mut lines);
+            let time = time_format.seconds(problem.first_time);
+            lines.paragraph(problem.text_style(), "", &format!("Problem since {time} UTC: {text}"));
+            add_remedy(&problem.remedy, &mut lines);
         }
         lines.write(out)
     }
 }
 
 impl Entry {
-    fn look(&self) -> TextStyle {
+    fn text_style(&self) -> TextStyle {
         match self.severity {
             Severity::Error => Red.on_default(),
             Severity::Warn => Yellow.on_default(),
@@ -200,9 +201,9 @@ impl Entry {
         }
     }
 
-    /// `12:04:21 to 12:05:10, 11 times, first in frame 62.`
-    pub(crate) fn when(&self, clock: TimeFormat) -> String {
-        let times = clock.range(self.first_time, self.last_time);
+    /// Says when and how often the entry occurred: `12:04:21 to 12:05:10, 11 times, first in frame 62.`
+    pub(crate) fn occurrence_text(&self, time_format: TimeFormat) -> String {
+        let times = time_format.range(self.first_time, self.last_time);
         let frame = self.first_frame;
         match self.count {
             1 => format!("{times}, frame {frame}."),
@@ -210,15 +211,15 @@ impl Entry {
         }
     }
 
-    /// What it is, what to do, and where to find it.
-    fn lines(&self, clock: TimeFormat, style: Style) -> Lines {
+    /// Renders the text, the remedy, the times and the filter.
+    fn lines(&self, time_format: TimeFormat, style: Style) -> Lines {
         let mut lines = Lines::new(style);
-        lines.paragraph(self.look(), INDENT, &with_full_stop(&self.text));
+        lines.paragraph(self.text_style(), INDENT, &with_full_stop(&self.text));
         add_remedy(&self.remedy, &mut lines);
-        let when = self.when(clock);
-        let both = format!("{INDENT}{when} Filter: {}", self.filter);
-        if lines.fits(&both) {
-            lines.line(FAINT, &both);
+        let when = self.occurrence_text(time_format);
+        let one_line = format!("{INDENT}{when} Filter: {}", self.filter);
+        if lines.fits(&one_line) {
+            lines.line(FAINT, &one_line);
         } else {
             lines.paragraph(FAINT, INDENT, &when);
             // A filter with line breaks could not be pasted.
@@ -229,80 +230,72 @@ impl Entry {
 }
 
 impl Display for Entry {
-    /// Its text and its remedy.
+    /// Writes the text and the remedy.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&with_full_stop(&self.text))?;
-        if self.remedy.is_empty() {
-            Ok(())
-        } else {
-            write!(f, " {}", with_full_stop(&self.remedy))
+        if !self.remedy.is_empty() {
+            write!(f, " {}", with_full_stop(&self.remedy))?;
         }
+        Ok(())
     }
 }
 
-/// A story that is being written.
+/// Collects the lines of a text report.
 struct ReportWriter<'a> {
     report: &'a Report,
     style: Style,
-    /// The number of lines that it may have.
-    room: usize,
+    /// The number of lines that fit on the screen.
+    max_lines: usize,
     lines: Lines,
-    /// The entry that stands above all others.
-    chosen: Option<&'a Entry>,
-    /// The entries that are not shown: `3 notes`.
-    left_out: Vec<String>,
+    /// The entry that is shown before all others.
+    selected: Option<&'a Entry>,
+    /// The counts of the entries that are not shown, such as `3 notes`.
+    omitted: Vec<String>,
 }
 
 impl<'a> ReportWriter<'a> {
-    /// The answer, unless the troubles are it, and what was looked at.
-    fn head(&mut self) {
+    /// Adds the verdict, unless the list of problems takes its place, and a description of the capture.
+    fn add_header(&mut self) {
         let Report { verdict, masked, .. } = *self.report;
-        if let Some(answer) = verdict_text(verdict) {
+        if let Some(text) = verdict_text(verdict) {
             let color = if verdict == Verdict::Ok { Green } else { Yellow };
             self.lines
-                .paragraph(color.on_default().bold(), "", &with_full_stop(answer));
+                .paragraph(color.on_default().bold(), "", &with_full_stop(text));
         }
-        self.report
-            .capture_line()
-            .into_iter()
-            .for_each(|scope| self.lines.paragraph(NORMAL, "", &scope));
+        if let Some(line) = self.report.capture_line() {
+            self.lines.paragraph(NORMAL, "", &line);
+        }
         if masked {
             self.lines.paragraph(NORMAL, "", MASKED);
         }
     }
 
-    /// Shows an entry before all others.
-    fn choose(&mut self, (list, place): (EntryList<'a>, usize)) {
-        let entry = self.chosen.insert(&list.entries[place]);
+    /// Adds the selected entry, which is then left out of its list.
+    fn add_selected(&mut self, list: EntryList<'a>, index: usize) {
+        let entry = &list.entries[index];
+        self.selected = Some(entry);
+        let title = format!("{} of {}", list.name_of(index), list.entries.len());
         self.lines.blank_line();
-        self.lines
-            .line(BOLD, &format!("{} of {}", list.name_of(place), list.entries.len()));
+        self.lines.line(BOLD, &title);
         self.lines.append(entry.lines(self.report.time_format(), self.style));
     }
 
-    /// A section with the first entries: `at_least` so many, and more if there is room.
-    fn entries(
-        &mut self,
-        EntryList {
-            title,
-            singular: one,
-            entries,
-        }: EntryList,
-        at_least: usize,
-    ) {
-        let is_chosen = |entry: &Entry| self.chosen.is_some_and(|chosen| std::ptr::eq(chosen, entry));
-        let others: Vec<&Entry> = entries.iter().filter(|entry| !is_chosen(entry)).collect();
-        let title = if others.len() < entries.len() {
-            format!("Other {one}s")
+    /// Adds a section with the first `min_shown` entries of a list, and more as long as they fit.
+    fn add_entries(&mut self, list: EntryList, min_shown: usize) {
+        let is_selected = |entry: &Entry| self.selected.is_some_and(|selected| std::ptr::eq(selected, entry));
+        let entries: Vec<&Entry> = list.entries.iter().filter(|entry| !is_selected(entry)).collect();
+        let title = if entries.len() < list.entries.len() {
+            format!("Other {}s", list.singular)
         } else {
-            title.to_owned()
+            list.title.to_owned()
         };
-        let entries = others;
+
         let mut shown = 0;
         for entry in entries.iter().take(MAX_ENTRIES_SHOWN) {
             let lines = entry.lines(self.report.time_format(), self.style);
-            let above = if shown == 0 { 2 } else { 1 };
-            if shown >= at_least && self.lines.count() + above + lines.count() > self.room {
+            // A blank line, and for the first entry also the title.
+            let lines_above = if shown == 0 { 2 } else { 1 };
+            if shown >= min_shown && self.lines.count() + lines_above + lines.count() > self.max_lines {
                 break;
             }
             self.lines.blank_line();
@@ -312,65 +305,65 @@ impl<'a> ReportWriter<'a> {
             self.lines.append(lines);
             shown += 1;
         }
-        self.left_out
-            .extend((shown < entries.len()).then(|| pluralize((entries.len() - shown) as u64, one)));
+
+        if shown < entries.len() {
+            self.omitted
+                .push(pluralize((entries.len() - shown) as u64, list.singular));
+        }
     }
 
-    /// The last events, without what the entries say. Returns the number of those that have no room.
-    fn history(&mut self) -> usize {
-        let news = self.report.events_without_repeats();
-        let mut needed = self.lines.count() + 2;
-        let last = news
-            .iter()
-            .rev()
-            .take(MAX_ENTRIES_SHOWN)
-            .map(|(event, text)| event.lines(text, self.report.time_format(), self.style));
-        let has_room = |lines: &Lines| {
-            needed += lines.count();
-            needed <= self.room
-        };
-        let shown: Vec<Lines> = last.take_while(has_room).collect();
-        let left_out = news.len() - shown.len();
-        if !shown.is_empty() {
-            self.lines.blank_line();
-            self.lines.line(
-                BOLD,
-                if left_out == 0 {
-                    "Timeline"
-                } else {
-                    "Timeline (latest events)"
-                },
-            );
+    /// Adds as many of the latest events as fit. Returns the number of omitted events.
+    fn add_events(&mut self) -> usize {
+        let events = self.report.events_without_repeats();
+        // A blank line and the title come first.
+        let mut total_lines = self.lines.count() + 2;
+        let mut newest_first = Vec::new();
+        for (event, text) in events.iter().rev().take(MAX_ENTRIES_SHOWN) {
+            let lines = event.lines(text, self.report.time_format(), self.style);
+            total_lines += lines.count();
+            if total_lines > self.max_lines {
+                break;
+            }
+            newest_first.push(lines);
         }
-        shown.into_iter().rev().for_each(|lines| self.lines.append(lines));
-        left_out
+
+        let omitted = events.len() - newest_first.len();
+        if !newest_first.is_empty() {
+            let title = if omitted == 0 {
+                "Timeline"
+            } else {
+                "Timeline (latest events)"
+            };
+            self.lines.blank_line();
+            self.lines.line(BOLD, title);
+        }
+        for lines in newest_first.into_iter().rev() {
+            self.lines.append(lines);
+        }
+        omitted
     }
 
-    /// What is left out, and how to get it. The text is the same in both programs.
-    fn foot(&mut self, events: usize) {
-        if events > 0 || !self.left_out.is_empty() {
+    /// Says what was omitted and how to see it. The text has to suit both kraftshark and tshark.
+    fn add_footer(&mut self, omitted_events: usize) {
+        if omitted_events > 0 || !self.omitted.is_empty() {
             self.lines.blank_line();
         }
-        if !self.left_out.is_empty() {
-            let Report {
-                problems,
-                resolved,
-                notes,
-                ..
-            } = self.report;
-            let is_all_in_pipe = [problems, resolved, notes]
+        if !self.omitted.is_empty() {
+            let pipe_shows_all = self
+                .report
+                .lists()
                 .iter()
-                .all(|entries| entries.len() <= MAX_ENTRIES_SHOWN);
-            let how = if is_all_in_pipe {
+                .all(|list| list.entries.len() <= MAX_ENTRIES_SHOWN);
+            let hint = if pipe_shows_all {
                 "To see all, add | more"
             } else {
                 "See --json, or tshark -z kraft,json"
             };
-            self.lines
-                .paragraph(NORMAL, "", &format!("Not shown: {}. {how}", self.left_out.join(", ")));
+            let text = format!("Not shown: {}. {hint}", self.omitted.join(", "));
+            self.lines.paragraph(NORMAL, "", &text);
         }
-        if events > 0 {
-            let events = pluralize(events as u64, "event");
+        if omitted_events > 0 {
+            let events = pluralize(omitted_events as u64, "event");
             let text = format!("Not shown: {events}. See --table events, or tshark -z kraft,events");
             self.lines.paragraph(FAINT, "", &text);
         }
@@ -378,7 +371,7 @@ impl<'a> ReportWriter<'a> {
 }
 
 impl Event {
-    /// `frame 7`, or `3 times, frames 7 to 20`.
+    /// Says where the event occurred: `frame 7`, or `3 times, frames 7 to 20`.
     pub(crate) fn frames(&self) -> String {
         let Event {
             frame,
@@ -393,27 +386,24 @@ impl Event {
         }
     }
 
-    /// Its time, this text, and its frames.
-    pub(super) fn lines(&self, text: &str, clock: TimeFormat, style: Style) -> Lines {
+    /// Renders the event with `text` in place of its own text.
+    pub(super) fn lines(&self, text: &str, time_format: TimeFormat, style: Style) -> Lines {
         let mut lines = Lines::new(style);
-        lines.paragraph(
-            NORMAL,
-            &format!("{INDENT}{}  ", clock.millis(self.time)),
-            &format!("{text} ({})", self.frames()),
-        );
+        let margin = format!("{INDENT}{}  ", time_format.millis(self.time));
+        lines.paragraph(NORMAL, &margin, &format!("{text} ({})", self.frames()));
         lines
     }
 }
 
-/// Adds the section with what could hide a trouble. It is short, so it is always whole.
-pub(super) fn not_read(report: &Report, lines: &mut Lines) {
-    for (place, it) in report.not_read.iter().enumerate() {
+/// Adds the section on what could not be read. It is short, so it is never abbreviated.
+pub(super) fn add_not_read(report: &Report, lines: &mut Lines) {
+    for (index, item) in report.not_read.iter().enumerate() {
         lines.blank_line();
-        if place == 0 {
+        if index == 0 {
             lines.line(BOLD, "Not read");
         }
-        lines.paragraph(NORMAL, INDENT, &with_full_stop(&it.text));
-        add_remedy(&it.remedy, lines);
+        lines.paragraph(NORMAL, INDENT, &with_full_stop(&item.text));
+        add_remedy(&item.remedy, lines);
     }
 }
 
@@ -423,7 +413,7 @@ fn add_remedy(remedy: &str, lines: &mut Lines) {
     }
 }
 
-/// The answer if there is no trouble to tell.
+/// The headline for a verdict. Returns `None` if there are problems, which speak for themselves.
 pub(crate) const fn verdict_text(verdict: Verdict) -> Option<&'static str> {
     match verdict {
         Verdict::Problems => None,
@@ -435,58 +425,66 @@ pub(crate) const fn verdict_text(verdict: Verdict) -> Option<&'static str> {
     }
 }
 
-/// Who takes part: `3 controllers`, `2 brokers`. A capture of clients does not show how many brokers there are, so 0 is not told.
-pub(crate) fn participants(
-    &CaptureSummary {
-        controllers,
-        brokers,
-        clients,
-        groups,
-        ..
-    }: &CaptureSummary,
-) -> impl Iterator<Item = String> {
-    // Nodes are clients of each other, so their number would mislead.
-    let clients = if controllers == 0 && brokers == 0 { clients } else { 0 };
-    let all = [
-        (controllers, "controller"),
-        (brokers, "broker"),
+/// The counts of the participants: `3 controllers`, `2 brokers`. A count of 0 is left out, because a capture at a
+/// client does not show how many brokers there are.
+pub(crate) fn participants(capture: &CaptureSummary) -> Vec<String> {
+    // Brokers and controllers are clients of each other, so with them the number of clients would mislead.
+    let has_nodes = capture.controllers > 0 || capture.brokers > 0;
+    let clients = if has_nodes { 0 } else { capture.clients };
+    let counts = [
+        (capture.controllers, "controller"),
+        (capture.brokers, "broker"),
         (clients, "client"),
-        (groups, "group"),
+        (capture.groups, "group"),
     ];
-    all.into_iter()
-        .filter(|(number, _)| *number > 0)
-        .map(|(number, one)| pluralize(number as u64, one))
+    counts
+        .into_iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, singular)| pluralize(count as u64, singular))
+        .collect()
 }
 
-/// A text with its full stop.
+/// Appends a full stop, unless the text already ends a sentence.
 pub(crate) fn with_full_stop(text: &str) -> String {
-    format!("{text}{}", if text.ends_with(['.', '?']) { "" } else { "." })
+    if text.ends_with(SENTENCE_ENDS) {
+        text.to_owned()
+    } else {
+        format!("{text}.")
+    }
 }
 
-/// The sentences of a text, each with the space behind it.
-fn sentences(text: &str) -> impl Iterator<Item = &str> {
-    let ends = text
-        .match_indices(' ')
-        .filter(|(at, _)| text[..*at].ends_with(['.', '?']))
-        .map(|(at, _)| at + 1);
-    ends.chain([text.len()])
-        .scan(0, |start, end| Some(&text[std::mem::replace(start, end)..end]))
+/// Splits a text into sentences. Each includes the space after it.
+fn sentences(text: &str) -> Vec<&str> {
+    let mut sentences = Vec::new();
+    let mut start = 0;
+    for (space, _) in text.match_indices(' ') {
+        if text[..space].ends_with(SENTENCE_ENDS) {
+            sentences.push(&text[start..=space]);
+            start = space + 1;
+        }
+    }
+    sentences.push(&text[start..]);
+    sentences
 }
 
-/// What is the same wherever a sentence stands.
-fn gist(sentence: &str) -> &str {
+/// Removes the prefixes and the punctuation that depend on where a sentence is shown.
+fn normalize(sentence: &str) -> &str {
     strip_prefixes(sentence).trim_end_matches([' ', '.'])
 }
 
-/// A text without the sentences at its end that were `said`.
-fn without<'a>(said: &HashSet<&str>, text: &'a str) -> &'a str {
-    let all: Vec<&str> = sentences(text).collect();
-    let repeated: usize = all
-        .iter()
-        .rev()
-        .take_while(|it| said.contains(gist(it)))
-        .map(|it| it.len())
-        .sum();
-    let rest = text[..text.len() - repeated].trim_end();
-    if repeated > 0 { rest.trim_end_matches('.') } else { rest }
+/// Removes the sentences at the end of a text that are in `known`, in their [normalized](normalize) form.
+fn strip_known_sentences<'a>(text: &'a str, known: &HashSet<&str>) -> &'a str {
+    let mut end = text.len();
+    for sentence in sentences(text).into_iter().rev() {
+        if !known.contains(normalize(sentence)) {
+            break;
+        }
+        end -= sentence.len();
+    }
+    let rest = text[..end].trim_end();
+    if end < text.len() {
+        rest.trim_end_matches('.')
+    } else {
+        rest
+    }
 }

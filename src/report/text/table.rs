@@ -1,9 +1,9 @@
-//! The tables of the report, with aligned columns.
+//! The statistics tables as text, with aligned columns.
 
 use std::io;
 
 use super::lines::{BOLD, Lines, NORMAL, Style, sanitize, width_of};
-use super::report::not_read;
+use super::report::add_not_read;
 use crate::analysis::Analysis;
 use crate::report::Report;
 use crate::report::rows::{Cells, ColumnType, TableSection};
@@ -11,68 +11,68 @@ use crate::report::selection::Selection;
 use crate::report::tables::TABLES;
 use crate::report::tables::table::Table;
 
-/// The name of the whole history.
+/// The table name for the complete list of events.
 const EVENTS: &str = "events";
-/// The column with sentences. It comes last, because they are long.
+/// The column with whole sentences. It comes last, because they are long.
 pub(crate) const PROBLEM_COLUMN: &str = "Problem";
 /// A longer cell shifts the rest of its row, instead of widening all rows.
-const WIDEST: usize = 50;
-const BETWEEN: &str = "  ";
+const MAX_COLUMN_WIDTH: usize = 50;
+const COLUMN_GAP: &str = "  ";
 
 impl Report {
     /// The names that [`write_table`](Report::write_table) takes.
     pub fn table_names() -> impl Iterator<Item = &'static str> {
-        TABLES.iter().map(|new| new().names().0).chain([EVENTS])
+        TABLES.iter().map(|new_table| new_table().name()).chain([EVENTS])
     }
 
-    /// Writes a table, and what could be missing in it. What is unknown is empty. Fails if there is no table of this name.
+    /// Writes a table, followed by the parts of the capture that could not be read. Unknown values are empty.
+    ///
+    /// # Errors
+    /// Fails if `out` fails, and with [`io::ErrorKind::InvalidInput`] if there is no table with this name.
     pub fn write_table(&self, name: &str, style: Style, out: &mut impl io::Write) -> io::Result<()> {
         let mut lines = Lines::new(style);
         if name == EVENTS {
             add_title("Timeline", self.events.is_empty(), &mut lines);
-            // There may be thousands, so they are not all kept.
+            // There may be thousands of events, so each is written before the next one is rendered.
             for event in &self.events {
-                std::mem::replace(&mut lines, event.lines(&event.text, self.time_format(), style)).write(out)?;
+                lines.write(out)?;
+                lines = event.lines(&event.text, self.time_format(), style);
             }
         } else {
-            for (place, layout) in layouts(named(name)?).iter().enumerate() {
+            for (index, layout) in layouts(table_by_name(name)?).iter().enumerate() {
                 let rows = self.tables.get(layout.name).map_or(&[][..], Vec::as_slice);
-                if place == 0 || !rows.is_empty() {
+                if index == 0 || !rows.is_empty() {
                     add_title(layout.title, rows.is_empty(), &mut lines);
                     add_rows(columns(layout, rows), style.width, &mut lines);
                 }
             }
         }
-        not_read(self, &mut lines);
+        add_not_read(self, &mut lines);
         lines.write(out)
     }
 }
 
-/// The sections of a table, without rows. JSON has neither their titles nor the names of their columns.
+/// The sections of a table, without rows. They provide the titles and column names, which a report does not have.
 pub(crate) fn layouts(mut table: Box<dyn Table>) -> Vec<TableSection> {
     table.sections(&Analysis::new(), &Selection::default())
 }
 
-fn named(name: &str) -> io::Result<Box<dyn Table>> {
-    TABLES
-        .iter()
-        .map(|new| new())
-        .find(|table| table.names().0 == name)
-        .ok_or_else(|| {
-            let names = Report::table_names().collect::<Vec<_>>().join(", ");
-            io::Error::new(
-                io::ErrorKind::InvalidInput,
-                format!("There is no table {name}, only {names}"),
-            )
-        })
+fn table_by_name(name: &str) -> io::Result<Box<dyn Table>> {
+    for new_table in TABLES {
+        let table = new_table();
+        if table.name() == name {
+            return Ok(table);
+        }
+    }
+    let names = Report::table_names().collect::<Vec<_>>().join(", ");
+    let message = format!("There is no table {name}, only {names}");
+    Err(io::Error::new(io::ErrorKind::InvalidInput, message))
 }
 
 fn add_title(title: &str, is_empty: bool, lines: &mut Lines) {
+    let suffix = if is_empty { ": none in this capture" } else { "" };
     lines.blank_line();
-    lines.line(
-        BOLD,
-        &format!("{title}{}", if is_empty { ": none in this capture" } else { "" }),
-    );
+    lines.line(BOLD, &format!("{title}{suffix}"));
 }
 
 /// A column, as it is printed.
@@ -83,70 +83,81 @@ struct TextColumn {
     cells: Vec<String>,
 }
 
+/// Converts rows to columns of text, with the *Problem* column last.
 fn columns(layout: &TableSection, rows: &[Cells]) -> Vec<TextColumn> {
-    let column = |(&(name, kind), key): (&(&'static str, ColumnType), &String)| {
-        let cell = |row: &Cells| row.get(key).map(|cell| sanitize(&cell.to_string())).unwrap_or_default();
-        let cells: Vec<String> = rows.iter().map(cell).collect();
-        let width = cells
-            .iter()
-            .map(|cell| width_of(cell).min(WIDEST))
-            .fold(name.len(), usize::max);
-        TextColumn {
+    let mut columns = Vec::new();
+    for (&(name, column_type), key) in layout.columns.iter().zip(layout.keys().iter()) {
+        let cell_text = |row: &Cells| row.get(key).map(|cell| sanitize(&cell.to_string())).unwrap_or_default();
+        let cells: Vec<String> = rows.iter().map(cell_text).collect();
+        let widest_cell = cells.iter().map(|cell| width_of(cell)).max().unwrap_or(0);
+        columns.push(TextColumn {
             name,
-            is_text: kind == ColumnType::Text,
-            width,
+            is_text: column_type == ColumnType::Text,
+            width: widest_cell.min(MAX_COLUMN_WIDTH).max(name.len()),
             cells,
-        }
-    };
-    let mut all: Vec<TextColumn> = layout.columns.iter().zip(layout.keys().iter()).map(column).collect();
-    all.sort_by_key(|column| column.name == PROBLEM_COLUMN);
-    all
-}
-
-/// In a pipe, a row is one line. A terminal has the columns that fit and are not empty, and the other cells below their row.
-fn add_rows(mut columns: Vec<TextColumn>, width: Option<usize>, lines: &mut Lines) {
-    let rows = columns.first().map_or(0, |column| column.cells.len());
-    if rows == 0 {
-        return;
-    }
-    let mut below = Vec::new();
-    if let Some(width) = width {
-        columns.retain(|column| column.cells.iter().any(|cell| !cell.is_empty()));
-        let mut used = 0;
-        (columns, below) = columns.into_iter().partition(|column| {
-            let fits = used == 0 || (column.name != PROBLEM_COLUMN && used + column.width <= width);
-            used += if fits { column.width + BETWEEN.len() } else { 0 };
-            fits
         });
     }
-    lines.line(BOLD, &aligned(&columns, |column| column.name));
-    for row in 0..rows {
-        lines.line(NORMAL, &aligned(&columns, |column| &column.cells[row]));
-        let rest = below.iter().filter(|column| !column.cells[row].is_empty());
-        let rest: Vec<String> = rest
-            .map(|column| format!("{}: {}", column.name, column.cells[row]))
-            .collect();
-        add_cells(&rest, lines);
+    columns.sort_by_key(|column| column.name == PROBLEM_COLUMN);
+    columns
+}
+
+/// Adds the header and the rows. In a pipe, each row is one line. On a terminal of this `width`, empty columns are
+/// omitted, and the cells that do not fit go below their row.
+fn add_rows(columns: Vec<TextColumn>, width: Option<usize>, lines: &mut Lines) {
+    let row_count = columns.first().map_or(0, |column| column.cells.len());
+    if row_count == 0 {
+        return;
+    }
+    let (aligned_columns, overflow_columns) = match width {
+        Some(width) => split_by_width(columns, width),
+        None => (columns, Vec::new()),
+    };
+
+    lines.line(BOLD, &aligned(&aligned_columns, |column| column.name));
+    for row in 0..row_count {
+        lines.line(NORMAL, &aligned(&aligned_columns, |column| &column.cells[row]));
+        add_overflow_cells(&overflow_columns, row, lines);
     }
 }
 
-/// Adds cells with their names, as many in a line as fit.
-fn add_cells(cells: &[String], lines: &mut Lines) {
-    const MARGIN: &str = "    ";
-    let mut packed: Vec<String> = Vec::new();
-    for cell in cells {
-        match packed
-            .last_mut()
-            .filter(|line| lines.fits(&format!("{MARGIN}{line}; {cell}")))
-        {
-            Some(line) => *line += &format!("; {cell}"),
-            None => packed.push(cell.clone()),
+/// Splits the non-empty columns into those that fit side by side into `width`, and the others.
+fn split_by_width(columns: Vec<TextColumn>, width: usize) -> (Vec<TextColumn>, Vec<TextColumn>) {
+    let mut fitting = Vec::new();
+    let mut overflow = Vec::new();
+    let mut used_width = 0;
+    for column in columns {
+        if column.cells.iter().all(String::is_empty) {
+            continue;
+        }
+        let fits = column.name != PROBLEM_COLUMN && used_width + column.width <= width;
+        if fits || fitting.is_empty() {
+            used_width += column.width + COLUMN_GAP.len();
+            fitting.push(column);
+        } else {
+            overflow.push(column);
         }
     }
-    packed.iter().for_each(|line| lines.paragraph(NORMAL, MARGIN, line));
+    (fitting, overflow)
 }
 
-/// Texts are aligned on the left, and numbers on the right.
+/// Adds the non-empty cells of a row with their column names, as many on a line as fit.
+fn add_overflow_cells(columns: &[TextColumn], row: usize, lines: &mut Lines) {
+    const MARGIN: &str = "    ";
+
+    let mut packed: Vec<String> = Vec::new();
+    for column in columns.iter().filter(|column| !column.cells[row].is_empty()) {
+        let cell = format!("{}: {}", column.name, column.cells[row]);
+        match packed.last_mut() {
+            Some(line) if lines.fits(&format!("{MARGIN}{line}; {cell}")) => *line += &format!("; {cell}"),
+            _ => packed.push(cell),
+        }
+    }
+    for line in &packed {
+        lines.paragraph(NORMAL, MARGIN, line);
+    }
+}
+
+/// Formats one line of the table. Text is aligned left, and numbers are aligned right.
 fn aligned<'a>(columns: &'a [TextColumn], text_of: impl Fn(&'a TextColumn) -> &'a str) -> String {
     let padded = |column: &'a TextColumn| {
         let text = text_of(column);
@@ -157,5 +168,5 @@ fn aligned<'a>(columns: &'a [TextColumn], text_of: impl Fn(&'a TextColumn) -> &'
             format!("{spaces}{text}")
         }
     };
-    columns.iter().map(padded).collect::<Vec<_>>().join(BETWEEN)
+    columns.iter().map(padded).collect::<Vec<_>>().join(COLUMN_GAP)
 }

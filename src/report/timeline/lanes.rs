@@ -1,4 +1,7 @@
-//! The lanes: what each controller, broker and group was when. Each message marks its interval with the last known state of its sender.
+//! Builds the lanes, which show the state of each controller, broker and group over time.
+//!
+//! Each message marks its interval with the last known state of its sender. The samples of one sender form a track, and
+//! one or more tracks form a lane.
 
 use foldhash::{HashMap, HashSet};
 use hashlink::LinkedHashMap;
@@ -9,7 +12,7 @@ use crate::bytes::name::{Endpoint, Name};
 use crate::bytes::pdu::Direction;
 use crate::bytes::series::{StateSummary, TimeGrid, TimeSeries, merge_into};
 use crate::bytes::time::Timestamp;
-use crate::report::entry::MAX_ENTRIES_SHOWN;
+use crate::report::entry::{ExplainedProblem, MAX_ENTRIES_SHOWN};
 use crate::report::rows::Rows;
 use crate::report::selection::TappedPdu;
 use crate::report::verdict::Causes;
@@ -17,210 +20,235 @@ use crate::state::State;
 use crate::state::changes::{BrokerChange, Change};
 use crate::state::connection::Requester;
 use crate::state::group::GroupState;
+use crate::state::quorum_node::QuorumNodeId;
 
-/// The maximum number of senders that are followed.
-const MOST_TRACKS: usize = 3_000;
+/// The maximum number of senders that are tracked.
+const MAX_TRACKS: usize = 3_000;
 
-/// What is known of a sender.
+/// The states of one sender over time.
 #[derive(Debug)]
 struct Track {
-    sender: TrackKey,
-    /// Where it answers.
+    key: TrackKey,
+    /// The address from which the sender responds.
     address: Option<Endpoint>,
-    state: LaneState,
-    marks: TimeSeries<StateSummary<LaneState>>,
+    current_state: LaneState,
+    samples: TimeSeries<StateSummary<LaneState>>,
 }
 
-/// The state in each interval, if there is one.
+/// The states in each interval of a grid. `None` for an interval without messages.
 type IntervalStates = Vec<Option<StateSummary<LaneState>>>;
 
-/// All senders.
+/// Collects the tracks of all senders.
 #[derive(Debug, Default)]
 pub(super) struct LaneBuilder {
-    tracks: Rows<TrackKey, Track, MOST_TRACKS>,
+    tracks: Rows<TrackKey, Track, MAX_TRACKS>,
 }
 
 impl LaneBuilder {
-    fn track(&mut self, sender: TrackKey) -> &mut Track {
-        let address = if let TrackKey::Server(address) = sender {
-            Some(address)
-        } else {
-            None
+    /// The track of a sender, which is created if it is new.
+    fn track(&mut self, key: TrackKey) -> &mut Track {
+        let address = match key {
+            TrackKey::Server(address) => Some(address),
+            _ => None,
         };
-        self.tracks.get_or_insert_with(sender, || Track {
-            sender,
+        self.tracks.get_or_insert_with(key, || Track {
+            key,
             address,
-            state: LaneState::Active,
-            marks: TimeSeries::default(),
+            current_state: LaneState::Active,
+            samples: TimeSeries::default(),
         })
     }
 
-    fn mark(&mut self, sender: TrackKey, time: Timestamp) {
-        let track = self.track(sender);
-        track.marks.add(time, StateSummary::new(track.state));
+    fn sample_current_state(&mut self, key: TrackKey, time: Timestamp) {
+        let track = self.track(key);
+        track.samples.add(time, StateSummary::new(track.current_state));
     }
 
-    /// Counts a PDU.
-    pub(super) fn add_pdu(&mut self, seen: &TappedPdu, state: &State) {
-        let [node, server] = seen.nodes(state);
-        let time = seen.frame_ref.time;
-        let is_request = seen.direction == Direction::Request;
-        if let Some(node) = node.filter(|_| is_request && seen.is_replication()) {
-            self.track(TrackKey::Node(node)).state = LaneState::Follower;
-        }
-        // A node that starts reads all that the log has ever said of a broker. Only the last of it counts.
-        let changed: Vec<TrackKey> = state
-            .changes
-            .caused_by(seen.id)
-            .filter_map(|(_, it)| self.change(it, seen, state))
-            .collect();
-        changed.into_iter().for_each(|sender| self.mark(sender, time));
-        match (seen.requester(state), server) {
-            (Some(Requester::Node(node)), _) if is_request => self.mark(TrackKey::Node(node), time),
-            (Some(Requester::Broker(process)), _) if is_request => self.mark(TrackKey::Process(process), time),
-            (_, Some(server)) if !is_request => {
-                self.track(TrackKey::Node(server)).address = Some(seen.server);
-                self.mark(TrackKey::Node(server), time);
+    /// Applies the state changes in a PDU, and samples the state of its sender.
+    pub(super) fn add_pdu(&mut self, pdu: &TappedPdu, state: &State) {
+        let nodes = pdu.nodes(state);
+        let time = pdu.frame_ref.time;
+        if pdu.direction == Direction::Request && pdu.is_replication() {
+            if let Some(node) = nodes.client {
+                self.track(TrackKey::Node(node)).current_state = LaneState::Follower;
             }
-            (_, None) if !is_request => {
-                let state = if seen.traffic.error.is_some() {
-                    LaneState::Errors
-                } else {
-                    LaneState::Active
-                };
-                self.track(TrackKey::Server(seen.server))
-                    .marks
-                    .add(time, StateSummary::new(state));
-            }
-            _ => {}
         }
-        seen.group(state)
-            .into_iter()
-            .for_each(|group| _ = self.track(TrackKey::Group(group)));
+
+        // A node that starts up fetches the whole history of each broker from the metadata log. Only the final state
+        // counts, so all changes are applied before anything is sampled.
+        let mut changed = Vec::new();
+        for (_, change) in state.changes.caused_by(pdu.id) {
+            changed.extend(self.apply_change(change, pdu, state));
+        }
+        for key in changed {
+            self.sample_current_state(key, time);
+        }
+
+        match pdu.direction {
+            Direction::Request => match pdu.requester(state) {
+                Some(Requester::Node(node)) => self.sample_current_state(TrackKey::Node(node), time),
+                Some(Requester::Broker(process)) => self.sample_current_state(TrackKey::Process(process), time),
+                None => {}
+            },
+            Direction::Response => self.sample_responder(pdu, nodes.server),
+        }
+
+        // The history of a group is in the state, so its track only has to exist.
+        if let Some(group) = pdu.group(state) {
+            self.track(TrackKey::Group(group));
+        }
     }
 
-    /// Gives a sender the state that a change tells, and returns it.
-    fn change(&mut self, change: Change, seen: &TappedPdu, state: &State) -> Option<TrackKey> {
-        let [node, server] = seen.nodes(state);
-        let member = |id| {
-            Some(TrackKey::Node(
-                state
-                    .quorum_nodes
-                    .find(state.quorum_nodes.get(node.or(server)?)?.cluster, id)?,
-            ))
+    /// Samples the sender of a response: its quorum node if that is known, or else its address.
+    fn sample_responder(&mut self, response: &TappedPdu, node: Option<QuorumNodeId>) {
+        let time = response.frame_ref.time;
+        if let Some(node) = node {
+            self.track(TrackKey::Node(node)).address = Some(response.server);
+            self.sample_current_state(TrackKey::Node(node), time);
+            return;
+        }
+        let state = if response.traffic.error.is_some() {
+            LaneState::Errors
+        } else {
+            LaneState::Active
         };
-        let (sender, new) = match change {
+        let track = self.track(TrackKey::Server(response.server));
+        track.samples.add(time, StateSummary::new(state));
+    }
+
+    /// Sets the state of the track that a change is about, and returns its key. Returns `None` if no track is affected.
+    fn apply_change(&mut self, change: Change, pdu: &TappedPdu, state: &State) -> Option<TrackKey> {
+        let nodes = pdu.nodes(state);
+        let key_of_node_id = |id| {
+            let known_node = state.quorum_nodes.get(nodes.client.or(nodes.server)?)?;
+            state.quorum_nodes.find(known_node.cluster, id).map(TrackKey::Node)
+        };
+        let (key, new_state) = match change {
             Change::RegistrationRequested(process) => (TrackKey::Process(process), LaneState::Registering),
             Change::RegistrationAccepted(process) => (TrackKey::Process(process), LaneState::Fenced),
             Change::RegistrationRejected { process, .. } => (TrackKey::Process(process), LaneState::Rejected),
-            Change::Broker(_, what) => (
-                TrackKey::Process(seen.changed_process(change, state)?),
-                of_broker(what)?,
-            ),
-            Change::VoteRequested(_) => (TrackKey::Node(node?), LaneState::Candidate),
-            Change::LeaderResigned { node } => (member(node)?, LaneState::Resigned),
+            Change::Broker(_, broker_change) => {
+                let process = pdu.changed_process(change, state)?;
+                (TrackKey::Process(process), state_after(broker_change)?)
+            }
+            Change::VoteRequested(_) => (TrackKey::Node(nodes.client?), LaneState::Candidate),
+            Change::LeaderResigned { node } => (key_of_node_id(node)?, LaneState::Resigned),
             Change::LeaderElected { node, before, .. } => {
-                let deposed = before.and_then(member).and_then(|before| self.tracks.get_mut(&before));
-                deposed
-                    .filter(|it| it.state == LaneState::Leader)
-                    .into_iter()
-                    .for_each(|it| it.state = LaneState::Active);
-                (member(node)?, LaneState::Leader)
+                if let Some(old_leader) = before.and_then(key_of_node_id) {
+                    self.end_leadership(old_leader);
+                }
+                (key_of_node_id(node)?, LaneState::Leader)
             }
             _ => return None,
         };
-        let track = self.track(sender);
-        // A refused broker tries again and again.
-        track.state = if (track.state, new) == (LaneState::Rejected, LaneState::Registering) {
-            track.state
-        } else {
-            new
-        };
-        Some(sender)
+
+        let track = self.track(key);
+        // A rejected broker keeps retrying, and stays rejected meanwhile.
+        let is_retry = track.current_state == LaneState::Rejected && new_state == LaneState::Registering;
+        if !is_retry {
+            track.current_state = new_state;
+        }
+        Some(key)
     }
 
-    /// The groups that were seen.
-    pub(super) fn groups(&self) -> impl Iterator<Item = Name> {
-        self.tracks.in_order().filter_map(|it| {
-            if let TrackKey::Group(group) = it.sender {
-                Some(group)
-            } else {
-                None
+    fn end_leadership(&mut self, key: TrackKey) {
+        if let Some(track) = self.tracks.get_mut(&key) {
+            if track.current_state == LaneState::Leader {
+                track.current_state = LaneState::Active;
             }
+        }
+    }
+
+    /// The groups that have a track.
+    pub(super) fn groups(&self) -> impl Iterator<Item = Name> {
+        self.tracks.in_order().filter_map(|track| match track.key {
+            TrackKey::Group(group) => Some(group),
+            _ => None,
         })
     }
 
-    /// The lanes, and the number of those that have no room.
-    pub(super) fn build(&self, grid: TimeGrid, [problems, resolved, _]: &Causes, state: &State) -> (Vec<Lane>, u64) {
-        let hit = [problems, resolved].map(|causes| {
-            causes
-                .iter()
-                .take(MAX_ENTRIES_SHOWN)
-                .map(|cause| AffectedParties::of(cause))
-                .collect::<Vec<_>>()
-        });
-        let lane = |(owner, tracks): (LaneOwner, Vec<&Track>)| {
-            let [problems, resolved] = hit.each_ref().map(|all| {
-                (0..)
-                    .zip(all)
-                    .filter(|(_, parties)| parties.contains(owner, tracks.iter().filter_map(|it| it.address)))
-                    .map(|(place, _)| place)
-                    .collect()
-            });
-            let phases = phases(&states(owner, &tracks, grid, state), grid);
-            (
-                owner,
-                Lane {
-                    name: owner.name(state),
-                    phases,
-                    problems,
-                    resolved,
-                },
-            )
-        };
-        let mut all: Vec<(LaneOwner, Lane)> = self.by_owner(state).into_iter().map(lane).collect();
-        let left_out = all.len().saturating_sub(MAX_LANES) as u64 + self.tracks.evicted();
-        all.sort_by_key(|(owner, lane)| (lane.problems.is_empty(), lane.resolved.is_empty(), *owner));
-        all.truncate(MAX_LANES);
-        all.sort_by_key(|(owner, _)| *owner);
-        (all.into_iter().map(|(_, lane)| lane).collect(), left_out)
+    /// Returns the lanes, and the number of further lanes that exceed the limits.
+    pub(super) fn build(&self, grid: TimeGrid, causes: &Causes, state: &State) -> (Vec<Lane>, u64) {
+        let [problems, resolved, _] = causes;
+        let problem_parties = parties_of_each(problems);
+        let resolved_parties = parties_of_each(resolved);
+
+        let mut lanes = Vec::new();
+        for (owner, tracks) in self.tracks_by_owner(state) {
+            let lane = Lane {
+                name: owner.name(state),
+                phases: to_segments(&lane_states(owner, &tracks, grid, state), grid),
+                problems: indexes_affecting(&problem_parties, owner, &tracks),
+                resolved: indexes_affecting(&resolved_parties, owner, &tracks),
+            };
+            lanes.push((owner, lane));
+        }
+
+        // Lanes with problems take precedence.
+        let omitted = lanes.len().saturating_sub(MAX_LANES) as u64 + self.tracks.evicted();
+        lanes.sort_by_key(|(owner, lane)| (lane.problems.is_empty(), lane.resolved.is_empty(), *owner));
+        lanes.truncate(MAX_LANES);
+        lanes.sort_by_key(|(owner, _)| *owner);
+        (lanes.into_iter().map(|(_, lane)| lane).collect(), omitted)
     }
 
-    /// The tracks of each lane. The address of a broker, and a process whose listener is unknown, join a lane with their id.
-    fn by_owner(&self, state: &State) -> LinkedHashMap<LaneOwner, Vec<&Track>> {
-        // Not each connection tells which node answers.
-        let nodes = self
+    /// Groups the tracks by lane.
+    fn tracks_by_owner(&self, state: &State) -> LinkedHashMap<LaneOwner, Vec<&Track>> {
+        // Not every connection reveals which quorum node responds, so a node may also have a track under its address.
+        let node_addresses: HashSet<Endpoint> = self
             .tracks
             .in_order()
-            .filter(|it| matches!(it.sender, TrackKey::Node(_)));
+            .filter(|track| matches!(track.key, TrackKey::Node(_)))
+            .filter_map(|track| track.address)
+            .collect();
+
         let has_several_clusters = state.has_several_clusters();
-        let of_nodes: HashSet<TrackKey> = nodes.filter_map(|it| Some(TrackKey::Server(it.address?))).collect();
-        let owned = self
-            .tracks
-            .in_order()
-            .filter(|track| !of_nodes.contains(&track.sender))
-            .filter_map(|track| Some((LaneOwner::of(track.sender, state, has_several_clusters)?, track)));
-        let owned: Vec<(LaneOwner, &Track)> = owned.collect();
+        let mut owned_tracks = Vec::new();
         let mut listeners = HashMap::default();
-        for (owner, _) in &owned {
-            if let LaneOwner::Broker(id, Some(listener)) = owner {
-                listeners.entry(*id).or_insert(*listener);
+        for track in self.tracks.in_order() {
+            if matches!(track.key, TrackKey::Server(address) if node_addresses.contains(&address)) {
+                continue;
             }
-        }
-        let mut all = LinkedHashMap::<LaneOwner, Vec<&Track>>::new();
-        for (owner, track) in owned {
-            let owner = if let LaneOwner::Broker(id, None) = owner {
-                LaneOwner::Broker(id, listeners.get(&id).copied())
-            } else {
-                owner
+            let Some(owner) = LaneOwner::of(track.key, state, has_several_clusters) else {
+                continue;
             };
-            all.entry(owner).or_insert_with(Vec::new).push(track);
+            if let LaneOwner::Broker(id, Some(listener)) = owner {
+                listeners.entry(id).or_insert(listener);
+            }
+            owned_tracks.push((owner, track));
         }
-        all
+
+        let mut by_owner = LinkedHashMap::<LaneOwner, Vec<&Track>>::new();
+        for (mut owner, track) in owned_tracks {
+            // The address of a broker, and a process whose listener is unknown, join the first lane with their id.
+            if let LaneOwner::Broker(id, None) = owner {
+                owner = LaneOwner::Broker(id, listeners.get(&id).copied());
+            }
+            by_owner.entry(owner).or_insert_with(Vec::new).push(track);
+        }
+        by_owner
     }
 }
 
-const fn of_broker(change: BrokerChange) -> Option<LaneState> {
+/// The affected parties for each entry that a list shows.
+fn parties_of_each(causes: &[Vec<ExplainedProblem>]) -> Vec<AffectedParties> {
+    causes
+        .iter()
+        .take(MAX_ENTRIES_SHOWN)
+        .map(|problems| AffectedParties::of(problems))
+        .collect()
+}
+
+/// The indexes of the entries that affect a lane.
+fn indexes_affecting(entries: &[AffectedParties], owner: LaneOwner, tracks: &[&Track]) -> Vec<usize> {
+    let addresses = || tracks.iter().filter_map(|track| track.address);
+    (0..entries.len())
+        .filter(|index| entries[*index].contains(owner, addresses()))
+        .collect()
+}
+
+/// The state of a broker after a change, or `None` if the change does not reveal it.
+const fn state_after(change: BrokerChange) -> Option<LaneState> {
     use BrokerChange::*;
     Some(match change {
         CatchingUp | StillFenced | Fenced | RegisteredInLog { .. } | FencingInLog { is_fenced: true, .. } => {
@@ -233,7 +261,7 @@ const fn of_broker(change: BrokerChange) -> Option<LaneState> {
     })
 }
 
-const fn of_group(state: GroupState) -> LaneState {
+const fn from_group_state(state: GroupState) -> LaneState {
     match state {
         GroupState::Empty => LaneState::Empty,
         GroupState::Stable => LaneState::Stable,
@@ -242,72 +270,100 @@ const fn of_group(state: GroupState) -> LaneState {
     }
 }
 
-/// The state of an owner in each interval. What an address answers only counts where nothing else is known of its broker.
-fn states(owner: LaneOwner, tracks: &[&Track], grid: TimeGrid, state: &State) -> Vec<Option<LaneState>> {
-    let [mut own, mut of_servers]: [IntervalStates; 2] = [vec![None; grid.len], vec![None; grid.len]];
+/// The state of a lane in each interval. Responses from an address count only where nothing else is known of its
+/// broker.
+fn lane_states(owner: LaneOwner, tracks: &[&Track], grid: TimeGrid, state: &State) -> Vec<Option<LaneState>> {
+    let mut direct: IntervalStates = vec![None; grid.len];
+    let mut by_address: IntervalStates = vec![None; grid.len];
     for track in tracks {
-        let (marks, all): (IntervalStates, _) = match track.sender {
-            TrackKey::Group(group) => (marks_of_group(group, grid, state), &mut own),
-            TrackKey::Server(_) => (track.marks.resample(grid), &mut of_servers),
-            TrackKey::Node(_) | TrackKey::Process(_) => (track.marks.resample(grid), &mut own),
-        };
-        all.iter_mut()
-            .zip(marks)
-            .filter_map(|(known, mark)| Some((known, mark?)))
-            .for_each(|(known, mark)| merge_into(known, mark));
+        match track.key {
+            TrackKey::Group(group) => merge_samples(&mut direct, group_samples(group, grid, state)),
+            TrackKey::Node(_) | TrackKey::Process(_) => merge_samples(&mut direct, track.samples.resample(grid)),
+            TrackKey::Server(_) => merge_samples(&mut by_address, track.samples.resample(grid)),
+        }
     }
-    let [own, of_servers] =
-        [own, of_servers].map(|marks| without_pauses(&marks, (owner.pause().0 / grid.step.0) as usize + 1));
-    own.into_iter()
-        .zip(of_servers)
-        .map(|(own, of_server)| own.or(of_server))
+
+    let max_gap = (owner.max_silence().0 / grid.step.0) as usize + 1;
+    let direct = fill_gaps(&direct, max_gap);
+    let by_address = fill_gaps(&by_address, max_gap);
+    direct
+        .into_iter()
+        .zip(by_address)
+        .map(|(direct, by_address)| direct.or(by_address))
         .collect()
 }
 
-fn marks_of_group(group: Name, grid: TimeGrid, state: &State) -> IntervalStates {
-    let course = state.groups.get(&group).and_then(|group| group.history.as_ref());
-    let stays = course.into_iter().flat_map(|course| course.states.resample(grid));
-    stays
-        .map(|stay| {
-            stay.map(|it| StateSummary {
-                max: of_group(it.max),
-                last: of_group(it.last),
-            })
-        })
+fn merge_samples(merged: &mut IntervalStates, samples: IntervalStates) {
+    for (slot, sample) in merged.iter_mut().zip(samples) {
+        if let Some(sample) = sample {
+            merge_into(slot, sample);
+        }
+    }
+}
+
+fn group_samples(group: Name, grid: TimeGrid, state: &State) -> IntervalStates {
+    let Some(history) = state.groups.get(&group).and_then(|group| group.history.as_ref()) else {
+        return Vec::new();
+    };
+    let convert = |sample: StateSummary<GroupState>| StateSummary {
+        max: from_group_state(sample.max),
+        last: from_group_state(sample.last),
+    };
+    history
+        .states
+        .resample(grid)
+        .into_iter()
+        .map(|sample| sample.map(convert))
         .collect()
 }
 
-/// Lets a state go on through a pause of at most so many intervals, or for good if it needs no messages.
-fn without_pauses(marks: &IntervalStates, pause: usize) -> Vec<Option<LaneState>> {
-    let mut states = Vec::with_capacity(marks.len());
-    for run in marks.chunk_by(|_, next| next.is_none()) {
-        let is_pause = run.len() - 1 <= pause && states.len() + run.len() < marks.len();
-        let goes_on = run[0].and_then(|stay| match stay.last {
-            LaneState::Fenced | LaneState::Gone | LaneState::Empty => Some(stay.last),
-            LaneState::Errors => is_pause.then_some(LaneState::Active),
-            state => is_pause.then_some(state),
-        });
-        // If a greater state hides the last one, that gets the next interval, or the very last one.
-        let hidden = run[0].filter(|stay| stay.last != stay.max).map(|stay| stay.last);
-        states.push(
-            hidden
-                .filter(|_| states.len() + 1 == marks.len())
-                .or(run[0].map(|stay| stay.max)),
-        );
-        states.extend((1..run.len()).map(|place| goes_on.or(hidden.filter(|_| place == 1))));
+/// Picks a state for each interval. A state continues through a gap of up to `max_gap` intervals without samples, or
+/// through any gap if it is a state in which no messages are sent.
+fn fill_gaps(samples: &IntervalStates, max_gap: usize) -> Vec<Option<LaneState>> {
+    let mut states = Vec::with_capacity(samples.len());
+    // Each run is a sample and the gap after it. Only the first run may lack the sample.
+    for run in samples.chunk_by(|_, next| next.is_none()) {
+        let run_end = states.len() + run.len();
+        let Some(sample) = run[0] else {
+            states.resize(run_end, None);
+            continue;
+        };
+        let gap = run.len() - 1;
+        let is_last_run = run_end == samples.len();
+
+        // An interval shows its most important state. If that hides the last state, the latter gets the next interval,
+        // or this one if there is no next.
+        let is_final_interval = is_last_run && gap == 0;
+        states.push(Some(if is_final_interval { sample.last } else { sample.max }));
+
+        let state_in_gap = match sample.last {
+            LaneState::Fenced | LaneState::Gone | LaneState::Empty => Some(sample.last),
+            _ if gap > max_gap || is_last_run => None,
+            LaneState::Errors => Some(LaneState::Active),
+            state => Some(state),
+        };
+        if state_in_gap.is_none() && gap > 0 && sample.last != sample.max {
+            states.push(Some(sample.last));
+        }
+        states.resize(run_end, state_in_gap);
     }
     states
 }
 
-fn phases(states: &[Option<LaneState>], grid: TimeGrid) -> Vec<LaneSegment> {
-    let mut end = 0;
-    let phase = |run: &[Option<LaneState>]| {
-        end += run.len();
-        Some(LaneSegment {
-            state: run[0]?,
-            start: grid.start_of(end - run.len()),
-            end: grid.start_of(end),
-        })
-    };
-    states.chunk_by(|one, next| one == next).filter_map(phase).collect()
+/// Joins adjacent intervals with the same state.
+fn to_segments(states: &[Option<LaneState>], grid: TimeGrid) -> Vec<LaneSegment> {
+    let mut segments = Vec::new();
+    let mut start = 0;
+    for run in states.chunk_by(|state, next| state == next) {
+        let end = start + run.len();
+        if let Some(state) = run[0] {
+            segments.push(LaneSegment {
+                state,
+                start: grid.start_of(start),
+                end: grid.start_of(end),
+            });
+        }
+        start = end;
+    }
+    segments
 }

@@ -1,4 +1,4 @@
-//! Records, errors, response times and lags, interval by interval.
+//! Throughput, errors, request latency and consumer lag for each interval of the timeline.
 
 use std::cmp::Reverse;
 
@@ -12,114 +12,125 @@ use crate::state::State;
 use crate::state::group::LagValue;
 
 /// The number of groups whose lag one chart can show.
-const MOST_LAGS: usize = 5;
+const MAX_LAG_GROUPS: usize = 5;
 
-/// What is counted in an interval.
+/// The counters of one interval.
 #[derive(Clone, Copy, Debug, Default)]
 struct IntervalTotals {
-    /// Negative if records of an earlier interval are refused.
-    written: i64,
-    read: u64,
+    /// Negative if more records of earlier intervals were rejected than new ones were sent.
+    produced: i64,
+    consumed: u64,
     errors: u64,
-    calls: i64,
-    time: TimeDelta,
-    longest: TimeDelta,
+    /// The number of requests in `total_latency` and `max_latency`.
+    requests: i64,
+    total_latency: TimeDelta,
+    max_latency: TimeDelta,
 }
 
 impl Mergeable for IntervalTotals {
     fn merge(self, later: IntervalTotals) -> IntervalTotals {
         IntervalTotals {
-            written: self.written + later.written,
-            read: self.read + later.read,
+            produced: self.produced + later.produced,
+            consumed: self.consumed + later.consumed,
             errors: self.errors + later.errors,
-            calls: self.calls + later.calls,
-            time: self.time + later.time,
-            longest: self.longest.max(later.longest),
+            requests: self.requests + later.requests,
+            total_latency: self.total_latency + later.total_latency,
+            max_latency: self.max_latency.max(later.max_latency),
         }
     }
 }
 
-/// The sums of all intervals.
+/// Collects the counters of all intervals.
 #[derive(Debug, Default)]
 pub(super) struct MetricsBuilder {
-    sums: TimeSeries<IntervalTotals>,
-    /// The records that were written and read up to the last PDU.
-    records: (u64, u64),
+    totals: TimeSeries<IntervalTotals>,
+    /// The record counts of the selection after the previous PDU.
+    previous_produced: u64,
+    previous_consumed: u64,
 }
 
 impl MetricsBuilder {
-    /// Counts the PDU that a selection has just got.
-    pub(super) fn add_pdu(&mut self, seen: &TappedPdu, selection: &Selection) {
-        let written = selection.records_produced;
-        let read = selection.records_consumed;
-        let before = std::mem::replace(&mut self.records, (written, read));
-        let time = seen.latency().filter(|_| !seen.is_replication());
-        let sums = IntervalTotals {
-            written: written.wrapping_sub(before.0) as i64,
-            read: read - before.1,
-            errors: seen.traffic.error.is_some().into(),
-            calls: time.is_some().into(),
-            time: time.unwrap_or_default(),
-            longest: time.unwrap_or_default(),
+    /// Counts the PDU that was just added to `selection`.
+    pub(super) fn add_pdu(&mut self, pdu: &TappedPdu, selection: &Selection) {
+        let mut totals = IntervalTotals {
+            produced: selection.records_produced.wrapping_sub(self.previous_produced) as i64,
+            consumed: selection.records_consumed - self.previous_consumed,
+            ..IntervalTotals::default()
         };
-        self.sums.add(seen.frame_ref.time, sums);
+        self.previous_produced = selection.records_produced;
+        self.previous_consumed = selection.records_consumed;
+
+        if pdu.traffic.error.is_some() {
+            totals.errors = 1;
+        }
+        if !pdu.is_replication() {
+            if let Some(latency) = pdu.latency() {
+                totals.requests = 1;
+                totals.total_latency = latency;
+                totals.max_latency = latency;
+            }
+        }
+        self.totals.add(pdu.frame_ref.time, totals);
     }
 
-    /// The intervals of a grid.
+    /// The metrics for each interval of a grid.
     pub(super) fn intervals(&self, grid: TimeGrid) -> Vec<Interval> {
-        let mut refused = 0;
-        let interval = |(place, sums): (usize, Option<IntervalTotals>)| {
-            let IntervalTotals {
-                written,
-                read,
-                errors,
-                calls,
-                time,
-                longest,
-            } = sums.unwrap_or_default();
-            // Refused records are taken from the last intervals in which some were written.
-            let written = written + refused;
-            refused = written.min(0);
-            Interval {
-                start: grid.start_of(place),
-                records_produced: written.max(0) as u64,
-                records_consumed: read,
-                errors,
-                mean_latency: (calls > 0).then(|| (time / calls).as_secs_f64()),
-                max_latency: (calls > 0).then(|| longest.as_secs_f64()),
+        // Going backwards, rejected records are subtracted from the last intervals in which records were produced.
+        let mut deficit = 0;
+        let mut intervals = Vec::with_capacity(grid.len);
+        for (index, totals) in self.totals.resample(grid).into_iter().enumerate().rev() {
+            let totals = totals.unwrap_or_default();
+            let produced = totals.produced + deficit;
+            deficit = produced.min(0);
+
+            let mut interval = Interval {
+                start: grid.start_of(index),
+                records_produced: produced.max(0) as u64,
+                records_consumed: totals.consumed,
+                errors: totals.errors,
+                mean_latency: None,
+                max_latency: None,
+            };
+            if totals.requests > 0 {
+                interval.mean_latency = Some((totals.total_latency / totals.requests).as_secs_f64());
+                interval.max_latency = Some(totals.max_latency.as_secs_f64());
             }
-        };
-        let mut all: Vec<Interval> = self
-            .sums
-            .resample(grid)
-            .into_iter()
-            .enumerate()
-            .rev()
-            .map(interval)
-            .collect();
-        all.reverse();
-        all
+            intervals.push(interval);
+        }
+        intervals.reverse();
+        intervals
     }
 }
 
-/// The largest lags of these groups. Each ends with the lag that the table of groups has.
-pub(super) fn lags(groups: impl Iterator<Item = Name>, grid: TimeGrid, state: &State) -> Vec<GroupLag> {
-    let lag_of = |name| {
-        let group = state.groups.get(&name)?;
-        let course = group.history.as_ref()?;
-        let mut lags = course.lags.clone();
-        lags.add(course.last_consumed_at?, LagValue(group.lag()?));
-        let mut lag: Vec<Option<i64>> = lags.resample(grid).into_iter().map(|lag| Some(lag?.0)).collect();
-        for place in 1..lag.iter().rposition(Option::is_some)? {
-            lag[place] = lag[place].or(lag[place - 1]);
+/// The lag over time of the groups whose lag gets largest.
+pub(super) fn largest_lags(groups: impl Iterator<Item = Name>, grid: TimeGrid, state: &State) -> Vec<GroupLag> {
+    let mut lags: Vec<GroupLag> = groups.filter_map(|name| group_lag(name, grid, state)).collect();
+    lags.sort_by_cached_key(|group| Reverse(group.lag.iter().copied().max()));
+    lags.truncate(MAX_LAG_GROUPS);
+    lags
+}
+
+/// The lag of a group over time, which ends with the value in the groups table. Returns `None` if it is unknown.
+fn group_lag(name: Name, grid: TimeGrid, state: &State) -> Option<GroupLag> {
+    let group = state.groups.get(&name)?;
+    let history = group.history.as_ref()?;
+    let mut series = history.lags.clone();
+    series.add(history.last_consumed_at?, LagValue(group.lag()?));
+
+    let mut lag: Vec<Option<i64>> = series
+        .resample(grid)
+        .into_iter()
+        .map(|sample| sample.map(|lag| lag.0))
+        .collect();
+    // Between two samples, the lag keeps its previous value.
+    let last_sample = lag.iter().rposition(Option::is_some)?;
+    for index in 1..last_sample {
+        if lag[index].is_none() {
+            lag[index] = lag[index - 1];
         }
-        Some(GroupLag {
-            group: build_text(|out| state.names.write(name, out)),
-            lag,
-        })
-    };
-    let mut all: Vec<GroupLag> = groups.filter_map(lag_of).collect();
-    all.sort_by_cached_key(|it| Reverse(it.lag.iter().copied().max()));
-    all.truncate(MOST_LAGS);
-    all
+    }
+    Some(GroupLag {
+        group: build_text(|out| state.names.write(name, out)),
+        lag,
+    })
 }

@@ -1,4 +1,4 @@
-//! The course of a capture, for pictures: what each controller, broker and group was when, and numbers for each interval.
+//! The data for the charts: the state of each controller, broker and group over time, and metrics for each interval.
 
 mod lanes;
 mod metrics;
@@ -16,53 +16,54 @@ use crate::state::State;
 /// The maximum number of lanes in a report.
 pub(crate) const MAX_LANES: usize = 200;
 
-/// The course of a capture.
+/// States and metrics over the duration of a capture.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Timeline {
-    /// Controllers, brokers and groups, in this order.
+    /// The lanes of controllers, brokers and groups, in this order.
     pub lanes: Vec<Lane>,
-    /// The number of those for which there was no room. Those with troubles get it first.
+    /// The number of further lanes that exceed the limit. Lanes with problems take precedence.
     pub lanes_omitted: u64,
     /// The length of an interval in seconds: 1, 2, 4 and so on.
     pub interval: f64,
-    /// The intervals, from the first frame to the last one.
+    /// The metrics for each interval, from the first frame to the last.
     pub intervals: Vec<Interval>,
-    /// The groups whose lag gets largest.
+    /// The consumer lag of the groups whose lag gets largest.
     pub lags: Vec<GroupLag>,
 }
 
-/// What a controller, a broker or a group was over time.
+/// The states of a controller, a broker or a group over time.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Lane {
-    /// Who it is: `Controller 3001`.
+    /// The name of the controller, broker or group: `Controller 3001`.
     pub name: RedactableText,
-    /// Its states. Between them, the capture has nothing of it.
+    /// The states, in time order. Between two segments, the capture has no messages of this party.
     pub phases: Vec<LaneSegment>,
-    /// The places in [`Report::problems`](super::Report::problems) of those that are about it.
+    /// The indexes in [`Report::problems`](super::Report::problems) of the entries that affect this party.
     pub problems: Vec<usize>,
-    /// The same for [`Report::resolved`](super::Report::resolved).
+    /// The indexes in [`Report::resolved`](super::Report::resolved) of the entries that affect this party.
     pub resolved: Vec<usize>,
 }
 
-/// A time in one state. Its ends are exact to about a hundredth of the capture.
+/// A period in one state. Its start and end are accurate to about 1 % of the duration of the capture.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct LaneSegment {
     /// The state.
     pub state: LaneState,
-    /// When it begins.
+    /// The start of the period.
     pub start: Timestamp,
-    /// When it ends.
+    /// The end of the period.
     pub end: Timestamp,
 }
 
-/// The state of a controller, a broker or a group. Of several in a short time, a phase has the last one in this list.
+/// The state of a controller, a broker or a group. If several states fall into one short interval, the one that comes
+/// last in this list is shown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LaneState {
-    /// It sends or answers messages. No more is known.
+    /// The party sends requests or responses. Nothing more is known.
     #[default]
     Active,
-    /// A controller reads the log of the leader.
+    /// A controller fetches the metadata log from the leader.
     Follower,
     /// A broker is unfenced.
     Running,
@@ -72,96 +73,99 @@ pub enum LaneState {
     Stable,
     /// A controller requests votes.
     Candidate,
-    /// A controller leads.
+    /// A controller is the leader of the quorum.
     Leader,
-    /// It has resigned as the leader.
+    /// A controller has resigned as the leader.
     Resigned,
     /// A broker has requested registration.
     Registering,
     /// A broker has requested a controlled shutdown.
     ShuttingDown,
-    /// It has shut down, or was unregistered.
+    /// A broker has shut down, or was unregistered.
     Gone,
-    /// The partitions of a group are being distributed.
+    /// A group is rebalancing.
     Rebalancing,
     /// A streams application lacks its source topics.
     WaitingForTopics,
     /// A broker is registered, but may not serve clients.
     Fenced,
-    /// Its registration was refused.
+    /// A broker's registration was rejected.
     Rejected,
-    /// It answers a client with an error.
+    /// A server responds to a client with an error.
     Errors,
 }
 
-/// What has happened in an interval.
+/// The metrics for one interval of the timeline.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Interval {
-    /// When it begins.
+    /// The start of the interval.
     pub start: Timestamp,
-    /// As in [`CaptureSummary`](super::Capture).
+    /// The number of records that producers have sent, excluding those that were rejected.
     pub records_produced: u64,
-    /// As in [`CaptureSummary`](super::Capture).
+    /// The number of records that consumers have fetched.
     pub records_consumed: u64,
-    /// The number of responses with an error. Those that belong to the normal course do not count.
+    /// The number of responses with an error. Errors that healthy clients get do not count.
     pub errors: u64,
-    /// The mean time of the calls that have ended, in seconds. The wait for records and replication do not count.
+    /// The mean latency of the requests that completed in the interval, in seconds. Long polls and replication do not
+    /// count. `None` if no request completed.
     pub mean_latency: Option<f64>,
-    /// The longest one.
+    /// The highest latency of those requests, in seconds.
     pub max_latency: Option<f64>,
 }
 
-/// The lag of a group over time.
+/// The consumer lag of a group over time.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct GroupLag {
-    /// The group.
+    /// The group id.
     pub group: RedactableText,
-    /// For each interval from its first fetch or commit to its last one, the number of records that wait as far as these show.
+    /// The lag in records for each interval, as far as fetches and commits show it. `None` before the group's first
+    /// fetch or commit, and after its last.
     pub lag: Vec<Option<i64>>,
 }
 
-/// What is counted for a timeline.
+/// Collects the data for a [`Timeline`].
 #[derive(Debug, Default)]
 pub(crate) struct TimelineBuilder {
     lanes: LaneBuilder,
-    numbers: MetricsBuilder,
-    /// The earliest and the latest time of a PDU. A clock may step back, so these may be outside of the first and the last frame.
-    span: Option<(Timestamp, Timestamp)>,
+    metrics: MetricsBuilder,
+    /// The earliest and the latest time of a PDU. The capture clock may step back, so these may lie outside the times
+    /// of the first and the last frame.
+    time_range: Option<(Timestamp, Timestamp)>,
 }
 
 impl TimelineBuilder {
-    /// Counts the PDU that a selection has just got.
-    pub(crate) fn add_pdu(&mut self, seen: &TappedPdu, selection: &Selection, state: &State) {
-        let time = seen.frame_ref.time;
-        self.span = Some(
-            self.span
-                .map_or((time, time), |(first, last)| (first.min(time), last.max(time))),
-        );
-        self.lanes.add_pdu(seen, state);
-        self.numbers.add_pdu(seen, selection);
+    /// Counts the PDU that was just added to `selection`.
+    pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, selection: &Selection, state: &State) {
+        let time = pdu.frame_ref.time;
+        let (earliest, latest) = self.time_range.unwrap_or((time, time));
+        self.time_range = Some((earliest.min(time), latest.max(time)));
+        self.lanes.add_pdu(pdu, state);
+        self.metrics.add_pdu(pdu, selection);
     }
 
-    /// The timeline up to now.
+    /// Builds the timeline for the PDUs so far.
     pub(crate) fn build(&self, causes: &Causes, state: &State) -> Timeline {
         if state.coverage.frames == 0 {
             return Timeline::default();
         }
-        let start = state.coverage.start.min(state.now);
-        let end = state.coverage.start.max(state.now);
-        let (start, end) = self
-            .span
-            .map_or((start, end), |(first, last)| (first.min(start), last.max(end)));
-        let (lanes, lanes_omitted) =
-            self.lanes
-                .build(TimeGrid::covering(start, end, MIN_STEP, MAX_INTERVALS), causes, state);
-        // Shorter intervals would mostly show chance.
+        let mut start = state.coverage.start.min(state.now);
+        let mut end = state.coverage.start.max(state.now);
+        if let Some((earliest, latest)) = self.time_range {
+            start = start.min(earliest);
+            end = end.max(latest);
+        }
+
+        let lane_grid = TimeGrid::covering(start, end, MIN_STEP, MAX_INTERVALS);
+        let (lanes, lanes_omitted) = self.lanes.build(lane_grid, causes, state);
+
+        // Metrics for shorter intervals would mostly show noise.
         let grid = TimeGrid::covering(start, end, TimeDelta::from_secs(1), MAX_INTERVALS / 2);
-        let lags = metrics::lags(self.lanes.groups(), grid, state);
+        let lags = metrics::largest_lags(self.lanes.groups(), grid, state);
         Timeline {
             lanes,
             lanes_omitted,
             interval: grid.step.as_secs_f64(),
-            intervals: self.numbers.intervals(grid),
+            intervals: self.metrics.intervals(grid),
             lags,
         }
     }

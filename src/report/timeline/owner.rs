@@ -1,111 +1,135 @@
-//! Whose lane it is, and which troubles are about it.
+//! Determines which lane a sender belongs to, and which problems affect a lane.
 
 use foldhash::HashSet;
 
 use crate::bytes::name::{Endpoint, Name, RedactableText};
 use crate::bytes::time::TimeDelta;
-use crate::findings::sentence::{Argument, say};
+use crate::findings::sentence::{Argument, Sentence, say};
 use crate::report::entry::{ExplainedProblem, build_text};
 use crate::state::State;
 use crate::state::process::ProcessId;
 use crate::state::quorum::QuorumRole;
-use crate::state::quorum_node::{QuorumNode, QuorumNodeId};
+use crate::state::quorum_node::QuorumNodeId;
 
-/// Who sends messages.
+/// A sender of messages whose state is tracked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum TrackKey {
-    /// A node of the quorum, or one that reads its log.
+    /// A voter or an observer of the controller quorum.
     Node(QuorumNodeId),
-    /// A process of a broker.
+    /// A broker process.
     Process(ProcessId),
-    /// An address that answers.
+    /// An address that sends responses.
     Server(Endpoint),
-    /// A group. The state has its course.
+    /// A group. Its history is in the [`State`].
     Group(Name),
 }
 
-/// The id of a broker or node, and its cluster if the capture has several.
-pub(super) type ScopedNodeId = (i32, Option<Name>);
+/// A node id that is unique within the capture.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct ScopedNodeId {
+    id: i32,
+    /// `None` if the cluster id is unknown, or if the capture has only one cluster.
+    cluster: Option<Name>,
+}
 
-/// Whose lane it is, in the order of the lanes.
+impl ScopedNodeId {
+    fn new(id: i32, cluster: Option<Name>, has_several_clusters: bool) -> ScopedNodeId {
+        ScopedNodeId {
+            id,
+            cluster: if has_several_clusters { cluster } else { None },
+        }
+    }
+
+    /// Returns `3`, or `3 of CLUSTER`.
+    fn describe(self) -> Sentence {
+        let of = self.cluster.map(|cluster| say!(" of {cluster}", cluster));
+        say!("{id}{of}", id = self.id, of)
+    }
+}
+
+/// The party that a lane shows. Lanes are sorted in the order of this type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum LaneOwner {
-    /// A node.
+    /// A quorum node.
     Node {
-        /// Whether it is not known to vote.
-        only_reads: bool,
-        /// Its id.
+        /// True unless the node is known to be a voter.
+        is_observer: bool,
+        /// The node id.
         id: ScopedNodeId,
-        /// Whether it is a second process with this id.
-        is_second: bool,
+        /// Whether this is a second process with the same id.
+        is_duplicate: bool,
     },
-    /// All processes with one id and one listener.
+    /// All broker processes with one id and one listener.
     Broker(ScopedNodeId, Option<Endpoint>),
-    /// A server of which only an address is known.
+    /// A server of which only the address is known.
     Server(Endpoint),
     /// A group.
     Group(Name),
 }
 
 impl LaneOwner {
-    /// The owner of the lane that shows a sender. A broker reads the metadata log, too, but needs no second lane for that.
-    pub(super) fn of(sender: TrackKey, state: &State, has_several_clusters: bool) -> Option<LaneOwner> {
-        Some(match sender {
-            TrackKey::Node(number) => {
-                let QuorumNode {
-                    cluster,
-                    node,
-                    is_duplicate: is_second,
-                } = state.quorum_nodes.get(number)?;
-                let only_reads = matches!(
-                    state.quorums.role(cluster, node),
-                    QuorumRole::Observer | QuorumRole::Replica
-                );
-                let cluster = state.known_cluster_id(cluster);
-                if only_reads && state.processes.of_broker(cluster, node, state.pdus.next_id()).is_some() {
+    /// The owner of the lane that shows a track. Returns `None` if the sender was evicted, and for a broker's track as
+    /// an observer of the metadata log, because the broker has a lane already.
+    pub(super) fn of(key: TrackKey, state: &State, has_several_clusters: bool) -> Option<LaneOwner> {
+        match key {
+            TrackKey::Node(id) => {
+                let node = state.quorum_nodes.get(id)?;
+                let role = state.quorums.role(node.cluster, node.node);
+                let is_observer = matches!(role, QuorumRole::Observer | QuorumRole::Replica);
+                let cluster = state.known_cluster_id(node.cluster);
+                if is_observer
+                    && state
+                        .processes
+                        .of_broker(cluster, node.node, state.pdus.next_id())
+                        .is_some()
+                {
                     return None;
                 }
-                LaneOwner::Node {
-                    only_reads,
-                    id: (node, cluster.filter(|_| has_several_clusters)),
-                    is_second,
-                }
+                Some(LaneOwner::Node {
+                    is_observer,
+                    id: ScopedNodeId::new(node.node, cluster, has_several_clusters),
+                    is_duplicate: node.is_duplicate,
+                })
             }
-            TrackKey::Process(number) => {
-                let process = state.processes.get(number)?;
-                let id = (process.broker, process.cluster.filter(|_| has_several_clusters));
-                LaneOwner::Broker(id, Some(process.listener).filter(|listener| listener.is_known()))
+            TrackKey::Process(id) => {
+                let process = state.processes.get(id)?;
+                let id = ScopedNodeId::new(process.broker, process.cluster, has_several_clusters);
+                let listener = if process.listener.is_known() {
+                    Some(process.listener)
+                } else {
+                    None
+                };
+                Some(LaneOwner::Broker(id, listener))
             }
             TrackKey::Server(server) => {
-                let advertiser = state.advertised.find(server, &state.names).filter(|it| it.is_certain);
-                advertiser
-                    .and_then(|it| it.broker)
-                    .map_or(LaneOwner::Server(server), |id| LaneOwner::Broker((id, None), None))
+                let advertised = state
+                    .advertised
+                    .find(server, &state.names)
+                    .filter(|advertised| advertised.is_certain);
+                match advertised.and_then(|advertised| advertised.broker) {
+                    Some(id) => Some(LaneOwner::Broker(ScopedNodeId { id, cluster: None }, None)),
+                    None => Some(LaneOwner::Server(server)),
+                }
             }
-            TrackKey::Group(group) => LaneOwner::Group(group),
-        })
+            TrackKey::Group(group) => Some(LaneOwner::Group(group)),
+        }
     }
 
-    /// The name of its lane.
+    /// The name of the lane.
     pub(super) fn name(self, state: &State) -> RedactableText {
-        let of = |cluster: Option<Name>| cluster.map(|cluster| say!(" of {cluster}", cluster));
         let name = match self {
             LaneOwner::Node {
-                only_reads,
-                id: (id, cluster),
-                is_second,
+                is_observer,
+                id,
+                is_duplicate,
             } => {
-                let what = if only_reads { "Node" } else { "Controller" };
-                let second = if is_second { ", second process" } else { "" };
-                say!("{what} {id}{of}{second}", what, id, of = of(cluster), second)
+                let kind = if is_observer { "Node" } else { "Controller" };
+                let second = if is_duplicate { ", second process" } else { "" };
+                say!("{kind} {id}{second}", kind, id = id.describe(), second)
             }
-            LaneOwner::Broker((id, cluster), listener) => {
-                say!(
-                    "Broker {id}{of}{at}",
-                    id,
-                    of = of(cluster),
-                    at = listener.map(|it| say!(" at {it}", it))
-                )
+            LaneOwner::Broker(id, listener) => {
+                let at = listener.map(|listener| say!(" at {listener}", listener));
+                say!("Broker {id}{at}", id = id.describe(), at)
             }
             LaneOwner::Server(server) if state.advertised.find(server, &state.names).is_some() => {
                 say!("Broker at {server}", server)
@@ -116,8 +140,8 @@ impl LaneOwner {
         build_text(|out| name.write(&state.names, out))
     }
 
-    /// For how long it may be silent although it runs: somewhat longer than from one fetch or heartbeat to the next one.
-    pub(super) const fn pause(self) -> TimeDelta {
+    /// How long the party may be silent while it is running: somewhat longer than its fetch or heartbeat interval.
+    pub(super) const fn max_silence(self) -> TimeDelta {
         match self {
             LaneOwner::Node { .. } => TimeDelta::from_secs(2),
             LaneOwner::Broker(..) | LaneOwner::Server(_) | LaneOwner::Group(_) => TimeDelta::from_secs(6),
@@ -125,52 +149,52 @@ impl LaneOwner {
     }
 }
 
-/// All whom the troubles with one cause are about, or whom they name.
+/// The parties that the problems of one entry are about, or that their text names.
 #[derive(Debug, Default)]
 pub(super) struct AffectedParties {
-    ids: HashSet<i32>,
-    /// The clusters of these, as far as they are known.
+    node_ids: HashSet<i32>,
+    /// The clusters of those nodes, as far as they are known.
     clusters: HashSet<Name>,
     servers: HashSet<Endpoint>,
     names: HashSet<Name>,
 }
 
 impl AffectedParties {
-    /// Those of a cause.
-    pub(super) fn of(cause: &[ExplainedProblem]) -> AffectedParties {
-        let mut all = AffectedParties::default();
-        for ExplainedProblem {
-            problem: trouble,
-            explanation: said,
-            ..
-        } in cause
-        {
-            all.ids.extend(trouble.subject.who.id());
-            all.clusters
-                .extend(trouble.subject.who.cluster().and(trouble.subject.scope));
-            for (_, value) in said.cause.values() {
-                match value {
-                    Argument::Node(id) => _ = all.ids.insert(*id),
-                    Argument::Nodes(ids) => all.ids.extend(ids.iter()),
-                    Argument::Machine(server) => _ = all.servers.insert(*server),
-                    Argument::Name(name) => _ = all.names.insert(*name),
+    /// Collects the parties of problems with the same cause.
+    pub(super) fn of(problems: &[ExplainedProblem]) -> AffectedParties {
+        let mut parties = AffectedParties::default();
+        for explained in problems {
+            let subject = &explained.problem.subject;
+            parties.node_ids.extend(subject.who.id());
+            if subject.who.cluster().is_some() {
+                parties.clusters.extend(subject.scope);
+            }
+            for (_, argument) in explained.explanation.cause.values() {
+                match argument {
+                    Argument::Node(id) => _ = parties.node_ids.insert(*id),
+                    Argument::Nodes(ids) => parties.node_ids.extend(ids.iter()),
+                    Argument::Machine(server) => _ = parties.servers.insert(*server),
+                    Argument::Name(name) => _ = parties.names.insert(*name),
                     _ => {}
                 }
             }
         }
-        all
+        parties
     }
 
-    /// Whether the owner of a lane is among them. It answers at these addresses.
+    /// Whether the owner of a lane, which responds from these `addresses`, is one of the parties.
     pub(super) fn contains(&self, owner: LaneOwner, mut addresses: impl Iterator<Item = Endpoint>) -> bool {
         let is_named = match owner {
-            LaneOwner::Node { id: (id, cluster), .. } | LaneOwner::Broker((id, cluster), _) => {
-                self.ids.contains(&id)
-                    && cluster.is_none_or(|it| self.clusters.is_empty() || self.clusters.contains(&it))
-            }
+            LaneOwner::Node { id, .. } | LaneOwner::Broker(id, _) => self.contains_node(id),
             LaneOwner::Server(_) => false,
             LaneOwner::Group(group) => self.names.contains(&group),
         };
         is_named || addresses.any(|address| self.servers.contains(&address))
+    }
+
+    fn contains_node(&self, node: ScopedNodeId) -> bool {
+        let may_be_same_cluster =
+            self.clusters.is_empty() || node.cluster.is_none_or(|cluster| self.clusters.contains(&cluster));
+        self.node_ids.contains(&node.id) && may_be_same_cluster
     }
 }

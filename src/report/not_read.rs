@@ -1,0 +1,175 @@
+//! Describes what could not be read: encrypted connections, gaps in the capture, unknown APIs, and evicted state.
+
+use super::entry::build_text;
+use super::{NotRead, NotReadReason};
+use crate::analysis::Analysis;
+use crate::findings::sentence::{Sentence, say};
+use crate::schema;
+use crate::state::State;
+
+/// The entries of [`Report::not_read`](super::Report::not_read). The counts are those that the report itself evicted.
+pub(super) fn collect(analysis: &Analysis, evicted_events: u64, evicted_rows: u64) -> Vec<NotRead> {
+    let mut list = NotReadList {
+        state: &analysis.state,
+        entries: Vec::new(),
+    };
+    list.add_encrypted();
+    list.add_decryption_stopped();
+    list.add_capture_defects();
+    list.add_unknown_apis();
+
+    for (what, count) in analysis.state.evictions() {
+        list.add_evictions(what, count);
+    }
+    for (what, count) in analysis.journal.evicted() {
+        list.add_evictions(what, count);
+    }
+    list.add_evictions("timeline events", evicted_events);
+    list.add_evictions("table rows", evicted_rows);
+    list.entries
+}
+
+struct NotReadList<'a> {
+    state: &'a State,
+    entries: Vec<NotRead>,
+}
+
+impl NotReadList<'_> {
+    fn push(&mut self, reason: NotReadReason, count: u64, text: Sentence, remedy: &str) {
+        self.entries.push(NotRead {
+            reason,
+            text: build_text(|out| text.write(&self.state.names, out)),
+            remedy: remedy.to_owned(),
+            count,
+        });
+    }
+
+    /// Adds the connections that could not be decrypted at all.
+    fn add_encrypted(&mut self) {
+        const REMEDY: &str =
+            "Capture them with their TLS keys: kraftshark capture FILE -- PROGRAM. For other ways, see docs/tls.md";
+
+        let with_responses = self.state.coverage.encrypted;
+        let without_responses = self.state.capture_defects().unanswered;
+        let (count, server) = match (with_responses, without_responses) {
+            (Some((count, server)), Some((more, _))) => (count + more, server),
+            (Some(connections), None) | (None, Some(connections)) => connections,
+            (None, None) => return,
+        };
+        let text = match count {
+            1 => say!("A connection to {server} is encrypted", server),
+            _ => say!(
+                "{count} connections are encrypted, the first one to {server}",
+                count = count as i64,
+                server
+            ),
+        };
+        self.push(NotReadReason::Encrypted, count, text, REMEDY);
+    }
+
+    /// Adds the connections that were decrypted only up to a gap.
+    fn add_decryption_stopped(&mut self) {
+        const REMEDY: &str = "If packets are only out of order, tshark -o tcp.reassemble_out_of_order:TRUE reads on. \
+                              If one is missing, capture again with a larger buffer (dumpcap -B 64)";
+
+        let mut servers = self
+            .state
+            .connections()
+            .filter(|connection| connection.has_stopped_decrypting())
+            .filter_map(|connection| connection.server());
+        let Some(server) = servers.next() else {
+            return;
+        };
+        let count = 1 + servers.count();
+        let which = match count {
+            1 => say!("a connection to {server}", server),
+            _ => say!("{count} connections, the first one to {server}", count, server),
+        };
+        let text = say!(
+            "Decryption stopped at a gap in {which}. The traffic after the gap was not read, in one or both directions",
+            which
+        );
+        self.push(NotReadReason::DecryptionStopped, count as u64, text, REMEDY);
+    }
+
+    /// Adds missing directions, truncated packets and missing packets.
+    fn add_capture_defects(&mut self) {
+        let defects = self.state.capture_defects();
+        let share_of_connections = |count: u64| match defects.connections {
+            1 => say!("the only connection"),
+            all => say!("{count} of {all} connections", count = count as i64, all = all as i64),
+        };
+
+        if defects.one_way > 0 {
+            let some = share_of_connections(defects.one_way);
+            let text = say!(
+                "The capture has only one direction of {some}, so little can be judged",
+                some
+            );
+            let remedy =
+                "Capture on all interfaces, with a filter without src or dst: tcpdump -i any -w kraft.pcap tcp";
+            self.push(NotReadReason::OneDirection, defects.one_way, text, remedy);
+        }
+
+        if defects.truncated > 0 {
+            let some = share_of_connections(defects.truncated);
+            let text = say!(
+                "Packets of {some} are cut, so errors and records beyond the snap length are not visible",
+                some
+            );
+            let remedy = "Capture without a snap length: tcpdump -s 0";
+            self.push(NotReadReason::PacketsCut, defects.truncated, text, remedy);
+        }
+
+        if defects.gaps > 0 {
+            let places = match defects.gaps {
+                1 => say!("one place"),
+                count => say!("{count} places", count = count as i64),
+            };
+            let text = say!(
+                "Packets are missing from the capture in {places}. The receiver acknowledged them, so they were dropped by the capture, not by the network",
+                places
+            );
+            let remedy = "Capture with a larger buffer and a narrower filter: tcpdump -B 262144 -w kraft.pcap port 9092. \
+                          If it has several files, is one missing?";
+            self.push(NotReadReason::PacketsMissing, defects.gaps, text, remedy);
+        }
+    }
+
+    /// Adds the requests whose API or version is newer than the schema.
+    fn add_unknown_apis(&mut self) {
+        let Some((count @ 1.., (key, version))) = self.state.coverage.unknown_apis else {
+            return;
+        };
+        let api: Sentence = match schema::api(key) {
+            Some(api) => api.name.into(),
+            None => say!("API key {key}", key),
+        };
+        let requests = match count {
+            1 => say!("A request has"),
+            _ => say!("{count} requests have", count = count as i64),
+        };
+        let text = say!(
+            "{requests} an API or a version that is unknown here, first {api} v{version}",
+            requests,
+            api,
+            version
+        );
+        let remedy = "Use a newer wireshark-kraft, or update its message definitions (docs/newer-kafka.md)";
+        self.push(NotReadReason::Undecoded, count, text, remedy);
+    }
+
+    /// Adds evictions of one kind, unless there were none. `what` is a plural noun.
+    fn add_evictions(&mut self, what: &'static str, count: u64) {
+        if count == 0 {
+            return;
+        }
+        let text = say!(
+            "The capture has more {what} than can be tracked: {count} were evicted",
+            what,
+            count = count as i64
+        );
+        let remedy = "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)";
+        self.push(NotReadReason::Limit, count, text, remedy);
+    }
+}
