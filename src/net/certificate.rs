@@ -1,9 +1,9 @@
 //! Parses the validity period and the host names of an X.509 certificate (RFC 5280). Up to TLS 1.2, certificates are
 //! sent in plaintext.
 //!
-//! Only three fields are needed, and no signature is verified. A library would reject certificates that Java and OpenSSL
-//! accept, and it is the unusual certificate that has to be explained. So this module parses the few structures on the
-//! way to those fields, and skips everything else.
+//! Only three fields are needed, and no signature is verified. A library would reject certificates that Java and
+//! OpenSSL accept, and it is the unusual certificate that has to be explained. So this module parses the few structures
+//! on the way to those fields, and skips everything else.
 
 use std::ops::Range;
 

@@ -306,7 +306,8 @@ impl Framer {
     ) -> Option<u32> {
         self.has_skipped |= self.follows_gap(segment);
 
-        // TCP does not reassemble a PDU from truncated segments. Such a segment continues a PDU instead of starting one.
+        // TCP does not reassemble a PDU from truncated segments. Such a segment continues a PDU instead of starting
+        // one.
         let mut continues_pdu = false;
         let mut remaining = None;
         if let (Some(pdu), Some(range)) = (self.partial_pdu, segment.sequence) {

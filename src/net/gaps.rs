@@ -163,7 +163,8 @@ mod tests {
         is_retransmission: false,
     };
 
-    /// Counts the gaps in these frames. Each has its sender, its analysis, and the bytes that A has sent and B has received.
+    /// Counts the gaps in these frames. Each has its sender, its analysis, and the bytes that A has sent and B has
+    /// received.
     fn missing(frames: &[(Side, SeqAnalysis, u32, u32)]) -> u32 {
         let mut gaps = CaptureGaps::default();
         for &(sender, seq_analysis, sent, received) in frames {

@@ -86,7 +86,8 @@ impl SnapshotTransfer {
         self.partial_batch.as_ref().map_or(0, Vec::len)
     }
 
-    /// The beginning of a chunk that repeats earlier bytes. Returns `None` if the chunk is new or restarts the transfer.
+    /// The beginning of a chunk that repeats earlier bytes. Returns `None` if the chunk is new or restarts the
+    /// transfer.
     fn beginning_of_repeated(&self, chunk: &SnapshotChunk) -> Option<ChunkBeginning> {
         if chunk.position == self.last_position && chunk.bytes.len() == self.last_length {
             // A large batch is not reassembled twice, because the chunk that ends it may be tiny.

@@ -1,4 +1,5 @@
-//! Passes the payload of one connection to the analysis. In Wireshark, `ports.c`, `tls.c` and `tcp_dissect_pdus` do this.
+//! Passes the payload of one connection to the analysis. In Wireshark, `ports.c`, `tls.c` and `tcp_dissect_pdus` do
+//! this.
 
 use super::reassembly::{PartialPdu, Reassembler};
 use super::reorder::{ReorderBuffer, StreamChunk};
@@ -65,8 +66,8 @@ pub(crate) struct StreamDissector {
 }
 
 impl StreamDissector {
-    /// Adds a connection to the analysis. `first_seqs` has the sequence number at which each side's data starts, if that
-    /// is known.
+    /// Adds a connection to the analysis. `first_seqs` has the sequence number at which each side's data starts, if
+    /// that is known.
     pub(crate) fn new(
         route: Route,
         dissect_as: DissectAs,
@@ -103,7 +104,7 @@ impl StreamDissector {
         sink.analysis.on_segment(self.connection, &chunk.to_segment());
         let (buffers, mut splitter) = self.direction(sender, sink);
         buffers.reorder.add(chunk, peer_ack, &mut |chunk| {
-            splitter.reassemble(chunk, &mut buffers.reassembler)
+            splitter.reassemble(chunk, &mut buffers.reassembler);
         });
     }
 

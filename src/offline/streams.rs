@@ -158,7 +158,8 @@ impl StreamTable {
         }
     }
 
-    /// Evicts the buffers and connections that exceed the limits, and the state in the analysis that is no longer needed.
+    /// Evicts the buffers and connections that exceed the limits, and the state in the analysis that is no longer
+    /// needed.
     pub(crate) fn evict_old_state<O: PduObserver>(&mut self, now: Timestamp, sink: &mut PduSink<O>) {
         self.evict_early_segments();
         self.evict_buffers(now, sink);
@@ -385,8 +386,8 @@ impl TrackedStream {
         }
     }
 
-    /// Decides whether to dissect the connection from this chunk on: by its ports, in the order in which Wireshark tries
-    /// them, or else by its content.
+    /// Decides whether to dissect the connection from this chunk on: by its ports, in the order in which Wireshark
+    /// tries them, or else by its content.
     fn recognize(
         &self,
         chunk: StreamChunk,

@@ -172,7 +172,8 @@ pub(crate) fn write_count_and_types(view: &StructView, out: &mut String) -> bool
     true
 }
 
-/// Like [`write_count_and_types`], with the first offset before: ` from 4000: 12 records (RegisterBroker, 11 Partition)`.
+/// Like [`write_count_and_types`], with the first offset before: ` from 4000: 12 records (RegisterBroker, 11
+/// Partition)`.
 pub(crate) fn write_offset_and_types(view: &StructView, out: &mut String) -> bool {
     const BASE_OFFSET: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
 
