@@ -6,10 +6,10 @@
 #[allow(dead_code, reason = "tests need more of it")]
 #[path = "../tests/support/batches.rs"]
 mod batches;
-#[path = "../tests/support/fetched.rs"]
-mod fetched;
-#[path = "../tests/support/load.rs"]
-mod load;
+#[path = "../tests/support/fetch_responses.rs"]
+mod fetch_responses;
+#[path = "../tests/support/registration.rs"]
+mod registration;
 #[path = "../tests/support/work.rs"]
 mod work;
 
@@ -28,9 +28,9 @@ use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::Direction;
-use load::{REQUEST_BYTES, REQUEST_HEADER, RESPONSE_BYTES, RESPONSE_HEADER, VERSION};
+use registration::{REQUEST_BYTES, REQUEST_HEADER, RESPONSE_BYTES, RESPONSE_HEADER, VERSION};
 use rustix::time::{ClockId, clock_gettime};
-use work::{Exchange, fetched_to_tape, to_tape};
+use work::{RegistrationLoad, decode_fetch_response, decode_registration};
 
 type Criterion = criterion::Criterion<CpuTime>;
 type Group<'c> = criterion::BenchmarkGroup<'c, CpuTime>;
@@ -97,13 +97,13 @@ fn tape(criterion: &mut Criterion) {
     for (name, direction, bytes) in messages() {
         group.throughput(Throughput::Bytes(bytes.len() as u64));
         group.bench_function(name, |bencher| {
-            bencher.iter(|| to_tape(direction, black_box(&bytes), &mut tape))
+            bencher.iter(|| decode_registration(direction, black_box(&bytes), &mut tape))
         });
     }
-    let partitions = fetched::partitions();
+    let partitions = fetch_responses::partitions();
     group.throughput(Throughput::Bytes(partitions.len() as u64));
     group.bench_function("fetched", |bencher| {
-        bencher.iter(|| fetched_to_tape(black_box(&partitions), || RecordsWanted::Metadata, &mut tape));
+        bencher.iter(|| decode_fetch_response(black_box(&partitions), || RecordsWanted::Metadata, &mut tape));
     });
     group.finish();
 }
@@ -111,8 +111,8 @@ fn tape(criterion: &mut Criterion) {
 /// The same messages as structs of `kafka-protocol`: header and body, as its users do it.
 fn kafka_protocol(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("kafka-protocol");
-    let request = Bytes::from(load::request());
-    let response = Bytes::from(load::response());
+    let request = Bytes::from(registration::request());
+    let response = Bytes::from(registration::response());
     group.throughput(Throughput::Bytes(REQUEST_BYTES as u64));
     group.bench_function("request", |bencher| {
         bencher.iter(|| decode::<RequestHeader, BrokerRegistrationRequest>(black_box(&request), REQUEST_HEADER));
@@ -159,9 +159,9 @@ fn write(group: &mut Group, name: &str, write: impl Fn(&mut String)) {
 /// read.
 fn records(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("records");
-    let plain = fetched::records();
-    let log = fetched::metadata_log();
-    let count = Throughput::Elements(fetched::RECORDS);
+    let plain = fetch_responses::records();
+    let log = fetch_responses::metadata_log();
+    let count = Throughput::Elements(fetch_responses::RECORDS);
     for (name, bytes, wanted) in [
         (
             "nobody looks",
@@ -178,7 +178,7 @@ fn records(criterion: &mut Criterion) {
         ] {
             group.throughput(throughput);
             group.bench_function(format!("{name}, {unit}"), |bencher| {
-                bencher.iter(|| fetched_to_tape(black_box(bytes), wanted, &mut tape));
+                bencher.iter(|| decode_fetch_response(black_box(bytes), wanted, &mut tape));
             });
         }
     }
@@ -205,8 +205,8 @@ fn conversation(criterion: &mut Criterion) {
     group.throughput(Throughput::Bytes(REQUEST_BYTES as u64));
     group.sample_size(100);
     let mut exchange = converse(exchange(), 1);
-    let again = exchange.ask(PAIRS);
-    let bytes = load::request();
+    let again = exchange.request(PAIRS);
+    let bytes = registration::request();
     let pdu = Pdu {
         frame: exchange
             .analysis
@@ -216,25 +216,25 @@ fn conversation(criterion: &mut Criterion) {
             .expect("so"),
         ..pdu(&bytes, Direction::Request)
     };
-    let Exchange { analysis, tape, .. } = &mut exchange;
+    let RegistrationLoad { analysis, tape, .. } = &mut exchange;
     group.bench_function("request again", |bencher| {
         bencher.iter(|| analysis.dissect(black_box(&pdu), Pass::Again(again.id), tape));
     });
     group.finish();
 }
 
-fn exchange() -> Exchange {
-    Exchange::new(CONNECTIONS, &load::request(), &load::response())
+fn exchange() -> RegistrationLoad {
+    RegistrationLoad::new(CONNECTIONS, &registration::request(), &registration::response())
 }
 
 /// All requests and their answers, each answer so many requests later.
-fn converse(mut exchange: Exchange, outstanding: i32) -> Exchange {
+fn converse(mut exchange: RegistrationLoad, outstanding: i32) -> RegistrationLoad {
     for number in 0..PAIRS + outstanding - 1 {
         if number < PAIRS {
-            exchange.ask(number);
+            exchange.request(number);
         }
         if number + 1 >= outstanding {
-            exchange.answer(number + 1 - outstanding);
+            exchange.respond(number + 1 - outstanding);
         }
     }
     exchange
@@ -242,19 +242,19 @@ fn converse(mut exchange: Exchange, outstanding: i32) -> Exchange {
 
 fn messages() -> [(&'static str, Direction, Vec<u8>); 2] {
     [
-        ("request", Direction::Request, load::request()),
-        ("response", Direction::Response, load::response()),
+        ("request", Direction::Request, registration::request()),
+        ("response", Direction::Response, registration::response()),
     ]
 }
 
 /// A message that is dissected in its place in a conversation.
 fn dissected(direction: Direction) -> (Tape, Summary) {
     let mut exchange = exchange();
-    let asked = exchange.ask(1);
+    let asked = exchange.request(1);
     let summary = if direction == Direction::Request {
         asked
     } else {
-        exchange.answer(1)
+        exchange.respond(1)
     };
     (exchange.tape, summary)
 }

@@ -12,7 +12,7 @@ use std::{env, fs};
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::schema::Direction;
-use work::{Exchange, fetched_to_tape, to_tape};
+use work::{RegistrationLoad, decode_fetch_response, decode_registration};
 
 /// Connections that pairs go over.
 const CONNECTIONS: usize = 10;
@@ -52,7 +52,7 @@ fn counted(numbers: Range<i32>, work: &mut dyn FnMut(i32)) {
 fn decode(direction: Direction, bytes: &[u8], times: i32) {
     let mut tape = Tape::new();
     repeat(times, |_| {
-        to_tape(direction, black_box(bytes), &mut tape);
+        decode_registration(direction, black_box(bytes), &mut tape);
         black_box(&tape);
     });
 }
@@ -60,17 +60,17 @@ fn decode(direction: Direction, bytes: &[u8], times: i32) {
 fn decode_fetched(bytes: &[u8], times: i32) {
     let mut tape = Tape::new();
     repeat(times, |_| {
-        fetched_to_tape(black_box(bytes), || RecordsWanted::Metadata, &mut tape);
+        decode_fetch_response(black_box(bytes), || RecordsWanted::Metadata, &mut tape);
         black_box(&tape);
     });
 }
 
 fn converse(request: &[u8], response: &[u8], times: i32, refused_of_ten: i32) {
-    let mut exchange = Exchange::new(CONNECTIONS, request, response);
-    exchange.refused_of_ten = refused_of_ten;
+    let mut exchange = RegistrationLoad::new(CONNECTIONS, request, response);
+    exchange.rejected_of_ten = refused_of_ten;
     repeat(times, |number| {
-        exchange.ask(number);
-        exchange.answer(number);
+        exchange.request(number);
+        exchange.respond(number);
         black_box(&exchange.tape);
     });
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use captured::{as_sent, first_pass};
+use captured::{as_pdu, first_pass};
 use kraft::Reader;
 use kraft::internals::analysis::Pass;
 use kraft::internals::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
@@ -68,7 +68,7 @@ fn seed(here: &Path, capture: &Path) {
     let mut tape = Tape::new();
     let mut segments = Vec::new();
     for (i, (read, id)) in pdus.iter().enumerate() {
-        let summary = analysis.dissect(&as_sent(read), Pass::Again(*id), &mut tape);
+        let summary = analysis.dissect(&as_pdu(read), Pass::Again(*id), &mut tape);
         let (key, version) = summary.api.unwrap_or((62, 4));
         let flags = if summary.direction == Direction::Response {
             pdu::RESPONSE
@@ -96,12 +96,12 @@ fn seed(here: &Path, capture: &Path) {
             0
         };
         let other = if read.connection.0 % 2 == 1 {
-            connection::OTHER
+            connection::OTHER_CONNECTION
         } else {
             0
         };
         let cut = if (read.bytes.len() as u32) < read.length {
-            connection::CUT
+            connection::TRUNCATED
         } else {
             0
         };

@@ -7,7 +7,7 @@ use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::recognize::Side;
 
-use super::sound::{show, sound};
+use super::invariants::{check_tape, render};
 
 /// They are produced.
 pub const PRODUCED: u8 = 0;
@@ -22,18 +22,18 @@ pub const SNAPSHOT: u8 = 3;
 const TOPIC: &[u8] = b"t";
 const METADATA_TOPIC: &[u8] = b"__cluster_metadata";
 /// Most chunks of a snapshot.
-const CHUNKS: usize = 8;
+const MAX_CHUNKS: usize = 8;
 
 /// A message, and the API key and version of what it answers.
 pub struct Message {
     /// All of it.
     pub bytes: Vec<u8>,
     /// What is asked, if it is an answer.
-    pub answers: Option<[u8; 2]>,
+    pub response_to: Option<[u8; 2]>,
 }
 
 /// A message as it was seen first.
-struct Seen<'a> {
+struct FirstPass<'a> {
     pdu: Pdu<'a>,
     summary: Summary,
     events: Vec<TapeEvent>,
@@ -43,22 +43,29 @@ struct Seen<'a> {
 ///
 /// # Panics
 /// If something that must hold does not.
-pub fn try_out(input: &[u8], shown: bool) {
+pub fn run(input: &[u8], shown: bool) {
     let Some((&[holder, size], records)) = input.split_first_chunk() else {
         return;
     };
     let messages = match holder % 4 {
-        PRODUCED => vec![produced(records)],
-        FETCHED => vec![fetched(TOPIC, records)],
-        METADATA => vec![fetched(METADATA_TOPIC, records)],
-        _ => chunks(records, usize::from(size) + 1),
+        PRODUCED => vec![produce_request(records)],
+        FETCHED => vec![fetch_response(TOPIC, records)],
+        METADATA => vec![fetch_response(METADATA_TOPIC, records)],
+        _ => snapshot_chunks(records, usize::from(size) + 1),
     };
     let mut analysis = Analysis::new();
     let mut tape = Tape::new();
     let mut text = String::new();
     let connection = analysis.state.add_connection(None);
     let mut seen = Vec::new();
-    for (number, Message { bytes, answers }) in messages.iter().enumerate() {
+    for (
+        number,
+        Message {
+            bytes,
+            response_to: answers,
+        },
+    ) in messages.iter().enumerate()
+    {
         let frame = 2 * number as u32 + 2;
         let pdu = Pdu {
             captured: bytes,
@@ -84,24 +91,24 @@ pub fn try_out(input: &[u8], shown: bool) {
             analysis.dissect(&asked, Pass::First, &mut tape);
         }
         let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
-        sound(&pdu, &tape);
-        seen.push(Seen {
+        check_tape(&pdu, &tape);
+        seen.push(FirstPass {
             pdu,
             summary,
             events: tape.events().to_vec(),
         });
     }
-    for Seen { pdu, summary, events } in seen.iter().rev() {
+    for FirstPass { pdu, summary, events } in seen.iter().rev() {
         let again = analysis.dissect(pdu, Pass::Again(summary.id), &mut tape);
         assert_eq!(tape.events(), events, "another look shows something else");
         if shown {
-            show(pdu, &tape, &again, &analysis, &mut text);
+            render(pdu, &tape, &again, &analysis, &mut text);
         }
     }
 }
 
 /// A Produce request, version 3.
-fn produced(records: &[u8]) -> Message {
+fn produce_request(records: &[u8]) -> Message {
     let before: &[&[u8]] = &[
         &[0, 0, 0, 3, 0, 0, 0, 1, 0xff, 0xff],
         &[0xff, 0xff, 0xff, 0xff, 0, 0, 0x75, 0x30],
@@ -113,12 +120,12 @@ fn produced(records: &[u8]) -> Message {
     ];
     Message {
         bytes: sized(before),
-        answers: None,
+        response_to: None,
     }
 }
 
 /// A Fetch response, version 4.
-pub fn fetched(topic: &[u8], records: &[u8]) -> Message {
+pub fn fetch_response(topic: &[u8], records: &[u8]) -> Message {
     let parts: &[&[u8]] = &[
         &[0, 0, 0, 1, 0, 0, 0, 0],
         &[0, 0, 0, 1, 0, topic.len() as u8],
@@ -131,13 +138,13 @@ pub fn fetched(topic: &[u8], records: &[u8]) -> Message {
     ];
     Message {
         bytes: sized(parts),
-        answers: Some([1, 4]),
+        response_to: Some([1, 4]),
     }
 }
 
 /// FetchSnapshot responses, version 0, each with so many bytes or more.
-fn chunks(records: &[u8], size: usize) -> Vec<Message> {
-    let size = size.max(records.len().div_ceil(CHUNKS));
+fn snapshot_chunks(records: &[u8], size: usize) -> Vec<Message> {
+    let size = size.max(records.len().div_ceil(MAX_CHUNKS));
     let of = |(number, chunk): (usize, &[u8])| {
         let parts: &[&[u8]] = &[
             &[0, 0, 0, number as u8, 0],
@@ -156,7 +163,7 @@ fn chunks(records: &[u8], size: usize) -> Vec<Message> {
         ];
         Message {
             bytes: sized(parts),
-            answers: Some([59, 0]),
+            response_to: Some([59, 0]),
         }
     };
     records.chunks(size).enumerate().map(of).collect()

@@ -4,7 +4,7 @@ use kraft::internals::report::taps::Tap;
 use kraft::{ReadStep, Reader, Report, Style};
 
 /// Reads the input as a capture. Nothing may panic, and the report must not depend on when the past is forgotten.
-pub fn try_out(input: &[u8]) {
+pub fn run(input: &[u8]) {
     let reader = || Reader::new().stream("", input);
     let Ok(mut reading) = reader().start() else { return };
     while (0..8).all(|_| reading.step() != ReadStep::End) {
@@ -13,7 +13,7 @@ pub fn try_out(input: &[u8]) {
     let report = reading.report();
     // Each of the other checks takes as long, so an input gets one of them.
     match input.len() / 4 % 3 {
-        0 => print(&report),
+        0 => check_output(&report),
         1 => assert!(reader().messages().expect("it was a capture").count() as u64 <= report.capture.messages),
         _ => {
             let mut run = reader().observe(Tap::unfiltered()).expect("it was a capture");
@@ -33,7 +33,7 @@ pub fn try_out(input: &[u8]) {
     }
 }
 
-fn print(report: &Report) {
+fn check_output(report: &Report) {
     let mut json = Vec::new();
     let mut text = Vec::new();
     let written = report

@@ -33,13 +33,13 @@ const LARGE: DecompressLimits = DecompressLimits {
 ///
 /// # Panics
 /// If something that must hold does not.
-pub fn try_out(input: &[u8], shown: bool) {
+pub fn run(input: &[u8], shown: bool) {
     let Some((&what, payload)) = input.split_first() else {
         return;
     };
     let number = (what & CODEC) + 1;
     let codec = Codec::from_attributes(number.into()).expect("the four codecs are 1 to 4");
-    bounded(codec, payload, what & LEGACY != 0);
+    check_limits(codec, payload, what & LEGACY != 0);
     let records = match what & LEGACY {
         0 => batch(number, payload),
         _ => message(number, u8::from(what & MAGIC_1 != 0), payload),
@@ -49,11 +49,11 @@ pub fn try_out(input: &[u8], shown: bool) {
     } else {
         batches::METADATA
     };
-    batches::try_out(&[&[holder, 0], &records[..]].concat(), shown);
+    batches::run(&[&[holder, 0], &records[..]].concat(), shown);
 }
 
 /// No more comes out than may, the same each time, and of a larger bound what comes out of a smaller one, and then more.
-fn bounded(codec: Codec, payload: &[u8], legacy: bool) {
+fn check_limits(codec: Codec, payload: &[u8], legacy: bool) {
     let mut some = vec![0xaa; 100];
     let mut all = Vec::new();
     let large = decompress(codec, payload, legacy, &mut LARGE.clone(), &mut all);

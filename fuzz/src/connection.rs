@@ -12,17 +12,17 @@ use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::{SenderRole, Side, is_kafka_connection};
 use kraft::internals::net::tcp::SeqRange;
 
-use super::sound::{show, sound};
-use super::told::told;
+use super::expert_items::pdu_expert_items;
+use super::invariants::{check_tape, render};
 
 /// The server sends it.
 pub const FROM_SERVER: u8 = 1;
 /// Bytes before it were never captured.
 pub const GAP: u8 = 2;
 /// Its last bytes were sent, but not captured.
-pub const CUT: u8 = 4;
+pub const TRUNCATED: u8 = 4;
 /// It is of another connection.
-pub const OTHER: u8 = 8;
+pub const OTHER_CONNECTION: u8 = 8;
 /// Much time has passed.
 pub const LATER: u8 = 16;
 /// It begins a connection that heuristics look at.
@@ -60,13 +60,13 @@ struct Flow {
     next_seq: u32,
     /// The beginning of a PDU that is not whole yet, and its sequence number.
     pending: Vec<u8>,
-    since: u32,
+    pending_seq: u32,
 }
 
 /// A PDU as it was seen first.
-struct Seen {
+struct FirstPass {
     captured: Vec<u8>,
-    about: Pdu<'static>,
+    template: Pdu<'static>,
     summary: Summary,
     events: Vec<TapeEvent>,
 }
@@ -78,7 +78,7 @@ struct Capture {
     flows: [[Flow; 2]; 2],
     time_ns: i64,
     frame: u32,
-    seen: Vec<Seen>,
+    first_passes: Vec<FirstPass>,
 }
 
 /// Dissects all segments, looks at all PDUs again, backwards, and reads all that is said of them; shows each of them in all
@@ -86,7 +86,7 @@ struct Capture {
 ///
 /// # Panics
 /// If something that must hold does not.
-pub fn try_out(input: &[u8], shown: bool) {
+pub fn run(input: &[u8], shown: bool) {
     let mut analysis = Analysis::new();
     let connections = [1, 2].map(|host| {
         analysis
@@ -102,23 +102,23 @@ pub fn try_out(input: &[u8], shown: bool) {
         flows,
         time_ns: 0,
         frame: 0,
-        seen: Vec::new(),
+        first_passes: Vec::new(),
     };
     let mut rest = input;
     while let Some((&[flags, l0, l1], after)) = rest.split_first_chunk() {
         let len = usize::from(u16::from_be_bytes([l0, l1])).min(after.len());
         let (bytes, after) = after.split_at(len);
-        capture.segment(flags, bytes);
+        capture.add_segment(flags, bytes);
         rest = after;
     }
-    capture.look_again(shown);
+    capture.check_second_pass(shown);
 }
 
 impl Capture {
-    fn segment(&mut self, flags: u8, bytes: &[u8]) {
+    fn add_segment(&mut self, flags: u8, bytes: &[u8]) {
         self.frame += 1;
         self.time_ns += if flags & LATER == 0 { 1_000_000 } else { PAUSE_NS };
-        let connection = usize::from(flags & OTHER != 0);
+        let connection = usize::from(flags & OTHER_CONNECTION != 0);
         let side = flags & FROM_SERVER;
         let sender = if side == 0 { Side::A } else { Side::B };
         let flow = &mut self.flows[connection][usize::from(side)];
@@ -129,9 +129,9 @@ impl Capture {
             flow.next_seq = flow.next_seq.wrapping_add(LOST);
         }
         if flow.pending.is_empty() {
-            flow.since = flow.next_seq;
+            flow.pending_seq = flow.next_seq;
         }
-        let missing = if flags & CUT == 0 { 0 } else { LOST };
+        let missing = if flags & TRUNCATED == 0 { 0 } else { LOST };
         flow.next_seq = flow.next_seq.wrapping_add(bytes.len() as u32 + missing);
         let mut captured = std::mem::take(&mut flow.pending);
         captured.extend(bytes);
@@ -139,7 +139,7 @@ impl Capture {
             return;
         }
         let sequence = (flags & NO_SEQUENCE == 0).then_some(SeqRange {
-            start: flow.since,
+            start: flow.pending_seq,
             end: flow.next_seq,
         });
         let length = captured.len() as u32 + missing;
@@ -172,7 +172,7 @@ impl Capture {
             .connection_mut(connection_id)
             .first_pdu(sender, &segment)
         else {
-            return self.pdu(
+            return self.dissect_pdu(
                 &captured,
                 Pdu {
                     length,
@@ -183,7 +183,7 @@ impl Capture {
         };
         let (stray, rest) = captured.split_at(first as usize);
         if first > 0 {
-            self.pdu(
+            self.dissect_pdu(
                 stray,
                 Pdu {
                     length: first,
@@ -192,14 +192,14 @@ impl Capture {
                 },
             );
         }
-        let pending = self.pdus(rest, missing, about);
+        let pending = self.dissect_pdus(rest, missing, about);
         let flow = &mut self.flows[connection][usize::from(side)];
-        flow.since = flow.next_seq.wrapping_sub(pending.len() as u32);
+        flow.pending_seq = flow.next_seq.wrapping_sub(pending.len() as u32);
         flow.pending = pending;
     }
 
     /// Dissects the PDUs that a segment begins with; gives the beginning of the last one, if that is not whole.
-    fn pdus(&mut self, captured: &[u8], missing: u32, about: Pdu<'static>) -> Vec<u8> {
+    fn dissect_pdus(&mut self, captured: &[u8], missing: u32, about: Pdu<'static>) -> Vec<u8> {
         let mut at = 0;
         let length = captured.len() + missing as usize;
         while at < length {
@@ -218,7 +218,7 @@ impl Capture {
             }
             let here = rest.len().min(pdu_length as usize);
             // Of a PDU that goes on after its segment, epan still tells the whole length.
-            self.pdu(
+            self.dissect_pdu(
                 &rest[..here],
                 Pdu {
                     length: pdu_length,
@@ -230,30 +230,30 @@ impl Capture {
         Vec::new()
     }
 
-    fn pdu(&mut self, captured: &[u8], about: Pdu<'static>) {
+    fn dissect_pdu(&mut self, captured: &[u8], about: Pdu<'static>) {
         let pdu = Pdu { captured, ..about };
         let summary = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
-        sound(&pdu, &self.tape);
+        check_tape(&pdu, &self.tape);
         let events = self.tape.events().to_vec();
-        self.seen.push(Seen {
+        self.first_passes.push(FirstPass {
             captured: captured.to_vec(),
-            about,
+            template: about,
             summary,
             events,
         });
     }
 
-    fn look_again(&mut self, shown: bool) {
+    fn check_second_pass(&mut self, shown: bool) {
         let mut text = String::new();
         for (
             i,
-            Seen {
+            FirstPass {
                 captured,
-                about,
+                template: about,
                 summary: first,
                 events,
             },
-        ) in self.seen.iter().enumerate().rev()
+        ) in self.first_passes.iter().enumerate().rev()
         {
             assert_eq!(first.id, Some(PduId(i as u32)), "PDUs are numbered in order");
             let pdu = Pdu { captured, ..*about };
@@ -270,9 +270,9 @@ impl Capture {
             };
             assert_eq!(of(first), of(&again), "another look knows something else");
             if shown {
-                show(&pdu, &self.tape, &again, &self.analysis, &mut text);
+                render(&pdu, &self.tape, &again, &self.analysis, &mut text);
             }
-            for told in told(&self.analysis, PduId(i as u32)) {
+            for told in pdu_expert_items(&self.analysis, PduId(i as u32)) {
                 assert!(!told.text.is_empty(), "{told}");
                 let end = told.place.at.checked_add(told.place.len);
                 assert!(

@@ -17,9 +17,9 @@ pub mod batches;
 pub mod capture;
 pub mod codecs;
 pub mod connection;
+pub mod invariants;
 pub mod opening;
 pub mod pdu;
-pub mod sound;
 
 #[path = "../../tests/support/dump.rs"]
 mod dump;
@@ -27,5 +27,5 @@ mod dump;
 #[path = "../../tests/support/tiling.rs"]
 mod tiling;
 
-#[path = "../../tests/support/told.rs"]
-mod told;
+#[path = "../../tests/support/expert_items.rs"]
+mod expert_items;

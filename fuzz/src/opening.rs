@@ -4,7 +4,7 @@
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::net::recognize::{SenderRole, is_kafka_connection, request_likelihood};
 
-use super::tiling::tiled;
+use super::tiling::assert_contiguous;
 
 /// The largest size prefix that is plausible.
 const MAX_SIZE: u32 = 100 << 20;
@@ -13,7 +13,7 @@ const MAX_SIZE: u32 = 100 << 20;
 ///
 /// # Panics
 /// If the answer depends on what was asked before, or is yes for no bytes.
-pub fn try_out(input: &[u8]) {
+pub fn run(input: &[u8]) {
     let Some((missing, captured)) = input.split_first_chunk() else {
         return;
     };
@@ -21,7 +21,7 @@ pub fn try_out(input: &[u8]) {
     let mut tape = Tape::new();
     let opens = is_kafka_connection(captured, length, MAX_SIZE, SenderRole::Client, &mut tape);
     assert!(!opens || !captured.is_empty(), "nothing opens a connection");
-    tiled_or_empty(&tape);
+    assert_contiguous_or_empty(&tape);
     assert_eq!(
         opens,
         is_kafka_connection(captured, length, MAX_SIZE, SenderRole::Client, &mut tape),
@@ -34,7 +34,7 @@ pub fn try_out(input: &[u8]) {
 }
 
 /// The tape of the last request that was tried, which begins behind the size prefix.
-fn tiled_or_empty(tape: &Tape) {
+fn assert_contiguous_or_empty(tape: &Tape) {
     use kraft::internals::bytes::tape::TapeEvent;
     if tape.is_empty() {
         return;
@@ -45,5 +45,5 @@ fn tiled_or_empty(tape: &Tape) {
         len: 4,
         value: kraft::internals::bytes::tape::FieldValue::Int(0),
     };
-    tiled(&[&[size], tape.events()].concat());
+    assert_contiguous(&[&[size], tape.events()].concat());
 }

@@ -7,12 +7,12 @@ use kraft::internals::bytes::tape::Tape;
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::recognize::Side;
 
-use super::sound::{show, sound};
+use super::invariants::{check_tape, render};
 
 /// It is an answer.
 pub const RESPONSE: u8 = 1;
 /// More was sent than captured.
-pub const CUT: u8 = 2;
+pub const TRUNCATED: u8 = 2;
 /// Its size prefix is its own first four bytes.
 pub const UNSIZED: u8 = 4;
 
@@ -23,12 +23,12 @@ const MISSING: u32 = 40;
 ///
 /// # Panics
 /// If something that must hold does not.
-pub fn try_out(input: &[u8], shown: bool) {
+pub fn run(input: &[u8], shown: bool) {
     let Some((&[key, version, flags], rest)) = input.split_first_chunk() else {
         return;
     };
     let mut captured = Vec::with_capacity(rest.len() + 4);
-    let missing = if flags & CUT == 0 { 0 } else { MISSING };
+    let missing = if flags & TRUNCATED == 0 { 0 } else { MISSING };
     if flags & UNSIZED == 0 {
         captured.extend((rest.len() as u32 + missing).to_be_bytes());
     }
@@ -63,9 +63,9 @@ pub fn try_out(input: &[u8], shown: bool) {
         analysis.dissect(&request, Pass::First, &mut tape);
     }
     let first = analysis.dissect(&pdu, Pass::First, &mut tape);
-    sound(&pdu, &tape);
+    check_tape(&pdu, &tape);
     if shown {
-        show(&pdu, &tape, &first, &analysis, &mut text);
+        render(&pdu, &tape, &first, &analysis, &mut text);
     }
     let events = tape.events().to_vec();
     let again = analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);

@@ -183,7 +183,7 @@ mod tests {
                 sent: [Some(sent), Some(0)],
                 unacknowledged: [Some(sent - received), Some(0)],
                 lost_segment_size: [0; 2],
-                seq_analysis: seq_analysis,
+                seq_analysis,
                 last_ack: None,
             });
         }

@@ -6,9 +6,9 @@ use std::{env, fs};
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::schema::Direction;
 
-use crate::support::instructions::{Folder, Valgrind, Verdict, compare, judge, rust_version};
-use crate::support::work::{Exchange, to_tape};
-use crate::support::{fetched, load};
+use crate::support::instructions::{CountChange, TempFolder, Valgrind, classify_count, compare, rust_version};
+use crate::support::work::{RegistrationLoad, decode_registration};
+use crate::support::{fetch_responses, registration};
 
 /// Pairs of request and response after which everything that grows has been big enough, and as many again.
 const PAIRS: i32 = 20_000;
@@ -18,25 +18,25 @@ const GROWTH: u64 = 100;
 #[test]
 fn decoding_into_a_used_tape_allocates_nothing() {
     for (direction, bytes) in [
-        (Direction::Request, load::request()),
-        (Direction::Response, load::response()),
+        (Direction::Request, registration::request()),
+        (Direction::Response, registration::response()),
     ] {
         let mut tape = Tape::new();
-        to_tape(direction, &bytes, &mut tape);
-        let info = allocation_counter::measure(|| to_tape(direction, &bytes, &mut tape));
+        decode_registration(direction, &bytes, &mut tape);
+        let info = allocation_counter::measure(|| decode_registration(direction, &bytes, &mut tape));
         assert_eq!(info.count_total, 0, "{direction:?}");
     }
 }
 
 #[test]
 fn a_conversation_allocates_only_as_it_grows_and_for_a_registration_that_waits() {
-    let mut exchange = Exchange::new(10, &load::request(), &load::response());
+    let mut exchange = RegistrationLoad::new(10, &registration::request(), &registration::response());
     exchange.shares_directories = false;
-    exchange.refused_of_ten = 0;
+    exchange.rejected_of_ten = 0;
     let mut converse = |numbers: std::ops::Range<i32>| {
         numbers.for_each(|number| {
-            exchange.ask(number);
-            exchange.answer(number);
+            exchange.request(number);
+            exchange.respond(number);
         });
     };
     converse(0..PAIRS);
@@ -54,15 +54,15 @@ fn a_conversation_allocates_only_as_it_grows_and_for_a_registration_that_waits()
 fn a_pdu_needs_no_more_than_110_bytes() {
     // So many records fill their list without reserve.
     const PAIRS: i32 = 1 << 16;
-    let request = load::request();
-    let response = load::response();
+    let request = registration::request();
+    let response = registration::response();
     let mut exchange = None;
     let info = allocation_counter::measure(|| {
-        let exchange = exchange.insert(Exchange::new(10, &request, &response));
+        let exchange = exchange.insert(RegistrationLoad::new(10, &request, &response));
         exchange.shares_directories = false;
         (0..PAIRS).for_each(|number| {
-            exchange.ask(number);
-            exchange.answer(number);
+            exchange.request(number);
+            exchange.respond(number);
         });
     });
     let per_pdu = info.bytes_current / (2 * i64::from(PAIRS));
@@ -71,11 +71,11 @@ fn a_pdu_needs_no_more_than_110_bytes() {
 
 #[test]
 fn troubles_that_open_and_end_all_the_time_have_a_limit() {
-    let mut exchange = Exchange::new(10, &load::request(), &load::response());
+    let mut exchange = RegistrationLoad::new(10, &registration::request(), &registration::response());
     let counts = [0..PAIRS, PAIRS..2 * PAIRS].map(|numbers| {
         numbers.for_each(|number| {
-            exchange.ask(number);
-            exchange.answer(number);
+            exchange.request(number);
+            exchange.respond(number);
         });
         exchange.analysis.journal.problems().len()
     });
@@ -87,12 +87,12 @@ fn the_decoder_needs_no_more_instructions() {
     let valgrind = Valgrind::require();
     let tests = env::current_exe().expect("the test program has a path");
     let program = tests.with_file_name("../examples/kraft-work");
-    let folder = Folder::new();
+    let folder = TempFolder::new();
     let messages = [
-        ("request", load::request()),
-        ("response", load::response()),
-        ("fetched", fetched::partitions()),
-        ("log", fetched::metadata_log()),
+        ("request", registration::request()),
+        ("response", registration::response()),
+        ("fetched", fetch_responses::partitions()),
+        ("log", fetch_responses::metadata_log()),
     ];
     let files = messages.map(|(name, content)| {
         let path = folder.0.join(name);
@@ -103,7 +103,7 @@ fn the_decoder_needs_no_more_instructions() {
         let mut command = Command::new(&program);
         (
             work,
-            valgrind.within(
+            valgrind.instructions_in_function(
                 "kraft_work::counted*",
                 command.args([work, &times.to_string()]).args(&files),
             ) / times,
@@ -127,7 +127,15 @@ fn the_decoder_needs_no_more_instructions() {
 
 #[test]
 fn a_count_may_grow_by_a_fifth() {
-    let verdicts = [119, 121, 84, 83].map(|count| judge(count, Some(100)).0);
-    assert!(verdicts == [Verdict::Same, Verdict::Grown, Verdict::Same, Verdict::Fallen]);
-    assert!(judge(100, None).0 == Verdict::Unknown);
+    let verdicts = [119, 121, 84, 83].map(|count| classify_count(count, Some(100)).0);
+    assert!(
+        verdicts
+            == [
+                CountChange::Same,
+                CountChange::Grown,
+                CountChange::Same,
+                CountChange::Fallen
+            ]
+    );
+    assert!(classify_count(100, None).0 == CountChange::Unknown);
 }

@@ -8,9 +8,9 @@ use std::process::Command;
 use crate::support::corpus::sample;
 use crate::support::floods::FLOODS;
 use crate::support::instructions::{
-    Folder, INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, NO_VALGRIND, instructions_in,
+    INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, NO_VALGRIND, TempFolder, instructions_in,
 };
-use crate::support::worst::{ALL, SIZE, Talk};
+use crate::support::worst_cases::{ALL, SIZE, TrafficWriter};
 
 /// The memory that the library may need for a capture of [`SIZE`], in bytes.
 const MAX_MEMORY: u64 = 64 << 20;
@@ -18,7 +18,7 @@ const MAX_MEMORY: u64 = 64 << 20;
 #[test]
 fn no_hostile_capture_exceeds_the_memory_bound() {
     for worst in ALL {
-        let capture = Talk::capture(worst.make);
+        let capture = TrafficWriter::capture(worst.write);
         let mut frames = 0;
         let allocations = allocation_counter::measure(|| {
             frames = kraft::report_from(&capture[..])
@@ -27,27 +27,27 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
                 .frames;
         });
         let peak = allocations.bytes_max;
-        assert!(frames > 0 && peak < MAX_MEMORY, "{}: {peak} bytes", worst.what);
+        assert!(frames > 0 && peak < MAX_MEMORY, "{}: {peak} bytes", worst.description);
     }
 }
 
 #[test]
 fn no_hostile_capture_exceeds_the_instruction_bound() {
     for worst in ALL {
-        assert_within_instruction_bound(worst.what, &Talk::capture(worst.make));
+        assert_within_instruction_bound(worst.description, &TrafficWriter::capture(worst.write));
     }
 }
 
 #[test]
 fn no_flood_exceeds_the_instruction_bound() {
     for flood in sample(FLOODS.iter().collect(), 0) {
-        assert_within_instruction_bound(flood.what, &flood.capture(SIZE));
+        assert_within_instruction_bound(flood.description, &flood.capture(SIZE));
     }
 }
 
 /// Runs `kraftshark --json` on a capture under valgrind, and compares its instructions with the bound.
 fn assert_within_instruction_bound(what: &str, capture: &[u8]) {
-    let folder = Folder::new();
+    let folder = TempFolder::new();
     let path = folder.0.join("hostile.pcap");
     fs::write(&path, capture).expect("the folder is writable");
 

@@ -1,6 +1,6 @@
 //! Tests the bounds on hostile captures in a real tshark, with all tables open, in one pass and in two.
 //!
-//! The captures are those of `support/worst.rs`. The first one needs 60 of the 64 MB, so a change that makes each
+//! The captures are those of `support/worst_cases.rs`. The first one needs 60 of the 64 MB, so a change that makes each
 //! problem larger fails there first.
 
 use serde_json::json;
@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::support::corpus::sample;
 use crate::support::instructions::{INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, instructions_in, require_valgrind};
 use crate::support::tshark::{Tshark, statistics, tshark};
-use crate::support::worst::{ALL, FULL_LAST_FRAME, SIZE, TREES, Talk};
+use crate::support::worst_cases::{ALL, FULL_LAST_FRAME, SIZE, TREES, TrafficWriter};
 
 /// The memory that the plugin may add to that of tshark for a capture of [`SIZE`], in KiB.
 const MAX_MEMORY: u64 = 64 << 10;
@@ -21,8 +21,8 @@ const MAX_INSTRUCTIONS_PER_LINE: u64 = 100_000;
 fn no_hostile_capture_exceeds_the_memory_bound() {
     let without_plugin = Tshark::with_plugin("bare", &[]);
     for worst in sample(ALL.iter().collect(), 0) {
-        let capture = Talk::capture(worst.make);
-        assert!(capture.len() <= SIZE, "{}: {} bytes", worst.what, capture.len());
+        let capture = TrafficWriter::capture(worst.write);
+        assert!(capture.len() <= SIZE, "{}: {} bytes", worst.description, capture.len());
         let file = tshark().write("hostile-memory.pcap", &capture);
 
         // Without any statistic, tshark would not dissect at all.
@@ -30,7 +30,12 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
         for passes in ["-n", "-2n"] {
             let peak = with_all_tables(passes, &file, |arguments| tshark().peak_memory(arguments));
             let added = peak.saturating_sub(baseline);
-            assert!(added <= MAX_MEMORY, "{} ({passes}): {} MB", worst.what, added >> 10);
+            assert!(
+                added <= MAX_MEMORY,
+                "{} ({passes}): {} MB",
+                worst.description,
+                added >> 10
+            );
         }
     }
 }
@@ -38,12 +43,12 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
 #[test]
 fn no_printed_tree_exceeds_the_memory_bound() {
     for worst in TREES {
-        let file = tshark().write("hostile-tree-memory.pcap", &Talk::capture(worst.make));
+        let file = tshark().write("hostile-tree-memory.pcap", &TrafficWriter::capture(worst.write));
         let baseline = tshark().peak_memory(&["-n", "-r", &file, "-c", "1"]);
         let added = tshark()
             .peak_memory(&["-n", "-V", "-r", &file])
             .saturating_sub(baseline);
-        assert!(added < MAX_MEMORY, "{}: {} MB", worst.what, added >> 10);
+        assert!(added < MAX_MEMORY, "{}: {} MB", worst.description, added >> 10);
     }
 }
 
@@ -51,7 +56,7 @@ fn no_printed_tree_exceeds_the_memory_bound() {
 #[test]
 fn a_table_in_the_gui_draws_its_rows_once() {
     require_valgrind();
-    let file = tshark().write("last-frame.pcap", &Talk::capture(FULL_LAST_FRAME.make));
+    let file = tshark().write("last-frame.pcap", &TrafficWriter::capture(FULL_LAST_FRAME.write));
     let requests = [
         ("load", json!({"file": file})),
         ("tap", json!({"tap0": "nstat:kraft,report"})),
@@ -68,16 +73,16 @@ fn a_table_in_the_gui_draws_its_rows_once() {
 fn no_hostile_capture_exceeds_the_instruction_bound() {
     require_valgrind();
     for worst in ALL {
-        let file = tshark().write("hostile-instructions.pcap", &Talk::capture(worst.make));
+        let file = tshark().write("hostile-instructions.pcap", &TrafficWriter::capture(worst.write));
         let (_, stderr) = with_all_tables("-2n", &file, |arguments| {
             tshark().output_under(&INSTRUCTION_COUNTER, arguments)
         });
         let instructions = instructions_in(&stderr);
-        println!("{instructions:12} instructions: {}", worst.what);
+        println!("{instructions:12} instructions: {}", worst.description);
         assert!(
             instructions < 2 * MAX_INSTRUCTIONS,
             "{}: {instructions} instructions",
-            worst.what
+            worst.description
         );
     }
 }
@@ -87,16 +92,19 @@ fn no_hostile_capture_exceeds_the_instruction_bound() {
 fn no_printed_tree_exceeds_the_instruction_bound() {
     require_valgrind();
     for worst in TREES {
-        let file = tshark().write("hostile-tree-instructions.pcap", &Talk::capture(worst.make));
+        let file = tshark().write("hostile-tree-instructions.pcap", &TrafficWriter::capture(worst.write));
         let (tree, stderr) = tshark().output_under(&INSTRUCTION_COUNTER, &["-n", "-V", "-r", &file]);
         let lines = tree.lines().count() as u64;
         let instructions = instructions_in(&stderr);
-        println!("{instructions:12} instructions for {lines} lines: {}", worst.what);
+        println!(
+            "{instructions:12} instructions for {lines} lines: {}",
+            worst.description
+        );
         let bound = MAX_INSTRUCTIONS + MAX_INSTRUCTIONS_PER_LINE * lines;
         assert!(
             instructions < bound,
             "{}: {instructions} instructions for {lines} lines",
-            worst.what
+            worst.description
         );
     }
 }

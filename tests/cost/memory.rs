@@ -48,7 +48,7 @@ fn of_rounds(rounds: u32, round: impl FnMut(&mut CaptureWriter, u32)) -> (Report
 #[test]
 fn a_million_messages_with_trouble_that_comes_and_goes_take_little_memory() {
     const DENIED: u8 = 29;
-    let mut connection = Connection::midway(40_000, 9092);
+    let mut connection = Connection::midstream(40_000, 9092);
     let (report, megabytes) = of_rounds(500_000, |capture, id| {
         capture.send(&mut connection, End::Client, &request(id));
         capture.send(
@@ -110,7 +110,7 @@ fn a_request_that_waits_is_not_forgotten_among_idle_connections() {
 
 #[test]
 fn requests_that_nobody_answers_have_a_limit() {
-    let mut connection = Connection::midway(40_000, 9092);
+    let mut connection = Connection::midstream(40_000, 9092);
     let (report, megabytes) = of_rounds(600_000, |capture, id| {
         capture.send(&mut connection, End::Client, &request(id));
         if id == 0 {
@@ -129,7 +129,9 @@ fn requests_that_nobody_answers_have_a_limit() {
 fn large_messages_that_never_end_make_room_and_the_report_says_so() {
     const SEGMENT: usize = 60_000;
     const SEGMENTS: u32 = 150;
-    let mut connections: Vec<Connection> = (0..40).map(|place| Connection::midway(40_000 + place, 9092)).collect();
+    let mut connections: Vec<Connection> = (0..40)
+        .map(|place| Connection::midstream(40_000 + place, 9092))
+        .collect();
     let mut first = [&(SEGMENT as u32 * SEGMENTS - 4).to_be_bytes(), &request(1)[4..]].concat();
     first.resize(SEGMENT, 0);
     let (report, megabytes) = of_rounds(40 * SEGMENTS, |capture, number| {

@@ -2,7 +2,7 @@
 
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::instructions::{Valgrind, compare};
-use crate::support::load;
+use crate::support::registration;
 use crate::support::tshark::{minor_version, tshark};
 
 /// What is counted: a name, the functions whose instructions count, with everything that epan does for them, and how many times
@@ -42,7 +42,7 @@ fn the_plugin_needs_no_more_instructions() {
     let mut counts = Vec::new();
     for (arguments, works) in RUNS {
         tshark().output_under(&words, &[&["-n", "-r", &capture], arguments].concat());
-        let of_function = valgrind.functions();
+        let of_function = valgrind.instructions_by_function();
         let of = |functions: &[&str]| functions.iter().map(|function| of_function(function)).sum::<u64>();
         counts.extend(
             works
@@ -60,8 +60,8 @@ fn the_plugin_needs_no_more_instructions() {
 fn capture() -> Vec<u8> {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(40_000, 9093);
-    let mut request = load::request();
-    let mut response = load::response();
+    let mut request = registration::request();
+    let mut response = registration::response();
     for number in 0..PAIRS as i32 {
         request[8..12].copy_from_slice(&number.to_be_bytes());
         response[4..8].copy_from_slice(&number.to_be_bytes());

@@ -10,9 +10,9 @@ use kraft::internals::schema;
 use kraft::internals::schema::Direction;
 use serde_json::{Map, Value, json};
 
-use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, name};
-use crate::support::rows::{Is, Row, rows};
+use crate::support::dissection::{DissectedPdu, pdus_of};
+use crate::support::rows::{Row, RowValue, rows};
 
 /// A registration: the port of its broker and its correlation id.
 type Call = (u64, i64);
@@ -64,14 +64,14 @@ fn facts(registration: &Value) -> Value {
 }
 
 fn decoded(capture: &Path) -> BTreeMap<Call, Value> {
-    let talk = pdus_of(capture);
-    let requests = talk.iter().filter(|said| is_registration(said, Direction::Request));
+    let scenario = pdus_of(capture);
+    let requests = scenario.iter().filter(|said| is_registration(said, Direction::Request));
     requests
-        .map(|request| (place(request), registration(request, answer(request, talk))))
+        .map(|request| (place(request), registration(request, answer(request, scenario))))
         .collect()
 }
 
-fn is_registration(said: &Dissected, direction: Direction) -> bool {
+fn is_registration(said: &DissectedPdu, direction: Direction) -> bool {
     said.summary.direction == direction
         && said
             .summary
@@ -79,24 +79,24 @@ fn is_registration(said: &Dissected, direction: Direction) -> bool {
             .is_some_and(|body| body.id == schema::api(62).expect("an API of Kafka").message(direction).id)
 }
 
-fn place(request: &Dissected) -> Call {
+fn place(request: &DissectedPdu) -> Call {
     match header(request, "RequestHeader.CorrelationId") {
-        Value::Number(id) => (request.read.source.port().into(), id.as_i64().unwrap_or(-1)),
+        Value::Number(id) => (request.captured.source.port().into(), id.as_i64().unwrap_or(-1)),
         other => panic!("a correlation id of {other}"),
     }
 }
 
-fn answer<'a>(request: &Dissected, talk: &'a [Dissected]) -> Option<&'a Dissected> {
+fn answer<'a>(request: &DissectedPdu, scenario: &'a [DissectedPdu]) -> Option<&'a DissectedPdu> {
     let partner = request.summary.partner?;
-    let is_answer = |said: &&Dissected| {
-        said.read.frame == partner.frame
-            && said.read.destination == request.read.source
+    let is_answer = |said: &&DissectedPdu| {
+        said.captured.frame == partner.frame
+            && said.captured.destination == request.captured.source
             && is_registration(said, Direction::Response)
     };
-    talk.iter().find(is_answer)
+    scenario.iter().find(is_answer)
 }
 
-fn registration(request: &Dissected, response: Option<&Dissected>) -> Value {
+fn registration(request: &DissectedPdu, response: Option<&DissectedPdu>) -> Value {
     json!({
         "client_id": header(request, "RequestHeader.ClientId"),
         "api_version": request.summary.body_version,
@@ -105,21 +105,21 @@ fn registration(request: &Dissected, response: Option<&Dissected>) -> Value {
     })
 }
 
-fn header(said: &Dissected, path: &str) -> Value {
-    let rows = rows(&said.tape, &said.read.bytes);
+fn header(said: &DissectedPdu, path: &str) -> Value {
+    let rows = rows(&said.tape, &said.captured.bytes);
     let row = rows
         .into_iter()
         .find(|row| row.path == path)
         .unwrap_or_else(|| panic!("no {path}"));
-    value(row.is)
+    value(row.value)
 }
 
 /// The body of a message as Kafka's request log shows it.
-fn body(said: &Dissected) -> Value {
+fn body(said: &DissectedPdu) -> Value {
     let mut body = Value::Null;
-    for row in rows(&said.tape, &said.read.bytes) {
+    for row in rows(&said.tape, &said.captured.bytes) {
         if is_logged(&row.path) {
-            let Row { path, is, .. } = row;
+            let Row { path, value: is, .. } = row;
             *at_path(&mut body, &path) = value(is);
         }
     }
@@ -149,14 +149,14 @@ fn camel(name: &str) -> String {
     first.to_lowercase() + rest
 }
 
-fn value(is: Is) -> Value {
+fn value(is: RowValue) -> Value {
     match is {
-        Is::Int(value) => value.into(),
-        Is::Bool(byte) => (byte != 0).into(),
-        Is::Uuid(id) => (*kafka_uuid(id)).into(),
-        Is::Text(text) => String::from_utf8_lossy(&text).into(),
-        Is::Array(count) => vec![Value::Null; count as usize].into(),
-        Is::Null | Is::Struct => Value::Null,
-        Is::Bytes(_) | Is::Tags(_) => panic!("no part of a registration: {is:?}"),
+        RowValue::Int(value) => value.into(),
+        RowValue::Bool(byte) => (byte != 0).into(),
+        RowValue::Uuid(id) => (*kafka_uuid(id)).into(),
+        RowValue::Text(text) => String::from_utf8_lossy(&text).into(),
+        RowValue::Array(count) => vec![Value::Null; count as usize].into(),
+        RowValue::Null | RowValue::Struct => Value::Null,
+        RowValue::Bytes(_) | RowValue::Tags(_) => panic!("no part of a registration: {is:?}"),
     }
 }

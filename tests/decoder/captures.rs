@@ -6,8 +6,8 @@ use kraft::internals::bytes::expert::Severity;
 use kraft::internals::bytes::tape::{Tape, TapeEvent};
 use kraft::internals::schema::Direction;
 
-use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, files, is_capture, name};
+use crate::support::dissection::{DissectedPdu, pdus_of};
 
 #[test]
 fn every_other_file_belongs_to_a_capture() {
@@ -28,9 +28,15 @@ fn ok_captures_have_only_valid_messages() {
                 worst <= Some(Severity::Note),
                 "{}: frame {}: {worst:?}",
                 name(capture),
-                said.read.frame
+                said.captured.frame
             );
-            assert_eq!(said.tape.stop(), None, "{}: frame {}", name(capture), said.read.frame);
+            assert_eq!(
+                said.tape.stop(),
+                None,
+                "{}: frame {}",
+                name(capture),
+                said.captured.frame
+            );
         }
     }
 }
@@ -38,8 +44,12 @@ fn ok_captures_have_only_valid_messages() {
 #[test]
 fn bad_captures_have_something_wrong() {
     for capture in captures().iter().filter(|capture| folder(capture) == "bad") {
-        let talk = pdus_of(capture);
-        assert!(talk.iter().any(is_odd), "{} belongs into captures/ok", name(capture));
+        let scenario = pdus_of(capture);
+        assert!(
+            scenario.iter().any(is_odd),
+            "{} belongs into captures/ok",
+            name(capture)
+        );
     }
 }
 
@@ -73,7 +83,7 @@ fn severity(event: &TapeEvent) -> Option<Severity> {
     }
 }
 
-fn is_odd(said: &Dissected) -> bool {
+fn is_odd(said: &DissectedPdu) -> bool {
     let is_orphan = said.summary.direction == Direction::Response && said.summary.partner.is_none();
     worst_note(&said.tape).is_some() || said.tape.stop().is_some() || is_orphan
 }

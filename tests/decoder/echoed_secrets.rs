@@ -8,7 +8,7 @@ use kafka_protocol::messages::{
 };
 use kraft::internals::bytes::tape::{FieldValue, TapeEvent};
 
-use crate::support::talk::{HOST_1, Line, Talk};
+use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 const JAAS: &str =
     r#"org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="hunter2";"#;
@@ -28,16 +28,16 @@ fn refusal(text: &str) -> IncrementalAlterConfigsResponse {
     IncrementalAlterConfigsResponse::default().with_responses(vec![response])
 }
 
-fn connected() -> (Talk, Line) {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    (talk, line)
+fn connected() -> (Scenario, ConnectionHandle) {
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    (scenario, line)
 }
 
 /// Whether a value of the last message shows the text. A later look must show the same.
-fn shows(talk: &mut Talk, text: &str) -> bool {
-    let again = talk.look_again(talk.said.len() - 1);
-    let said = talk.last();
+fn shows(scenario: &mut Scenario, text: &str) -> bool {
+    let again = scenario.redissect(scenario.messages.len() - 1);
+    let said = scenario.last();
     assert_eq!(again.events(), said.tape.events());
     assert!(
         said.bytes.windows(text.len()).any(|part| part == text.as_bytes()),
@@ -76,10 +76,10 @@ fn an_error_is_hidden_only_if_it_repeats_a_config() {
         ),
         ("", "The password is empty", true),
     ] {
-        let (mut talk, line) = connected();
-        talk.ask(line, 1, &change(secret));
-        talk.answer(line, &refusal(text));
-        assert_eq!(shows(&mut talk, text), is_shown, "{text}");
+        let (mut scenario, line) = connected();
+        scenario.request(line, 1, &change(secret));
+        scenario.respond(line, &refusal(text));
+        assert_eq!(shows(&mut scenario, text), is_shown, "{text}");
     }
 }
 
@@ -100,64 +100,67 @@ fn a_refused_login_may_name_the_user_but_not_the_password() {
             true,
         ),
     ] {
-        let (mut talk, line) = connected();
-        talk.ask(
+        let (mut scenario, line) = connected();
+        scenario.request(
             line,
             2,
             &SaslAuthenticateRequest::default().with_auth_bytes(token.into()),
         );
-        talk.answer(
+        scenario.respond(
             line,
             &SaslAuthenticateResponse::default()
                 .with_error_code(58)
                 .with_error_message(Some(text.into())),
         );
-        assert_eq!(shows(&mut talk, text), is_shown, "{text}");
+        assert_eq!(shows(&mut scenario, text), is_shown, "{text}");
     }
 }
 
 #[test]
 fn an_error_inside_an_envelope_is_hidden_too() {
     for (text, is_shown) in [("Invalid value hunter2", false), ("Invalid value", true)] {
-        let (mut talk, line) = connected();
-        talk.ask(line, 1, &change("hunter2"));
-        talk.answer(line, &refusal(text));
-        let [request, response] = [0, 1].map(|index| talk.said[index].bytes[4..].to_vec());
-        talk.ask(line, 0, &EnvelopeRequest::default().with_request_data(request.into()));
-        talk.answer(
+        let (mut scenario, line) = connected();
+        scenario.request(line, 1, &change("hunter2"));
+        scenario.respond(line, &refusal(text));
+        let [request, response] = [0, 1].map(|index| scenario.messages[index].bytes[4..].to_vec());
+        scenario.request(line, 0, &EnvelopeRequest::default().with_request_data(request.into()));
+        scenario.respond(
             line,
             &EnvelopeResponse::default().with_response_data(Some(response.into())),
         );
-        assert_eq!(shows(&mut talk, text), is_shown, "{text}");
+        assert_eq!(shows(&mut scenario, text), is_shown, "{text}");
     }
 }
 
 #[test]
 fn an_error_in_a_version_that_nobody_knows_is_hidden_too() {
-    let (mut talk, line) = connected();
-    talk.ask_with(line, 1, &change("hunter2"), |bytes| {
+    let (mut scenario, line) = connected();
+    scenario.request_with(line, 1, &change("hunter2"), |bytes| {
         [&bytes[..6], &[0, 99], &bytes[8..]].concat()
     });
-    talk.answer(line, &refusal("Invalid value hunter2"));
-    assert!(!shows(&mut talk, "hunter2"));
+    scenario.respond(line, &refusal("Invalid value hunter2"));
+    assert!(!shows(&mut scenario, "hunter2"));
 }
 
 #[test]
 fn an_error_is_hidden_if_the_secret_was_not_captured() {
-    let (mut talk, line) = connected();
-    talk.ask_cut(line, 1, &change("hunter2"), |bytes| &bytes[..bytes.len() - 9]);
-    talk.answer(line, &refusal("Invalid value hunter2"));
-    assert!(!shows(&mut talk, "hunter2"));
+    let (mut scenario, line) = connected();
+    scenario.truncated_request(line, 1, &change("hunter2"), |bytes| &bytes[..bytes.len() - 9]);
+    scenario.respond(line, &refusal("Invalid value hunter2"));
+    assert!(!shows(&mut scenario, "hunter2"));
 }
 
 #[test]
 fn an_error_is_hidden_if_its_secret_had_to_make_room() {
-    let (mut talk, first) = connected();
-    talk.ask(first, 1, &change("hunter2"));
-    let other = talk.connect(HOST_1);
-    (0..100).for_each(|_| talk.ask(other, 1, &change(&"x".repeat(30_000))));
-    talk.answer(first, &refusal("Invalid value"));
-    assert!(!shows(&mut talk, "Invalid value"));
-    talk.answer(other, &refusal("Invalid value"));
-    assert!(shows(&mut talk, "Invalid value"), "the newest secret is still known");
+    let (mut scenario, first) = connected();
+    scenario.request(first, 1, &change("hunter2"));
+    let other = scenario.connect(HOST_1);
+    (0..100).for_each(|_| scenario.request(other, 1, &change(&"x".repeat(30_000))));
+    scenario.respond(first, &refusal("Invalid value"));
+    assert!(!shows(&mut scenario, "Invalid value"));
+    scenario.respond(other, &refusal("Invalid value"));
+    assert!(
+        shows(&mut scenario, "Invalid value"),
+        "the newest secret is still known"
+    );
 }

@@ -15,11 +15,11 @@ use kraft::internals::net::recognize::{SenderRole, is_kafka_connection};
 use kraft::internals::schema::messages::{BROKER_REGISTRATION_REQUEST, REQUEST_HEADER};
 use kraft::internals::schema::{APIS, Api, header};
 
-use crate::support::captured::Captured;
-use crate::support::conversation::pdus_of;
+use crate::support::captured::CapturedPdu;
 use crate::support::corpus::{captures, name};
+use crate::support::dissection::pdus_of;
 use crate::support::produce;
-use crate::support::protocols::{Opening, PROTOCOLS};
+use crate::support::protocols::{FirstSegment, PROTOCOLS};
 use crate::support::random::Random;
 
 /// The largest size prefix that is plausible; the default of `kraft.max_message_size`.
@@ -100,7 +100,7 @@ fn responses_of_kafkas_classes() -> Vec<Vec<u8>> {
 /// Damage may turn an opening into one of Kafka's, which then nobody can tell apart: nearly never.
 #[test]
 fn damaged_openings_of_other_protocols_are_left_alone() {
-    let claims = |make: Opening| claimed(3_000, |random| damaged(make(random), random));
+    let claims = |make: FirstSegment| claimed(3_000, |random| damaged(make(random), random));
     let claims: Vec<_> = PROTOCOLS.iter().flat_map(|&(_, make)| claims(make)).collect();
     let allowed = PROTOCOLS.len() * 3_000 / 10_000;
     assert!(
@@ -290,7 +290,7 @@ fn opens(segment: &[u8]) -> bool {
 
 // What is made up of random bytes.
 
-const RANDOM: [(&str, Opening); 2] = [
+const RANDOM: [(&str, FirstSegment); 2] = [
     ("uniform bytes", uniform),
     ("uniform bytes behind their size", sized_uniform),
 ];
@@ -551,15 +551,15 @@ fn first_requests() -> Vec<(String, Vec<u8>)> {
     requests
 }
 
-fn ok_pdus() -> impl Iterator<Item = Captured> {
+fn ok_pdus() -> impl Iterator<Item = CapturedPdu> {
     captures()
         .into_iter()
         .filter(|capture| is_ok(capture))
         .flat_map(|capture| pdus(&capture))
 }
 
-fn pdus(capture: &Path) -> Vec<Captured> {
-    let all = pdus_of(capture).iter().map(|said| &said.read);
+fn pdus(capture: &Path) -> Vec<CapturedPdu> {
+    let all = pdus_of(capture).iter().map(|said| &said.captured);
     all.filter(|pdu| is_request(pdu) || pdu.source.port() == 9093)
         .cloned()
         .collect()
@@ -569,6 +569,6 @@ fn is_ok(capture: &Path) -> bool {
     capture.parent().is_some_and(|folder| folder.ends_with("ok"))
 }
 
-fn is_request(pdu: &Captured) -> bool {
+fn is_request(pdu: &CapturedPdu) -> bool {
     pdu.destination.port() == 9093
 }

@@ -9,13 +9,13 @@ use kraft::internals::bytes::tape::{MAX_EVENT_LIMIT, Tape, TapeEvent};
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::{self, Direction, MessageSpec};
 
-use crate::support::alone::pdu;
-use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, sample};
 use crate::support::damage::damaged;
-use crate::support::floods::{FLOODS, SIZE, sized, write_flood};
-use crate::support::fuzz::{self, connection, opening, sound};
+use crate::support::dissection::{DissectedPdu, pdus_of};
+use crate::support::floods::{FLOODS, SIZE, with_size_prefix, write_flood};
+use crate::support::fuzz::{self, connection, invariants, opening};
 use crate::support::random::Random;
+use crate::support::standalone::pdu;
 
 /// Connections of damaged PDUs.
 const ROUNDS: usize = 3_000;
@@ -25,11 +25,16 @@ const PDUS: usize = 12;
 #[test]
 fn damaged_messages_do_not_break_their_connection() {
     let mut random = Random::new();
-    let said: Vec<&Dissected> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
+    let said: Vec<&DissectedPdu> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
         let mut segments = Vec::new();
         let from = random.below(said.len());
-        for Dissected { read, tape, summary } in said[from..].iter().take(1 + random.below(PDUS)) {
+        for DissectedPdu {
+            captured: read,
+            tape,
+            summary,
+        } in said[from..].iter().take(1 + random.below(PDUS))
+        {
             let is_damaged = random.below(3) == 0;
             let bytes = if is_damaged {
                 damaged(&read.bytes, tape, &mut random).0
@@ -53,24 +58,28 @@ fn damaged_messages_do_not_break_their_connection() {
             segments.push((flags & !connection::GAP, second.to_vec()));
         }
         let input = connection::input(segments.iter().map(|(flags, bytes)| (*flags, &bytes[..])));
-        connection::try_out(&input, sound::is_shown(&input));
+        connection::run(&input, invariants::should_render(&input));
     }
 }
 
 #[test]
 fn damaged_first_messages_do_no_harm() {
     let mut random = Random::new();
-    let said: Vec<&Dissected> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
+    let said: Vec<&DissectedPdu> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
-        let Dissected { read, tape, summary } = &said[random.below(said.len())];
+        let DissectedPdu {
+            captured: read,
+            tape,
+            summary,
+        } = &said[random.below(said.len())];
         let (bytes, _) = damaged(&read.bytes, tape, &mut random);
-        opening::try_out(&[&[0, random.below(3) as u8], &bytes[..]].concat());
+        opening::run(&[&[0, random.below(3) as u8], &bytes[..]].concat());
         let (key, version) = summary.api.unwrap_or((62, 4));
         let is_response = summary.direction == Direction::Response;
-        let flags =
-            if is_response { fuzz::pdu::RESPONSE } else { 0 } | if random.below(4) == 0 { fuzz::pdu::CUT } else { 0 };
+        let flags = if is_response { fuzz::pdu::RESPONSE } else { 0 }
+            | if random.below(4) == 0 { fuzz::pdu::TRUNCATED } else { 0 };
         let sized = bytes.get(4..).unwrap_or_default();
-        fuzz::pdu::try_out(&[&[key as u8, version as u8, flags], sized].concat(), true);
+        fuzz::pdu::run(&[&[key as u8, version as u8, flags], sized].concat(), true);
     }
 }
 
@@ -83,7 +92,7 @@ fn damaged_files_break_nothing() {
         for _ in 0..20 {
             let at = random.below(bytes.len());
             bytes[at] ^= 1 << random.below(8);
-            fuzz::capture::try_out(&bytes);
+            fuzz::capture::run(&bytes);
         }
     }
 }
@@ -97,12 +106,12 @@ const OVER_LIMIT: usize = 32;
 fn the_events_of_a_large_message_are_limited() {
     let mut bytes = Vec::new();
     for flood in sample(FLOODS.iter().collect(), 1) {
-        write_flood(flood.beginning, flood.pattern, SIZE, &mut bytes);
-        let events = dissected(flood.answers, &bytes);
+        write_flood(flood.prefix, flood.pattern, SIZE, &mut bytes);
+        let events = dissected(flood.response_to, &bytes);
         assert!(
             events <= MAX_EVENT_LIMIT + OVER_LIMIT,
             "{}: {events} events",
-            flood.what
+            flood.description
         );
     }
 }
@@ -124,7 +133,7 @@ fn no_message_gives_more_events_than_its_bytes_allow() {
         for (number, at) in places.into_iter().enumerate() {
             for pattern in patterns.iter().skip(number % EVERY).step_by(EVERY) {
                 let filled = [&bytes[4..at], &pattern.repeat(BODY / pattern.len())].concat();
-                let events = dissected(answers, &sized(filled));
+                let events = dissected(answers, &with_size_prefix(filled));
                 tried += 1;
                 most = f64::max(most, events as f64 / (at + BODY) as f64);
             }
@@ -141,7 +150,12 @@ type KindOfMessage = (i16, i16, bool);
 /// that they do not hold, a header alone.
 fn longest_of_each_kind() -> BTreeMap<KindOfMessage, (Vec<u8>, BTreeSet<usize>)> {
     let mut kinds: BTreeMap<_, _> = all_kinds().map(|kind| (kind, header_alone(kind))).collect();
-    for Dissected { read, tape, summary } in captures().iter().flat_map(|capture| pdus_of(capture)) {
+    for DissectedPdu {
+        captured: read,
+        tape,
+        summary,
+    } in captures().iter().flat_map(|capture| pdus_of(capture))
+    {
         let Some((key, version)) = summary.api else { continue };
         let Some(longest) = kinds.get_mut(&(key, version, summary.direction == Direction::Response)) else {
             continue;
@@ -166,7 +180,7 @@ fn header_alone((key, version, is_answer): KindOfMessage) -> (Vec<u8>, BTreeSet<
     if !is_answer {
         body.extend([0, 0]);
     }
-    let bytes = sized(body);
+    let bytes = with_size_prefix(body);
     let end = bytes.len();
     // Where the header is a flexible one, the first of what it is filled with is its tagged fields.
     (bytes, BTreeSet::from([end]))
@@ -225,7 +239,7 @@ fn dissected(answers: Option<[u8; 2]>, bytes: &[u8]) -> usize {
         analysis.dissect(&request, Pass::First, &mut tape);
     }
     let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
-    sound::sound(&pdu, &tape);
+    invariants::check_tape(&pdu, &tape);
     analysis.dissect(&pdu, Pass::Again(summary.id), &mut tape);
     tape.events().len()
 }

@@ -14,24 +14,24 @@ use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::Direction;
 use kraft::internals::schema::messages::{FETCH_SNAPSHOT_REQUEST, MESSAGE_SETS};
 
-use crate::support::alone::pdu;
-use crate::support::batches::{batch, counted, fence, level, record};
-use crate::support::bombs::{self, FORMS, Form};
-use crate::support::conversation::{Dissected, look, pdus_of, remembering_nothing_of};
+use crate::support::batches::{batch, batch_with_payload, feature_level, fence, record};
+use crate::support::bombs::{self, FRAMINGS, Framing};
 use crate::support::corpus::captures;
 use crate::support::damage::damaged;
-use crate::support::fuzz::{batches, codecs, sound};
+use crate::support::dissection::{DissectedPdu, analysis_with_connections_of, dissect_pdu, pdus_of};
+use crate::support::fuzz::{batches, codecs, invariants};
 use crate::support::random::Random;
+use crate::support::standalone::pdu;
 
 /// What comes out of one batch at most.
 const SIZE: usize = 16 << 20;
 
-fn decompressed(form: Form, payload: &[u8]) -> (DecompressOutcome, usize) {
+fn decompressed(form: Framing, payload: &[u8]) -> (DecompressOutcome, usize) {
     let mut out = Vec::new();
     let outcome = decompress(
         form.codec(),
         payload,
-        form == Form::OldLz4,
+        form == Framing::OldLz4,
         &mut DecompressLimits::default(),
         &mut out,
     );
@@ -40,7 +40,7 @@ fn decompressed(form: Form, payload: &[u8]) -> (DecompressOutcome, usize) {
 
 #[test]
 fn a_batch_becomes_as_large_as_the_bound_and_no_larger() {
-    for form in FORMS {
+    for form in FRAMINGS {
         assert_eq!(
             decompressed(form, &form.zeros(SIZE)),
             (DecompressOutcome::Complete, SIZE),
@@ -49,10 +49,10 @@ fn a_batch_becomes_as_large_as_the_bound_and_no_larger() {
         let (outcome, size) = decompressed(form, &form.zeros(SIZE + 1));
         assert_eq!(outcome, DecompressOutcome::LimitReached(LimitKind::Size), "{form:?}");
         // A raw block is all or nothing.
-        let least = if form == Form::SnappyRaw {
+        let least = if form == Framing::SnappyRaw {
             0
         } else {
-            SIZE - bombs::BLOCK
+            SIZE - bombs::BLOCK_SIZE
         };
         assert!((least..=SIZE).contains(&size), "{form:?}: {size}");
     }
@@ -62,32 +62,32 @@ fn a_batch_becomes_as_large_as_the_bound_and_no_larger() {
 fn a_byte_becomes_256_and_no_more_above_one_mib() {
     const FREE: usize = DecompressLimits::DEFAULT_RATIO_EXEMPT;
     assert_eq!(
-        decompressed(Form::Zstd, &bombs::zstd(FREE)),
+        decompressed(Framing::Zstd, &bombs::zstd_zeros(FREE)),
         (DecompressOutcome::Complete, FREE)
     );
     assert_eq!(
-        decompressed(Form::Zstd, &bombs::zstd(FREE + 1)),
+        decompressed(Framing::Zstd, &bombs::zstd_zeros(FREE + 1)),
         (DecompressOutcome::LimitReached(LimitKind::Ratio), FREE)
     );
     let best = |zeros| bombs::gzip(&vec![0; zeros], flate2::Compression::best());
     assert_eq!(
-        decompressed(Form::Gzip, &best(FREE)),
+        decompressed(Framing::Gzip, &best(FREE)),
         (DecompressOutcome::Complete, FREE)
     );
     assert_eq!(
-        decompressed(Form::Gzip, &best(FREE + 1)),
+        decompressed(Framing::Gzip, &best(FREE + 1)),
         (DecompressOutcome::LimitReached(LimitKind::Ratio), FREE)
     );
     let of = |len: usize| {
-        let frame = bombs::zstd(2 * FREE);
-        [bombs::skipped(len - frame.len() - 8), frame].concat()
+        let frame = bombs::zstd_zeros(2 * FREE);
+        [bombs::zstd_skippable_frame(len - frame.len() - 8), frame].concat()
     };
     assert_eq!(
-        decompressed(Form::Zstd, &of(2 * FREE / 256)),
+        decompressed(Framing::Zstd, &of(2 * FREE / 256)),
         (DecompressOutcome::Complete, 2 * FREE)
     );
     assert_eq!(
-        decompressed(Form::Zstd, &of(2 * FREE / 256 - 1)),
+        decompressed(Framing::Zstd, &of(2 * FREE / 256 - 1)),
         (DecompressOutcome::LimitReached(LimitKind::Ratio), 2 * FREE - 256)
     );
 }
@@ -95,9 +95,9 @@ fn a_byte_becomes_256_and_no_more_above_one_mib() {
 #[test]
 fn zstd_windows_are_limited_to_8_mib() {
     let of = |window: u8| {
-        let mut frame = bombs::zstd(1000);
+        let mut frame = bombs::zstd_zeros(1000);
         frame[5] = window;
-        decompressed(Form::Zstd, &frame)
+        decompressed(Framing::Zstd, &frame)
     };
     assert_eq!(MAX_ZSTD_WINDOW, 8 << 20);
     assert_eq!(of(13 << 3), (DecompressOutcome::Complete, 1000));
@@ -109,9 +109,9 @@ fn zstd_windows_are_limited_to_8_mib() {
         (1000, DecompressOutcome::Complete),
         (MAX_ZSTD_WINDOW + 1, DecompressOutcome::LimitReached(LimitKind::Window)),
     ] {
-        let blocks = &bombs::zstd(1000)[6..];
+        let blocks = &bombs::zstd_zeros(1000)[6..];
         let frame = [&[0x28, 0xb5, 0x2f, 0xfd, 0xe0][..], &size.to_le_bytes(), blocks].concat();
-        assert_eq!(decompressed(Form::Zstd, &frame).0, outcome, "{size}");
+        assert_eq!(decompressed(Framing::Zstd, &frame).0, outcome, "{size}");
     }
 }
 
@@ -145,12 +145,21 @@ fn no_payload_of_the_smallest_parts_takes_long() {
         ("stored blocks of nothing", Codec::Lz4, &lz4_header(), &[0, 0, 0, 0x80]),
         ("blocks of a byte", Codec::Lz4, &lz4_header(), &[2, 0, 0, 0, 0x10, 0]),
         ("blocks of nothing", Codec::Lz4, &lz4_header(), &[1, 0, 0, 0, 0]),
-        ("frames that are skipped", Codec::Zstd, &[], &bombs::skipped(0)),
+        (
+            "frames that are skipped",
+            Codec::Zstd,
+            &[],
+            &bombs::zstd_skippable_frame(0),
+        ),
         (
             "frames of nothing",
             Codec::Zstd,
             &[],
-            &bombs::zstd(0)[..6].iter().copied().chain([1, 0, 0]).collect::<Vec<_>>(),
+            &bombs::zstd_zeros(0)[..6]
+                .iter()
+                .copied()
+                .chain([1, 0, 0])
+                .collect::<Vec<_>>(),
         ),
         (
             "frames of a byte",
@@ -176,14 +185,14 @@ fn no_payload_of_the_smallest_parts_takes_long() {
 }
 
 fn lz4_header() -> [u8; 7] {
-    *Form::Lz4.packed(b"a").first_chunk().expect("a header")
+    *Framing::Lz4.compress(b"a").first_chunk().expect("a header")
 }
 
 // In messages.
 
 /// What is read of a Fetch response with these batches, alone or as a chunk of the metadata log.
 fn fetched(holder: u8, records: &[u8]) -> Tape {
-    let message = batches::fetched(
+    let message = batches::fetch_response(
         if holder == batches::METADATA {
             b"__cluster_metadata"
         } else {
@@ -191,7 +200,7 @@ fn fetched(holder: u8, records: &[u8]) -> Tape {
         },
         records,
     );
-    dissected(&message.bytes, message.answers)
+    dissected(&message.bytes, message.response_to)
 }
 
 /// A message, read on its own.
@@ -218,7 +227,7 @@ fn dissected(bytes: &[u8], answers: Option<[u8; 2]>) -> Tape {
         );
     }
     analysis.dissect(&pdu, Pass::First, &mut tape);
-    sound::sound(&pdu, &tape);
+    invariants::check_tape(&pdu, &tape);
     tape
 }
 
@@ -249,7 +258,7 @@ fn each_batch(tape: &Tape) -> Vec<&[TapeEvent]> {
 
 /// Three batches of the metadata log.
 fn three() -> [Vec<u8>; 3] {
-    let values = [level("metadata.version", 25), fence(1, 7)].map(|value| record(0, &value));
+    let values = [feature_level("metadata.version", 25), fence(1, 7)].map(|value| record(0, &value));
     [10, 11, 12].map(|offset| batch(offset, 0, &[values[offset as usize % 2].clone()]))
 }
 
@@ -304,11 +313,11 @@ fn a_wrong_batch_length_does_not_affect_the_next_partition() {
 
 #[test]
 fn a_cut_batch_is_no_error_wherever_it_is_cut() {
-    for compressed in [None, Some(Form::Gzip), Some(Form::Zstd)] {
+    for compressed in [None, Some(Framing::Gzip), Some(Framing::Zstd)] {
         let records = [record(0, b"some value"), record(1, b"some other value")].concat();
         let last = match compressed {
-            None => counted(5, 0, 2, &records),
-            Some(form) => counted(5, form.number().into(), 2, &form.packed(&records)),
+            None => batch_with_payload(5, 0, 2, &records),
+            Some(form) => batch_with_payload(5, form.codec_id().into(), 2, &form.compress(&records)),
         };
         let before = batch(4, 0, &[record(0, b"value")]);
         for cut in 1..last.len() {
@@ -327,16 +336,16 @@ fn a_cut_batch_is_no_error_wherever_it_is_cut() {
 
 #[test]
 fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
-    for form in FORMS {
+    for form in FRAMINGS {
         let bomb = match form {
-            Form::OldLz4 => continue,
+            Framing::OldLz4 => continue,
             form => form.zeros(SIZE),
         };
-        let one = counted(0, form.number().into(), 1, &bomb);
+        let one = batch_with_payload(0, form.codec_id().into(), 1, &bomb);
         // Four of them are all that a message may become.
         let records = [
             one.repeat(4),
-            counted(0, form.number().into(), 1, &form.packed(&record(0, b"v"))),
+            batch_with_payload(0, form.codec_id().into(), 1, &form.compress(&record(0, b"v"))),
         ]
         .concat();
         let mut tape = Tape::new();
@@ -366,7 +375,7 @@ fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
 #[test]
 fn one_message_reads_only_so_many_members() {
     let member = bombs::gzip(b"", flate2::Compression::best()).repeat(1000);
-    let records = counted(0, 1, 1, &member).repeat(70);
+    let records = batch_with_payload(0, 1, 1, &member).repeat(70);
     let tape = fetched(batches::FETCHED, &records);
     let bounded = faults(&tape)
         .iter()
@@ -378,8 +387,8 @@ fn one_message_reads_only_so_many_members() {
 #[test]
 fn random_compressed_data_does_no_harm() {
     let mut random = Random::new();
-    for form in FORMS {
-        let whole = form.packed(&record(0, b"to be, or not to be, to be, or not to be").repeat(20));
+    for form in FRAMINGS {
+        let whole = form.compress(&record(0, b"to be, or not to be, to be, or not to be").repeat(20));
         for round in 0..1500 {
             let mut payload: Vec<u8> = (0..random.below(300)).map(|_| random.below(256) as u8).collect();
             if round % 3 > 0 {
@@ -389,8 +398,8 @@ fn random_compressed_data_does_no_harm() {
             let magic_1 = random.below(2) as u8 * codecs::MAGIC_1;
             let legacy = if round % 2 == 0 { codecs::LEGACY | magic_1 } else { 0 };
             let metadata = random.below(2) as u8 * codecs::METADATA;
-            codecs::try_out(
-                &[&[(form.number() - 1) | legacy | metadata], &payload[..]].concat(),
+            codecs::run(
+                &[&[(form.codec_id() - 1) | legacy | metadata], &payload[..]].concat(),
                 round % 50 == 0,
             );
         }
@@ -415,16 +424,16 @@ fn compressed_messages_hold_messages_that_are_not_decompressed_again() {
             .filter(|event| matches!(event, TapeEvent::Open { field: SET, .. }))
             .count()
     };
-    for (magic, form) in [0, 1].into_iter().flat_map(|magic| FORMS.map(|form| (magic, form))) {
-        if form == Form::Zstd || form == Form::Lz4 {
+    for (magic, form) in [0, 1].into_iter().flat_map(|magic| FRAMINGS.map(|form| (magic, form))) {
+        if form == Framing::Zstd || form == Framing::Lz4 {
             continue;
         }
-        let number = form.number();
+        let number = form.codec_id();
         let mut nested = message(magic, 0, b"value");
-        let tape = fetched(batches::FETCHED, &message(magic, number, &form.packed(&nested)));
+        let tape = fetched(batches::FETCHED, &message(magic, number, &form.compress(&nested)));
         assert_eq!((sets(&tape), faults(&tape)), (2, vec![]), "{magic}, {form:?}");
         for _ in 0..20 {
-            nested = message(magic, number, &form.packed(&nested));
+            nested = message(magic, number, &form.compress(&nested));
         }
         let tape = fetched(batches::FETCHED, &nested);
         assert_eq!((sets(&tape), tape.buffer(1)), (2, &[][..]), "{magic}, {form:?}");
@@ -440,29 +449,29 @@ fn damaged_batches_do_not_affect_the_next_message() {
     let mut copies = 0;
     let mut answers = 0;
     for capture in captures() {
-        let talk = pdus_of(&capture);
-        for number in (0..talk.len())
-            .filter(|number| !each_batch(&talk[*number].tape).is_empty())
+        let scenario = pdus_of(&capture);
+        for number in (0..scenario.len())
+            .filter(|number| !each_batch(&scenario[*number].tape).is_empty())
             .take(60)
         {
-            let next = next_pair(talk, number);
+            let next = next_pair(scenario, number);
             for _ in 0..COPIES {
-                let mut analysis = remembering_nothing_of(talk.iter().map(|said| &said.read));
+                let mut analysis = analysis_with_connections_of(scenario.iter().map(|said| &said.captured));
                 let mut tape = Tape::new();
-                if let Some(asked) = request_of(talk, &talk[number]) {
-                    look(&asked.read, Pass::First, &mut analysis, &mut tape);
+                if let Some(asked) = request_of(scenario, &scenario[number]) {
+                    dissect_pdu(&asked.captured, Pass::First, &mut analysis, &mut tape);
                 }
-                let mut changed = talk[number].read.clone();
-                (changed.bytes, changed.length) = damaged(&changed.bytes, &talk[number].tape, &mut random);
-                look(&changed, Pass::First, &mut analysis, &mut tape);
+                let mut changed = scenario[number].captured.clone();
+                (changed.bytes, changed.length) = damaged(&changed.bytes, &scenario[number].tape, &mut random);
+                dissect_pdu(&changed, Pass::First, &mut analysis, &mut tape);
                 for next in &next {
-                    look(&next.read, Pass::First, &mut analysis, &mut tape);
+                    dissect_pdu(&next.captured, Pass::First, &mut analysis, &mut tape);
                     assert_eq!(
                         tape.events(),
                         next.tape.events(),
                         "{}, frame {}",
                         capture.display(),
-                        next.read.frame
+                        next.captured.frame
                     );
                 }
                 copies += 1;
@@ -474,19 +483,19 @@ fn damaged_batches_do_not_affect_the_next_message() {
     assert!(copies > 1000 && answers > 1000, "only {copies}, {answers}");
 }
 
-fn request_of<'a>(talk: &'a [Dissected], answer: &Dissected) -> Option<&'a Dissected> {
+fn request_of<'a>(scenario: &'a [DissectedPdu], answer: &DissectedPdu) -> Option<&'a DissectedPdu> {
     let request = answer.summary.request?;
-    talk.iter().find(|asked| asked.summary.id == Some(request))
+    scenario.iter().find(|asked| asked.summary.id == Some(request))
 }
 
 /// The next request of the same connection, and its answer if that comes. A chunk of a snapshot needs those before it.
-fn next_pair(talk: &[Dissected], number: usize) -> Vec<&Dissected> {
+fn next_pair(scenario: &[DissectedPdu], number: usize) -> Vec<&DissectedPdu> {
     let later = || {
-        talk[number + 1..]
+        scenario[number + 1..]
             .iter()
-            .filter(|next| next.read.connection == talk[number].read.connection)
+            .filter(|next| next.captured.connection == scenario[number].captured.connection)
     };
-    let is_request = |next: &&Dissected| {
+    let is_request = |next: &&DissectedPdu| {
         next.summary.direction == Direction::Request
             && next
                 .summary

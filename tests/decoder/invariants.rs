@@ -12,13 +12,15 @@ use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::{Direction, header};
 
-use crate::support::captured::{Captured, as_sent};
-use crate::support::conversation::{Conversation, Dissected, conversation, look, pdus_of, remembering_nothing_of};
+use crate::support::captured::{CapturedPdu, as_pdu};
 use crate::support::corpus::{captures, name};
 use crate::support::damage::damaged;
+use crate::support::dissection::{
+    DissectedCapture, DissectedPdu, analysis_with_connections_of, dissect_capture, dissect_pdu, pdus_of,
+};
 use crate::support::dump;
 use crate::support::random::Random;
-use crate::support::tiling::tiled;
+use crate::support::tiling::assert_contiguous;
 
 /// Events that a byte can give at most: an unknown tagged field of two bytes gives an open, three leaves, a note that its tag
 /// is out of order, and a close.
@@ -38,8 +40,11 @@ const ROUNDS: u32 = 30_000;
 #[test]
 fn every_pdu_of_every_capture_gives_a_sound_tape() {
     for capture in captures() {
-        for Dissected { read, tape, .. } in pdus_of(&capture) {
-            sound(&as_sent(read), tape);
+        for DissectedPdu {
+            captured: read, tape, ..
+        } in pdus_of(&capture)
+        {
+            sound(&as_pdu(read), tape);
         }
     }
 }
@@ -47,11 +52,19 @@ fn every_pdu_of_every_capture_gives_a_sound_tape() {
 #[test]
 fn decoding_a_message_again_gives_the_same_tape() {
     for capture in captures() {
-        let Conversation { talk, mut analysis } = conversation(&capture);
-        let mut anew = remembering_nothing_of(talk.iter().map(|said| &said.read));
+        let DissectedCapture {
+            pdus: scenario,
+            mut analysis,
+        } = dissect_capture(&capture);
+        let mut anew = analysis_with_connections_of(scenario.iter().map(|said| &said.captured));
         let mut tape = Tape::new();
-        for Dissected { read, tape: later, .. } in &talk {
-            look(read, Pass::First, &mut anew, &mut tape);
+        for DissectedPdu {
+            captured: read,
+            tape: later,
+            ..
+        } in &scenario
+        {
+            dissect_pdu(read, Pass::First, &mut anew, &mut tape);
             assert_eq!(
                 tape.events(),
                 later.events(),
@@ -60,13 +73,13 @@ fn decoding_a_message_again_gives_the_same_tape() {
                 read.frame
             );
         }
-        for Dissected {
-            read,
+        for DissectedPdu {
+            captured: read,
             tape: before,
             summary,
-        } in talk.iter().rev()
+        } in scenario.iter().rev()
         {
-            look(read, Pass::Again(summary.id), &mut analysis, &mut tape);
+            dissect_pdu(read, Pass::Again(summary.id), &mut analysis, &mut tape);
             assert_eq!(
                 tape.events(),
                 before.events(),
@@ -84,19 +97,22 @@ fn decoding_a_message_again_gives_the_same_tape() {
 fn a_truncated_message_gives_the_beginning_of_its_tape() {
     let mut alike = HashMap::new();
     for capture in captures() {
-        let Conversation { talk, mut analysis } = conversation(&capture);
-        for said in &talk {
+        let DissectedCapture {
+            pdus: scenario,
+            mut analysis,
+        } = dissect_capture(&capture);
+        for said in &scenario {
             let is_request = said.summary.direction == Direction::Request;
             let count = alike
-                .entry((said.summary.api, is_request, said.read.length))
+                .entry((said.summary.api, is_request, said.captured.length))
                 .or_insert(0);
             *count += 1;
             if *count > ALIKE {
                 continue;
             }
             let again = Pass::Again(said.summary.id);
-            for cut in cuts(said.read.bytes.len()) {
-                let whole = as_sent(&said.read);
+            for cut in cuts(said.captured.bytes.len()) {
+                let whole = as_pdu(&said.captured);
                 let pdu = Pdu {
                     captured: &whole.captured[..cut],
                     ..whole
@@ -113,18 +129,18 @@ fn a_truncated_message_gives_the_beginning_of_its_tape() {
 #[test]
 fn damaged_pdus_give_sound_tapes_and_can_be_shown() {
     let mut random = Random::new();
-    let originals: Vec<&Dissected> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
+    let originals: Vec<&DissectedPdu> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
         let said = &originals[random.below(originals.len())];
-        let (bytes, length) = damaged(&said.read.bytes, &said.tape, &mut random);
-        let read = Captured {
+        let (bytes, length) = damaged(&said.captured.bytes, &said.tape, &mut random);
+        let read = CapturedPdu {
             bytes,
             length,
-            ..said.read.clone()
+            ..said.captured.clone()
         };
         let (tape, summary) = alone(&read, &said.summary);
-        sound(&as_sent(&read), &tape);
-        show(&as_sent(&read), &tape, &summary);
+        sound(&as_pdu(&read), &tape);
+        show(&as_pdu(&read), &tape, &summary);
     }
 }
 
@@ -154,7 +170,7 @@ fn a_flood_of_elements_gives_a_limited_number_of_events() {
 fn sound(pdu: &Pdu, tape: &Tape) {
     let captured = pdu.captured.len() as u32;
     let events = tape.events();
-    let end = tiled(events);
+    let end = assert_contiguous(events);
     match tape.stop().map(|stop| (stop.at, stop.reason)) {
         Some((at, StopReason::NotCaptured { needs })) => {
             assert_eq!(end, at, "what was decoded does not end where it stopped");
@@ -252,8 +268,8 @@ fn lengthless(event: &TapeEvent) -> TapeEvent {
 }
 
 /// Dissects a PDU as if nothing else had been captured but, for a response, the header of its request.
-fn alone(read: &Captured, original: &Summary) -> (Tape, Summary) {
-    let mut analysis = remembering_nothing_of([read]);
+fn alone(read: &CapturedPdu, original: &Summary) -> (Tape, Summary) {
+    let mut analysis = analysis_with_connections_of([read]);
     let mut tape = Tape::new();
     if let (Direction::Response, Some((key, version)), Some(id)) =
         (original.direction, original.api, read.bytes.get(4..8))
@@ -269,16 +285,16 @@ fn alone(read: &Captured, original: &Summary) -> (Tape, Summary) {
         let source = read.destination;
         let destination = read.source;
         let length = bytes.len() as u32;
-        let request = Captured {
+        let request = CapturedPdu {
             bytes,
             length,
             source,
             destination,
             ..read.clone()
         };
-        look(&request, Pass::First, &mut analysis, &mut tape);
+        dissect_pdu(&request, Pass::First, &mut analysis, &mut tape);
     }
-    let summary = look(read, Pass::First, &mut analysis, &mut tape);
+    let summary = dissect_pdu(read, Pass::First, &mut analysis, &mut tape);
     (tape, summary)
 }
 
@@ -298,7 +314,7 @@ fn flooded(beginning: &str) -> Tape {
     let mut captured = vec![0; 4 + size];
     captured[..4].copy_from_slice(&(size as u32).to_be_bytes());
     captured[4..4 + beginning.len()].copy_from_slice(&beginning);
-    let read = Captured {
+    let read = CapturedPdu {
         frame: 1,
         time: Timestamp(0),
         connection: ConnectionId(0),
@@ -309,7 +325,12 @@ fn flooded(beginning: &str) -> Tape {
         bytes: captured,
     };
     let mut tape = Tape::new();
-    look(&read, Pass::First, &mut remembering_nothing_of([&read]), &mut tape);
-    sound(&as_sent(&read), &tape);
+    dissect_pdu(
+        &read,
+        Pass::First,
+        &mut analysis_with_connections_of([&read]),
+        &mut tape,
+    );
+    sound(&as_pdu(&read), &tape);
     tape
 }

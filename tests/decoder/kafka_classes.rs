@@ -15,8 +15,8 @@ use kraft::internals::bytes::tape::TapeEvent;
 use kraft::internals::schema::{APIS, Direction, METADATA_RECORDS, Versions};
 use serde_json::Value;
 
-use crate::support::conversation::{Dissected, conversation, pdus_of};
-use crate::support::fuzz::{pdu, sound::is_shown};
+use crate::support::dissection::{DissectedPdu, dissect_capture, pdus_of};
+use crate::support::fuzz::{invariants::should_render, pdu};
 use crate::support::kafka_json;
 use crate::support::rows::rows;
 use crate::support::tiling;
@@ -38,10 +38,10 @@ fn every_message_is_read_as_kafka_reads_it() {
     let mut wrong = Vec::new();
     for set in SETS {
         let told = told(set);
-        let conversation = conversation(&file(set, "pcap"));
-        assert_eq!(told.len(), conversation.talk.len(), "{set}: messages");
-        for (told, said) in iter::zip(&told, &conversation.talk) {
-            assert_eq!(told["frame"], said.read.frame, "{set}");
+        let conversation = dissect_capture(&file(set, "pcap"));
+        assert_eq!(told.len(), conversation.pdus.len(), "{set}: messages");
+        for (told, said) in iter::zip(&told, &conversation.pdus) {
+            assert_eq!(told["frame"], said.captured.frame, "{set}");
             if let Err(why) = compare(told, said) {
                 wrong.push(format!(
                     "{set}, frame {}, {} v{}: {why}",
@@ -117,7 +117,7 @@ fn file(set: &str, extension: &str) -> PathBuf {
 }
 
 /// Holds a message against what Kafka says of it.
-fn compare(told: &Value, said: &Dissected) -> Result<(), String> {
+fn compare(told: &Value, said: &DissectedPdu) -> Result<(), String> {
     let is_request = said.summary.direction == Direction::Request;
     let (key, version) = said.summary.api.ok_or("it is not known what it is")?;
     if (&told["apiKey"], &told["version"]) != (&key.into(), &version.into()) {
@@ -130,8 +130,8 @@ fn compare(told: &Value, said: &Dissected) -> Result<(), String> {
     if let Some(odd) = said.tape.faults().find(odd) {
         return Err(format!("something is wrong with it: {odd:?}"));
     }
-    assert_eq!(tiling::tiled(said.tape.events()), said.read.length);
-    kafka_json::compare(told, rows(&said.tape, &said.read.bytes))
+    assert_eq!(tiling::assert_contiguous(said.tape.events()), said.captured.length);
+    kafka_json::compare(told, rows(&said.tape, &said.captured.bytes))
 }
 
 #[test]
@@ -147,10 +147,10 @@ fn every_message_with_any_bit_changed_gives_a_sound_tape() {
 
 /// Damages all messages at every byte, which is cut off, and changed by each of the masks that its place gives.
 fn damage_all(masks: fn(usize) -> Vec<u8>) {
-    let talk: Vec<&Dissected> = SETS.iter().flat_map(|set| pdus_of(&file(set, "pcap"))).collect();
+    let scenario: Vec<&DissectedPdu> = SETS.iter().flat_map(|set| pdus_of(&file(set, "pcap"))).collect();
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let copies: usize = thread::scope(|scope| {
-        let share = |thread| talk.iter().skip(thread).step_by(threads);
+        let share = |thread| scenario.iter().skip(thread).step_by(threads);
         let start = |thread| scope.spawn(move || share(thread).map(|said| damage(said, masks)).sum::<usize>());
         let workers: Vec<_> = (0..threads).map(start).collect();
         workers
@@ -162,8 +162,8 @@ fn damage_all(masks: fn(usize) -> Vec<u8>) {
 }
 
 /// Cuts and changes a message, as if only it and the header of its request had been captured; gives the number of copies.
-fn damage(said: &Dissected, masks: fn(usize) -> Vec<u8>) -> usize {
-    let bytes = &said.read.bytes;
+fn damage(said: &DissectedPdu, masks: fn(usize) -> Vec<u8>) -> usize {
+    let bytes = &said.captured.bytes;
     let (key, version) = said.summary.api.expect("it is known what it is");
     let flags = if said.summary.direction == Direction::Response {
         pdu::RESPONSE
@@ -173,13 +173,13 @@ fn damage(said: &Dissected, masks: fn(usize) -> Vec<u8>) -> usize {
     let mut copies = 0;
     let mut copy = |flags, bytes: &[u8]| {
         let input = [&[key as u8, version as u8, flags], bytes].concat();
-        pdu::try_out(&input, is_shown(&input));
+        pdu::run(&input, should_render(&input));
         copies += 1;
     };
     for at in 0..bytes.len() {
         let beginning = bytes.get(4..at).unwrap_or_default();
         copy(flags, beginning);
-        copy(flags | pdu::CUT, beginning);
+        copy(flags | pdu::TRUNCATED, beginning);
         for mask in masks(at) {
             let mut changed = bytes.clone();
             changed[at] ^= mask;

@@ -20,9 +20,9 @@ use kraft::internals::schema::messages::{FETCH_RESPONSE, FETCH_SNAPSHOT_RESPONSE
 use kraft::internals::schema::{MessageSpec, metadata_record};
 use serde_json::Value;
 
-use crate::support::conversation::{Dissected, pdus_of};
+use crate::support::dissection::{DissectedPdu, pdus_of};
 use crate::support::kafka_json;
-use crate::support::rows::{Is, Row, rows};
+use crate::support::rows::{Row, RowValue, rows};
 
 /// The dumps: batches and records in each, all of which are compared.
 const DUMPS: [(&str, usize, usize); 15] = [
@@ -283,21 +283,27 @@ impl Part {
     }
 
     fn int(&self, name: &str) -> i64 {
-        match self.row(name).map(|row| &row.is) {
-            Some(Is::Int(value)) => *value,
+        match self.row(name).map(|row| &row.value) {
+            Some(RowValue::Int(value)) => *value,
             other => panic!("{name} is no number: {other:?}"),
         }
     }
 
     fn flag(&self, name: &str) -> bool {
-        matches!(self.row(name), Some(Row { is: Is::Bool(1), .. }))
+        matches!(
+            self.row(name),
+            Some(Row {
+                value: RowValue::Bool(1),
+                ..
+            })
+        )
     }
 
     /// What a dump makes of a key or a value.
     fn text(&self, name: &str) -> Option<String> {
-        match self.row(name).map(|row| &row.is) {
-            Some(Is::Bytes(bytes)) => Some(String::from_utf8_lossy(bytes).into_owned()),
-            Some(Is::Null) => None,
+        match self.row(name).map(|row| &row.value) {
+            Some(RowValue::Bytes(bytes)) => Some(String::from_utf8_lossy(bytes).into_owned()),
+            Some(RowValue::Null) => None,
             other => panic!("{name} is no text: {other:?}"),
         }
     }
@@ -305,7 +311,9 @@ impl Part {
     /// Bytes of a key or a value, as a dump has them.
     fn size(&self, name: &str) -> i64 {
         match self.row(name).expect("it is shown") {
-            Row { is: Is::Null, .. } => -1,
+            Row {
+                value: RowValue::Null, ..
+            } => -1,
             Row { len, prefix, .. } => i64::from(*len) - i64::from(*prefix),
         }
     }
@@ -323,8 +331,8 @@ impl Part {
 }
 
 /// The messages of a capture that hold records, each with whether they are of a log.
-fn with_records(name: &str) -> Vec<(bool, &'static Dissected)> {
-    let holds = |said: &'static Dissected| {
+fn with_records(name: &str) -> Vec<(bool, &'static DissectedPdu)> {
+    let holds = |said: &'static DissectedPdu| {
         let body = said.summary.body?.id;
         let is = |message: &MessageSpec| message.id == body;
         let is_of_log = is(&FETCH_RESPONSE) || is(&FETCH_SNAPSHOT_RESPONSE);
@@ -340,7 +348,7 @@ fn with_records(name: &str) -> Vec<(bool, &'static Dissected)> {
 fn shown(name: &str) -> Vec<Shown> {
     let mut shown = Vec::new();
     for (is_of_log, said) in with_records(name) {
-        let rows = rows(&said.tape, &said.read.bytes);
+        let rows = rows(&said.tape, &said.captured.bytes);
         for (at, batch) in rows
             .iter()
             .enumerate()
@@ -371,7 +379,7 @@ fn shown(name: &str) -> Vec<Shown> {
 
 /// Whether a batch or a message is whole, and has the right checksum.
 fn is_right(part: &Part) -> bool {
-    part.row("CrcStatus").is_some_and(|row| row.is == Is::Int(1))
+    part.row("CrcStatus").is_some_and(|row| row.value == RowValue::Int(1))
 }
 
 /// `Records[3]` of `Records[3].Key`.
@@ -393,13 +401,13 @@ type Told = ([String; 4], Option<String>, Option<String>);
 fn messages(name: &str) -> BTreeSet<Told> {
     let mut all = BTreeSet::new();
     for (_, said) in with_records(name).into_iter().filter(|(is_of_log, _)| *is_of_log) {
-        let rows = rows(&said.tape, &said.read.bytes);
-        let of_topic = |row: &&Row| row.path.ends_with(".Topic") && matches!(row.is, Is::Text(_));
+        let rows = rows(&said.tape, &said.captured.bytes);
+        let of_topic = |row: &&Row| row.path.ends_with(".Topic") && matches!(row.value, RowValue::Text(_));
         for (at, set) in rows.iter().enumerate().filter(|(_, row)| is_outer(row)) {
             let of_set = format!("{}.", set.path);
             let part = within(&of_set, &rows[at + 1..]);
-            let topic = rows[..at].iter().rfind(of_topic).map(|row| row.is.clone());
-            let Some(Is::Text(topic)) = topic else {
+            let topic = rows[..at].iter().rfind(of_topic).map(|row| row.value.clone());
+            let Some(RowValue::Text(topic)) = topic else {
                 panic!("{name}: records without a topic")
             };
             // The last one may be cut. A broker that converts ends with one that says nothing and is longer than what is left
@@ -493,7 +501,7 @@ impl Batch {
         let header = &shown.header;
         let time = ["CreateTime", "LogAppendTime"][header.int("TimestampType") as usize];
         let first = header.int("BaseSequence");
-        let Some(Is::Array(count)) = header.row("Records").map(|row| row.is.clone()) else {
+        let Some(RowValue::Array(count)) = header.row("Records").map(|row| row.value.clone()) else {
             panic!("no records")
         };
         let last = self.number("baseOffset") + header.int("LastOffsetDelta");
@@ -558,7 +566,7 @@ impl Record {
         ];
         pairs.extend(of_record.map(|(what, shown)| pair(what, self.of(what), shown)));
         let is_key = |row: &&Row| row.path.starts_with("Headers[") && row.path.ends_with("].Key");
-        let keys: Vec<String> = shown.0.iter().filter(is_key).map(|row| text(&row.is)).collect();
+        let keys: Vec<String> = shown.0.iter().filter(is_key).map(|row| text(&row.value)).collect();
         pairs.push(pair("headerKeys", self.headers.join(","), keys.join(",")));
         if let Some((what, says)) = &self.control {
             return pairs.extend(control(what, says, shown));
@@ -579,9 +587,9 @@ impl Record {
     }
 }
 
-fn text(is: &Is) -> String {
+fn text(is: &RowValue) -> String {
     match is {
-        Is::Text(bytes) => String::from_utf8_lossy(bytes).into_owned(),
+        RowValue::Text(bytes) => String::from_utf8_lossy(bytes).into_owned(),
         other => panic!("{other:?} is no text"),
     }
 }

@@ -19,9 +19,9 @@ use kraft::internals::bytes::pdu::ConnectionId;
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::net::recognize::Side;
 
-use crate::support::alone::pdu;
 use crate::support::dump;
-use crate::support::rows::{Is, rows};
+use crate::support::rows::{RowValue, rows};
+use crate::support::standalone::pdu;
 
 const ENVELOPE: i16 = 58;
 const CREATE_TOPICS: i16 = 19;
@@ -34,13 +34,13 @@ struct Talk {
 
 /// What was made of a PDU: its rows by path, its Info line, its dump.
 struct Dissected {
-    rows: Vec<(String, Is)>,
+    rows: Vec<(String, RowValue)>,
     info: String,
     dump: String,
 }
 
 impl Dissected {
-    fn find(&self, path: &str) -> Option<&Is> {
+    fn find(&self, path: &str) -> Option<&RowValue> {
         self.rows.iter().find(|(of, _)| of.ends_with(path)).map(|(_, is)| is)
     }
 }
@@ -69,7 +69,7 @@ impl Talk {
         dump::tree(&pdu, &tape, &again, &mut dump);
         let rows = rows(&tape, captured)
             .into_iter()
-            .map(|row| (row.path, row.is))
+            .map(|row| (row.path, row.value))
             .collect();
         Dissected { rows, info, dump }
     }
@@ -125,17 +125,20 @@ pub fn create_topics() -> Vec<u8> {
 
 #[test]
 fn an_envelope_shows_the_request_and_the_response_inside_it() {
-    let mut talk = Talk::new();
-    let asked = talk.say(Side::A, &envelope(create_topics(), principal("alice")));
-    assert_eq!(asked.find("RequestHeader.CorrelationId"), Some(&Is::Int(5)));
+    let mut scenario = Talk::new();
+    let asked = scenario.say(Side::A, &envelope(create_topics(), principal("alice")));
+    assert_eq!(asked.find("RequestHeader.CorrelationId"), Some(&RowValue::Int(5)));
     assert_eq!(
         asked.find("Topics[0].Name"),
-        Some(&Is::Text(b"orders".to_vec())),
+        Some(&RowValue::Text(b"orders".to_vec())),
         "{}",
         asked.dump
     );
     assert!(
-        asked.rows.iter().any(|(_, is)| *is == Is::Text(b"alice".to_vec())),
+        asked
+            .rows
+            .iter()
+            .any(|(_, is)| *is == RowValue::Text(b"alice".to_vec())),
         "{}",
         asked.dump
     );
@@ -151,8 +154,13 @@ fn an_envelope_shows_the_request_and_the_response_inside_it() {
         &encoded(&ResponseHeader::default().with_correlation_id(5), 1),
         &encoded(&response, 0),
     ]);
-    let answered = talk.say(Side::B, &answer);
-    assert_eq!(answered.find("ThrottleTimeMs"), Some(&Is::Int(7)), "{}", answered.dump);
+    let answered = scenario.say(Side::B, &answer);
+    assert_eq!(
+        answered.find("ThrottleTimeMs"),
+        Some(&RowValue::Int(7)),
+        "{}",
+        answered.dump
+    );
     assert!(
         answered.info.contains(": CreateTopics v7 Response"),
         "{}",
@@ -174,7 +182,7 @@ fn nested_messages_with_left_over_bytes_are_not_decoded() {
             Side::A,
             &envelope(data.clone(), Bytes::from_static(&[0, 9, 1, 1, 0, 0])),
         );
-        assert_eq!(said.find("RequestData"), Some(&Is::Bytes(data)), "{}", said.dump);
+        assert_eq!(said.find("RequestData"), Some(&RowValue::Bytes(data)), "{}", said.dump);
         assert!(said.find("Name").is_none());
     }
 }
@@ -266,17 +274,19 @@ fn the_leader_gets_subscriptions_in_versions_without_a_protocol_type() {
 
 /// A request and its response, in a version that is not flexible.
 fn exchange((key, version): (i16, i16), request: &impl Encodable, response: &impl Encodable) -> [Dissected; 2] {
-    let mut talk = Talk::new();
+    let mut scenario = Talk::new();
     let answers = ResponseHeader::default().with_correlation_id(1);
     [
-        talk.say(
+        scenario.say(
             Side::A,
             &sized(&[&encoded(&header(key, version, 1), 1), &encoded(request, version)]),
         ),
-        talk.say(Side::B, &sized(&[&encoded(&answers, 0), &encoded(response, version)])),
+        scenario.say(Side::B, &sized(&[&encoded(&answers, 0), &encoded(response, version)])),
     ]
 }
 
 fn names_orders(said: &Dissected) -> bool {
-    said.rows.iter().any(|(_, is)| *is == Is::Text(b"orders".to_vec()))
+    said.rows
+        .iter()
+        .any(|(_, is)| *is == RowValue::Text(b"orders".to_vec()))
 }

@@ -6,12 +6,12 @@ use kraft::internals::bytes::tape::Tape;
 use kraft::internals::net::pdus::NamedBroker;
 use kraft::internals::net::recognize::Side;
 
-use crate::support::alone::pdu;
-use crate::support::floods::sized;
+use crate::support::floods::with_size_prefix;
+use crate::support::standalone::pdu;
 
 /// Dissects a message in a frame of its own.
 fn say(analysis: &mut Analysis, connection: ConnectionId, sender: Side, message: &[u8]) -> PduId {
-    let bytes = sized(message.to_vec());
+    let bytes = with_size_prefix(message.to_vec());
     let id = analysis.state.pdus.next_id();
     analysis.dissect(
         &pdu(&bytes, connection, sender, id.0 + 1),

@@ -22,9 +22,9 @@ use kraft::internals::schema::{self, Api, Direction, MessageSpec, header};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 
-use crate::support::alone::pdu;
-use crate::support::rows::{Is, Row, rows};
-use crate::support::tiling::tiled;
+use crate::support::rows::{Row, RowValue, rows};
+use crate::support::standalone::pdu;
+use crate::support::tiling::assert_contiguous;
 
 /// The API of the random messages.
 const KEY: i16 = 62;
@@ -35,7 +35,7 @@ const RESPONSE_HEADER: i16 = 1;
 /// Unknown tagged fields by their tags.
 type Tags = BTreeMap<i32, Bytes>;
 /// Path and value of a field.
-type Expected = Vec<(String, Is)>;
+type Expected = Vec<(String, RowValue)>;
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1000))]
@@ -50,13 +50,13 @@ proptest! {
         let answer = ResponseHeader::default()
             .with_correlation_id(header.correlation_id)
             .with_unknown_tagged_fields(answer_tags);
-        let mut talk = Talk::new();
+        let mut scenario = Talk::new();
         let asked = frame(&header, REQUEST_HEADER, &request, version);
         let expected = [request_header_rows(&header), request_rows(&request, version)].concat();
-        prop_assert_eq!(talk.said(Side::A, &asked), with_size(&asked, expected));
+        prop_assert_eq!(scenario.said(Side::A, &asked), with_size(&asked, expected));
         let answered = frame(&answer, RESPONSE_HEADER, &response, version);
         let expected = [response_header_rows(&answer), response_rows(&response)].concat();
-        prop_assert_eq!(talk.said(Side::B, &answered), with_size(&answered, expected));
+        prop_assert_eq!(scenario.said(Side::B, &answered), with_size(&answered, expected));
     }
 }
 
@@ -252,7 +252,7 @@ struct Talk {
 impl Talk {
     fn new() -> Talk {
         let mut analysis = Analysis::new();
-        let mut talk = Talk {
+        let mut scenario = Talk {
             connection: analysis.state.add_connection(None),
             analysis,
             frame: 0,
@@ -260,11 +260,11 @@ impl Talk {
         let hello = RequestHeader::default()
             .with_request_api_key(KEY)
             .with_client_id(Some("client".into()));
-        talk.said(
+        scenario.said(
             Side::A,
             &frame(&hello, REQUEST_HEADER, &BrokerRegistrationRequest::default(), 0),
         );
-        talk
+        scenario
     }
 
     /// The rows of a PDU; all of it is decoded, end to end, and nothing is wrong or odd.
@@ -276,7 +276,7 @@ impl Talk {
         };
         let mut tape = Tape::new();
         self.analysis.dissect(&pdu, Pass::First, &mut tape);
-        assert_eq!(tiled(tape.events()), pdu.length);
+        assert_eq!(assert_contiguous(tape.events()), pdu.length);
         assert_eq!(tape.stop(), None);
         assert!(
             !tape
@@ -288,7 +288,7 @@ impl Talk {
         );
         rows(&tape, captured)
             .into_iter()
-            .map(|Row { path, is, .. }| (path, is))
+            .map(|Row { path, value: is, .. }| (path, is))
             .collect()
     }
 }
@@ -337,7 +337,7 @@ fn request_rows(request: &BrokerRegistrationRequest, version: i16) -> Expected {
         text("ClusterId", Some(&request.cluster_id)),
         (
             "IncarnationId".to_owned(),
-            Is::Uuid(request.incarnation_id.into_bytes()),
+            RowValue::Uuid(request.incarnation_id.into_bytes()),
         ),
     ];
     rows.extend(array_rows("Listeners", &request.listeners, listener_rows));
@@ -346,12 +346,12 @@ fn request_rows(request: &BrokerRegistrationRequest, version: i16) -> Expected {
     if version >= 1 {
         rows.push((
             "IsMigratingZkBroker".to_owned(),
-            Is::Bool(request.is_migrating_zk_broker.into()),
+            RowValue::Bool(request.is_migrating_zk_broker.into()),
         ));
     }
     if version >= 2 {
         rows.extend(array_rows("LogDirs", &request.log_dirs, |path, id| {
-            vec![(path, Is::Uuid(id.into_bytes()))]
+            vec![(path, RowValue::Uuid(id.into_bytes()))]
         }));
     }
     if version >= 3 {
@@ -363,7 +363,7 @@ fn request_rows(request: &BrokerRegistrationRequest, version: i16) -> Expected {
 
 fn listener_rows(path: String, listener: &Listener) -> Expected {
     let fields = vec![
-        (path.clone(), Is::Struct),
+        (path.clone(), RowValue::Struct),
         text(&format!("{path}.Name"), Some(&listener.name)),
         text(&format!("{path}.Host"), Some(&listener.host)),
         int(&format!("{path}.Port"), listener.port),
@@ -374,7 +374,7 @@ fn listener_rows(path: String, listener: &Listener) -> Expected {
 
 fn feature_rows(path: String, feature: &Feature) -> Expected {
     let fields = vec![
-        (path.clone(), Is::Struct),
+        (path.clone(), RowValue::Struct),
         text(&format!("{path}.Name"), Some(&feature.name)),
         int(&format!("{path}.MinSupportedVersion"), feature.min_supported_version),
         int(&format!("{path}.MaxSupportedVersion"), feature.max_supported_version),
@@ -392,7 +392,7 @@ fn response_rows(response: &BrokerRegistrationResponse) -> Expected {
 }
 
 fn array_rows<T>(name: &str, elements: &[T], rows: impl Fn(String, &T) -> Expected) -> Expected {
-    let array = vec![(name.to_owned(), Is::Array(elements.len() as u32))];
+    let array = vec![(name.to_owned(), RowValue::Array(elements.len() as u32))];
     let elements = elements
         .iter()
         .enumerate()
@@ -401,13 +401,13 @@ fn array_rows<T>(name: &str, elements: &[T], rows: impl Fn(String, &T) -> Expect
 }
 
 fn tag_rows(above: &str, tags: &Tags) -> Expected {
-    let section = vec![(format!("{above}TaggedFields"), Is::Tags(tags.len() as u32))];
+    let section = vec![(format!("{above}TaggedFields"), RowValue::Tags(tags.len() as u32))];
     let field = |(i, (tag, data)): (usize, (&i32, &Bytes))| {
         let path = format!("{above}TaggedFields[{i}]");
-        let value = (format!("{path}.Data"), Is::Bytes(data.to_vec()));
+        let value = (format!("{path}.Data"), RowValue::Bytes(data.to_vec()));
         let tag = int(&format!("{path}.Tag"), *tag);
         let size = int(&format!("{path}.Size"), data.len() as i64);
-        [(path, Is::Struct), tag, size, value]
+        [(path, RowValue::Struct), tag, size, value]
     };
     section
         .into_iter()
@@ -415,14 +415,14 @@ fn tag_rows(above: &str, tags: &Tags) -> Expected {
         .collect()
 }
 
-fn int(path: &str, value: impl Into<i64>) -> (String, Is) {
-    (path.to_owned(), Is::Int(value.into()))
+fn int(path: &str, value: impl Into<i64>) -> (String, RowValue) {
+    (path.to_owned(), RowValue::Int(value.into()))
 }
 
-fn text(path: &str, value: Option<&StrBytes>) -> (String, Is) {
+fn text(path: &str, value: Option<&StrBytes>) -> (String, RowValue) {
     (
         path.to_owned(),
-        value.map_or(Is::Null, |text| Is::Text(text.as_bytes().to_vec())),
+        value.map_or(RowValue::Null, |text| RowValue::Text(text.as_bytes().to_vec())),
     )
 }
 

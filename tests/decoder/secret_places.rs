@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 
-use crate::support::alone;
 use crate::support::batches;
 use crate::support::dump;
-use crate::support::encoder::{encoded, varint};
-use crate::support::told::told;
+use crate::support::encoder::{encode_message, varint};
+use crate::support::expert_items::pdu_expert_items;
+use crate::support::standalone;
 use data_encoding::HEXLOWER;
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::pdu::ConnectionId;
@@ -98,14 +98,14 @@ impl Filling<'_> {
             "RequestApiVersion" => Some(version.to_be_bytes().to_vec()),
             _ => None,
         };
-        let body = encoded(
+        let body = encode_message(
             api.message(direction),
             version,
             &|field| self.choose(field),
             self.unknown.as_bytes(),
         );
         [
-            encoded(header, header_version, &of_header, self.unknown.as_bytes()),
+            encode_message(header, header_version, &of_header, self.unknown.as_bytes()),
             body,
         ]
         .concat()
@@ -236,7 +236,8 @@ fn values() -> Vec<Vec<u8>> {
     let mut values = Vec::new();
     for message in METADATA_RECORDS.iter().flatten() {
         for version in message.versions.first..=message.versions.last {
-            let fields = |unknown: &str| encoded(message, version, &|field| filling.choose(field), unknown.as_bytes());
+            let fields =
+                |unknown: &str| encode_message(message, version, &|field| filling.choose(field), unknown.as_bytes());
             let record = |frame: u8, kind: i16, version: i16, fields: &[u8]| {
                 [
                     &varint(frame.into()),
@@ -303,17 +304,17 @@ fn damaged_batches() -> Vec<Vec<u8>> {
     ]
     .concat();
     vec![
-        batches::counted(0, 1, count, &gzip),
-        batches::counted(0, 1, count, &gzip[..gzip.len() / 2]),
+        batches::batch_with_payload(0, 1, count, &gzip),
+        batches::batch_with_payload(0, 1, count, &gzip[..gzip.len() / 2]),
         // Not compressed, whatever they say.
-        batches::counted(0, 1, count, &plain),
-        batches::counted(0, 2, count, &plain),
-        batches::counted(0, 3, count, &plain),
-        batches::counted(0, 4, count, &plain),
-        batches::counted(0, 7, count, &plain),
-        batches::counted(0, 1 << 5, count, &plain),
-        batches::counted(0, 0, i32::MAX, &plain),
-        batches::counted(0, 0, 1, &plain),
+        batches::batch_with_payload(0, 1, count, &plain),
+        batches::batch_with_payload(0, 2, count, &plain),
+        batches::batch_with_payload(0, 3, count, &plain),
+        batches::batch_with_payload(0, 4, count, &plain),
+        batches::batch_with_payload(0, 7, count, &plain),
+        batches::batch_with_payload(0, 1 << 5, count, &plain),
+        batches::batch_with_payload(0, 0, i32::MAX, &plain),
+        batches::batch_with_payload(0, 0, 1, &plain),
         with(MAGIC, 3),
         with(MAGIC, 0xff),
         with(CRC, !good[CRC]),
@@ -393,7 +394,7 @@ fn pdu(bytes: &[u8], length: usize, sender: Side, frame: u32, records: fn() -> R
     Pdu {
         length: length as u32,
         wanted_records: records,
-        ..alone::pdu(bytes, CONNECTION, sender, frame)
+        ..standalone::pdu(bytes, CONNECTION, sender, frame)
     }
 }
 
@@ -413,7 +414,7 @@ fn texts(case: &Case, captured: usize, records: fn() -> RecordsWanted) -> String
     dump::tree(&pdu, &tape, &found, &mut out);
     found.write_line(pdu.captured, &tape, &analysis, &mut out);
     items(&tape, pdu.captured, &analysis, &mut out);
-    let findings = found.id.map(|id| told(&analysis, id)).unwrap_or_default();
+    let findings = found.id.map(|id| pdu_expert_items(&analysis, id)).unwrap_or_default();
     findings.iter().for_each(|finding| out.push_str(&finding.text));
     out += &format!("\n{:#}", Message::from_pdu(&found, &pdu, &tape, &analysis));
     out

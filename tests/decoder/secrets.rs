@@ -10,8 +10,8 @@ use kraft::internals::bytes::pdu::ConnectionId;
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::net::recognize::Side;
 
-use crate::support::alone;
 use crate::support::dump;
+use crate::support::standalone;
 
 pub const PASSWORD: &str = "hunter2-is-secret";
 pub const SIZE: &str = "1073741824";
@@ -77,7 +77,7 @@ pub fn of_an_unknown_version() -> Vec<u8> {
 
 /// A PDU that the client sends.
 fn pdu(bytes: &[u8]) -> Pdu<'_> {
-    alone::pdu(bytes, ConnectionId(0), Side::A, 1)
+    standalone::pdu(bytes, ConnectionId(0), Side::A, 1)
 }
 
 fn dumped(pdu: &Pdu) -> String {

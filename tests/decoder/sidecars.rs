@@ -13,9 +13,9 @@ use kraft::internals::bytes::tape::TapeEvent;
 use kraft::internals::schema::Direction;
 use serde_json::Value;
 
-use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, name};
-use crate::support::rows::{Is, Row, rows};
+use crate::support::dissection::{DissectedPdu, pdus_of};
+use crate::support::rows::{Row, RowValue, rows};
 
 /// Differences that are shown.
 const SHOWN: usize = 20;
@@ -23,7 +23,7 @@ const SHOWN: usize = 20;
 #[test]
 fn every_pdu_is_read_at_its_place_with_its_bytes() {
     hold(|&Case { want, said, .. }| {
-        let read = &said.read;
+        let read = &said.captured;
         let end = |end: &str| (want[end].clone(), want[format!("{end}port")].clone());
         let address = |end: SocketAddr| (Value::from(end.ip().to_string()), Value::from(end.port()));
         same("source", &end("src"), &address(read.source))?;
@@ -68,7 +68,8 @@ fn decoding_stops_where_an_independent_decoder_stops() {
         let offset = number(&want["stopped"]["offset"]);
         let fault = *errors(said).first().ok_or("no error is noted")?;
         // Of a value with a fault inside, what comes before the fault is decoded: tag and size of a tagged field, a count.
-        let is_between = |row: &&Row| offset <= row.at && row.at < fault && row.len > 0 && row.is != Is::Struct;
+        let is_between =
+            |row: &&Row| offset <= row.at && row.at < fault && row.len > 0 && row.value != RowValue::Struct;
         match decoded_rows(said)
             .iter()
             .filter(is_between)
@@ -125,17 +126,18 @@ fn bytes_after_the_end_of_a_message_are_counted() {
 
 #[test]
 fn requests_and_responses_know_each_other() {
-    hold(|&Case { want, said, talk }| {
+    hold(|&Case { want, said, scenario }| {
         let (direction, partner) = match text(&want["direction"]) {
             "request" => (Direction::Request, &want["response_frame"]),
             _ => (Direction::Response, &want["request_frame"]),
         };
-        let is_read = talk.iter().any(|said| *partner == said.read.frame);
+        let is_read = scenario.iter().any(|said| *partner == said.captured.frame);
         let partner = if is_read { partner } else { &Value::Null };
         // A sidecar does not list a message that has a hole.
         let has_hole = |frame| {
-            talk.iter()
-                .any(|it| it.read.frame == frame && it.read.bytes.len() < it.read.length as usize)
+            scenario
+                .iter()
+                .any(|it| it.captured.frame == frame && it.captured.bytes.len() < it.captured.length as usize)
         };
         let found = said
             .summary
@@ -150,21 +152,25 @@ fn requests_and_responses_know_each_other() {
 /// A PDU as its sidecar has it, the same PDU dissected, and all PDUs of its capture.
 struct Case<'a> {
     want: &'a Value,
-    said: &'a Dissected,
-    talk: &'a [Dissected],
+    said: &'a DissectedPdu,
+    scenario: &'a [DissectedPdu],
 }
 
 /// Holds `check` against every PDU of every sidecar, and reports all that does not hold.
 fn hold(check: impl Fn(&Case) -> Result<(), String>) {
     let mut wrong = Vec::new();
     for (capture, sidecar) in sidecars() {
-        let talk = pdus_of(&capture);
+        let scenario = pdus_of(&capture);
         let all = array(&sidecar["pdus"]);
         for want in all {
             let is_ahead = |other: &&Value| other["frame"] == want["frame"] && is_before(other, want);
-            let in_frame = |said: &&Dissected| want["frame"] == said.read.frame && has_ports(want, said);
-            let held = match talk.iter().filter(in_frame).nth(all.iter().filter(is_ahead).count()) {
-                Some(said) => check(&Case { want, said, talk }),
+            let in_frame = |said: &&DissectedPdu| want["frame"] == said.captured.frame && has_ports(want, said);
+            let held = match scenario
+                .iter()
+                .filter(in_frame)
+                .nth(all.iter().filter(is_ahead).count())
+            {
+                Some(said) => check(&Case { want, said, scenario }),
                 None if may_be_missing(want, all) => Ok(()),
                 None => Err("it is not read".to_owned()),
             };
@@ -194,8 +200,8 @@ fn sidecar(capture: &Path) -> Option<Value> {
     Some(serde_json::from_slice(&text).unwrap_or_else(|error| panic!("{}: {error}", capture.display())))
 }
 
-fn has_ports(want: &Value, said: &Dissected) -> bool {
-    want["srcport"] == said.read.source.port() && want["dstport"] == said.read.destination.port()
+fn has_ports(want: &Value, said: &DissectedPdu) -> bool {
+    want["srcport"] == said.captured.source.port() && want["dstport"] == said.captured.destination.port()
 }
 
 /// Whether the same side has sent one PDU before another one.
@@ -221,24 +227,24 @@ struct Wanted {
 
 /// Whether a row can be decoded: its own bytes are captured, and the version of its message is known. A struct has no byte of
 /// its own, so none begins where the bytes end.
-fn is_due(want: &Wanted, said: &Dissected) -> bool {
+fn is_due(want: &Wanted, said: &DissectedPdu) -> bool {
     let Row {
         at,
         len,
         prefix,
-        ref is,
+        value: ref is,
         ..
     } = want.row;
     let own = match is {
-        Is::Struct => 1,
-        Is::Array(_) | Is::Tags(_) => u32::from(prefix),
+        RowValue::Struct => 1,
+        RowValue::Array(_) | RowValue::Tags(_) => u32::from(prefix),
         _ => len,
     };
-    at + own <= said.read.bytes.len() as u32 && said.summary.api.is_some()
+    at + own <= said.captured.bytes.len() as u32 && said.summary.api.is_some()
 }
 
 /// The rows of a sidecar: of the headers, and of the body if its API has a schema here.
-fn wanted_rows(want: &Value, said: &Dissected) -> Vec<Wanted> {
+fn wanted_rows(want: &Value, said: &DissectedPdu) -> Vec<Wanted> {
     let is_header =
         |path: &str| path == "Size" || path.starts_with("RequestHeader") || path.starts_with("ResponseHeader");
     let rows = array(&want["fields"])
@@ -255,9 +261,13 @@ fn wanted_rows(want: &Value, said: &Dissected) -> Vec<Wanted> {
 }
 
 /// What the capture cuts off reaches as far as the capture does.
-fn as_captured(mut wanted: Wanted, said: &Dissected) -> Wanted {
-    let captured = said.read.bytes.len() as u32;
-    if matches!(wanted.row.is, Is::Array(_) | Is::Tags(_) | Is::Struct) && wanted.row.at + wanted.row.len > captured {
+fn as_captured(mut wanted: Wanted, said: &DissectedPdu) -> Wanted {
+    let captured = said.captured.bytes.len() as u32;
+    if matches!(
+        wanted.row.value,
+        RowValue::Array(_) | RowValue::Tags(_) | RowValue::Struct
+    ) && wanted.row.at + wanted.row.len > captured
+    {
         wanted.row.len = 0;
         wanted.is_whole = false;
     }
@@ -273,7 +283,7 @@ fn wanted(row: &Value) -> Wanted {
         at,
         len: len.unwrap_or(0) as u32,
         prefix,
-        is: is(row),
+        value: is(row),
     };
     Wanted {
         row,
@@ -281,19 +291,19 @@ fn wanted(row: &Value) -> Wanted {
     }
 }
 
-fn is(row: &Value) -> Is {
+fn is(row: &Value) -> RowValue {
     let kind = text(&row[1]);
     let value = &row[4];
     let hex = row[6].get("value_hex").map(bytes);
     match kind.trim_start_matches("compact_").trim_start_matches("nullable_") {
-        "struct" => Is::Struct,
-        "tagged_fields" => Is::Tags(number(value)),
-        _ if value.is_null() => Is::Null,
-        "array" => Is::Array(number(value)),
-        "bool" => Is::Bool(value.as_bool().expect("a boolean").into()),
-        "uuid" => Is::Uuid(uuid::Uuid::parse_str(text(value)).expect("a UUID").into_bytes()),
-        "string" => Is::Text(hex.unwrap_or_else(|| text(value).into())),
-        _ => Is::Int(value.as_i64().unwrap_or_else(|| panic!("{kind} {value}"))),
+        "struct" => RowValue::Struct,
+        "tagged_fields" => RowValue::Tags(number(value)),
+        _ if value.is_null() => RowValue::Null,
+        "array" => RowValue::Array(number(value)),
+        "bool" => RowValue::Bool(value.as_bool().expect("a boolean").into()),
+        "uuid" => RowValue::Uuid(uuid::Uuid::parse_str(text(value)).expect("a UUID").into_bytes()),
+        "string" => RowValue::Text(hex.unwrap_or_else(|| text(value).into())),
+        _ => RowValue::Int(value.as_i64().unwrap_or_else(|| panic!("{kind} {value}"))),
     }
 }
 
@@ -308,11 +318,11 @@ fn tagged_field(row: &Value) -> Vec<Wanted> {
             at,
             len,
             prefix: 0,
-            is,
+            value: is,
         },
         is_whole: true,
     };
-    let int = |key: &str| Is::Int(number(&more[key]).into());
+    let int = |key: &str| RowValue::Int(number(&more[key]).into());
     let tag_length = number(&more["tag_length"]);
     let size_length = number(&more["size_length"]);
     let tag = part(".Tag", at, tag_length, int("tag"));
@@ -325,13 +335,13 @@ fn tagged_field(row: &Value) -> Vec<Wanted> {
         ".Data",
         number(&more["data_offset"]),
         data.len() as u32,
-        Is::Bytes(data),
+        RowValue::Bytes(data),
     );
-    vec![part("", at, number(&row[3]), Is::Struct), tag, size, data]
+    vec![part("", at, number(&row[3]), RowValue::Struct), tag, size, data]
 }
 
-fn decoded_rows(said: &Dissected) -> Vec<Row> {
-    rows(&said.tape, &said.read.bytes)
+fn decoded_rows(said: &DissectedPdu) -> Vec<Row> {
+    rows(&said.tape, &said.captured.bytes)
         .into_iter()
         .filter(|row| !row.path.ends_with("Undecoded"))
         .collect()
@@ -343,7 +353,7 @@ fn same_row(want: &Wanted, got: &Row) -> Result<(), String> {
     if !want.is_whole {
         got.len = 0;
     }
-    if let Is::Bool(byte) = &mut got.is {
+    if let RowValue::Bool(byte) = &mut got.value {
         *byte = (*byte != 0).into();
     }
     same(&want.row.path, &want.row, &got)
@@ -362,7 +372,7 @@ fn severity(want: &Value) -> Option<&str> {
 }
 
 /// Where the things are that Kafka rejects.
-fn errors(said: &Dissected) -> Vec<u32> {
+fn errors(said: &DissectedPdu) -> Vec<u32> {
     let error = |event: &TapeEvent| match event {
         TapeEvent::Fault { at, fault, .. } if fault.expert_info().severity == Severity::Error => Some(*at),
         _ => None,
@@ -371,7 +381,7 @@ fn errors(said: &Dissected) -> Vec<u32> {
 }
 
 /// Kafka rejects a version that it does not know. Here it may just be newer than the schema, which is worth a warning.
-fn is_unknown_version(said: &Dissected) -> bool {
+fn is_unknown_version(said: &DissectedPdu) -> bool {
     let is_so = |event: &TapeEvent| {
         matches!(
             event,

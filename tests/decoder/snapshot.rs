@@ -19,9 +19,9 @@ use kraft::internals::schema;
 use kraft::internals::schema::messages::FETCH_SNAPSHOT_RESPONSE;
 use serde_json::Value;
 
-use crate::support::batches::{METADATA, fetched, level, record, register, unregister};
-use crate::support::conversation::{look, pdus_of, remembering_nothing_of};
-use crate::support::talk::{HOST_1, HOST_2, Line, Talk};
+use crate::support::batches::{METADATA_TOPIC, feature_level, fetch_response, record, register, unregister};
+use crate::support::dissection::{analysis_with_connections_of, dissect_pdu, pdus_of};
+use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 
 /// A NoOpRecord: frame version, type, version, no tagged fields.
 const NO_OP: &[u8] = &[1, 20, 0, 0];
@@ -56,12 +56,19 @@ fn snapshot() -> Vec<u8> {
 }
 
 /// A replica asks for a chunk, and gets it.
-fn fetch(talk: &mut Talk, line: Line, epoch: i32, position: usize, bytes: &[u8], size: usize) {
-    fetch_of(talk, line, (8, epoch), position, bytes, size);
+fn fetch(scenario: &mut Scenario, line: ConnectionHandle, epoch: i32, position: usize, bytes: &[u8], size: usize) {
+    fetch_of(scenario, line, (8, epoch), position, bytes, size);
 }
 
 /// The same, of a snapshot with this end.
-fn fetch_of(talk: &mut Talk, line: Line, (end, epoch): (i64, i32), position: usize, bytes: &[u8], size: usize) {
+fn fetch_of(
+    scenario: &mut Scenario,
+    line: ConnectionHandle,
+    (end, epoch): (i64, i32),
+    position: usize,
+    bytes: &[u8],
+    size: usize,
+) {
     let id = SnapshotId::default().with_end_offset(end).with_epoch(epoch);
     let partition = PartitionSnapshot::default()
         .with_snapshot_id(id)
@@ -71,8 +78,8 @@ fn fetch_of(talk: &mut Talk, line: Line, (end, epoch): (i64, i32), position: usi
     let topic = TopicSnapshot::default()
         .with_name(StrBytes::from_static_str("__cluster_metadata").into())
         .with_partitions(vec![partition]);
-    talk.ask(line, 0, &FetchSnapshotRequest::default());
-    talk.answer(line, &FetchSnapshotResponse::default().with_topics(vec![topic]));
+    scenario.request(line, 0, &FetchSnapshotRequest::default());
+    scenario.respond(line, &FetchSnapshotResponse::default().with_topics(vec![topic]));
 }
 
 /// The base offsets of the batches that are read as a whole on a tape, each with its count of records of the metadata log.
@@ -111,8 +118,8 @@ fn parts(tape: &Tape) -> Vec<BatchPart> {
 }
 
 /// The batches of all responses, on the first look.
-fn shown(talk: &Talk) -> Vec<(i64, usize)> {
-    talk.said.iter().flat_map(|said| batches(&said.tape)).collect()
+fn shown(scenario: &Scenario) -> Vec<(i64, usize)> {
+    scenario.messages.iter().flat_map(|said| batches(&said.tape)).collect()
 }
 
 const ALL: [(i64, usize); 3] = [(0, 2), (2, 5), (7, 1)];
@@ -121,11 +128,11 @@ const ALL: [(i64, usize); 3] = [(0, 2), (2, 5), (7, 1)];
 fn every_batch_is_shown_once_wherever_chunks_are_cut() {
     let whole = snapshot();
     for cut in 1..whole.len() {
-        let mut talk = Talk::new();
-        let line = talk.connect(HOST_1);
-        fetch(&mut talk, line, 1, 0, &whole[..cut], whole.len());
-        fetch(&mut talk, line, 1, cut, &whole[cut..], whole.len());
-        assert_eq!(shown(&talk), ALL, "cut at {cut}");
+        let mut scenario = Scenario::new();
+        let line = scenario.connect(HOST_1);
+        fetch(&mut scenario, line, 1, 0, &whole[..cut], whole.len());
+        fetch(&mut scenario, line, 1, cut, &whole[cut..], whole.len());
+        assert_eq!(shown(&scenario), ALL, "cut at {cut}");
     }
 }
 
@@ -133,45 +140,49 @@ fn every_batch_is_shown_once_wherever_chunks_are_cut() {
 fn a_batch_may_go_over_many_chunks() {
     let whole = snapshot();
     for size in 1..whole.len() {
-        let mut talk = Talk::new();
-        let line = talk.connect(HOST_1);
+        let mut scenario = Scenario::new();
+        let line = scenario.connect(HOST_1);
         for (i, chunk) in whole.chunks(size).enumerate() {
-            fetch(&mut talk, line, 1, i * size, chunk, whole.len());
+            fetch(&mut scenario, line, 1, i * size, chunk, whole.len());
         }
-        assert_eq!(shown(&talk), ALL, "chunks of {size}");
+        assert_eq!(shown(&scenario), ALL, "chunks of {size}");
     }
 }
 
 #[test]
 fn later_looks_in_any_order_show_the_same() {
     let whole = snapshot();
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
     for (i, chunk) in whole.chunks(50).enumerate() {
-        fetch(&mut talk, line, 1, i * 50, chunk, whole.len());
+        fetch(&mut scenario, line, 1, i * 50, chunk, whole.len());
     }
-    let first: Vec<Vec<TapeEvent>> = talk.said.iter().map(|said| said.tape.events().to_vec()).collect();
-    for index in (0..talk.said.len()).rev() {
-        assert_eq!(talk.look_again(index).events(), first[index], "message {index}");
+    let first: Vec<Vec<TapeEvent>> = scenario
+        .messages
+        .iter()
+        .map(|said| said.tape.events().to_vec())
+        .collect();
+    for index in (0..scenario.messages.len()).rev() {
+        assert_eq!(scenario.redissect(index).events(), first[index], "message {index}");
     }
 }
 
 #[test]
 fn a_chunk_without_its_beginning_is_shown_as_bytes() {
     let whole = snapshot();
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    fetch(&mut talk, line, 1, 30, &whole[30..], whole.len());
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    fetch(&mut scenario, line, 1, 30, &whole[30..], whole.len());
     assert_eq!(
-        (shown(&talk), parts(&talk.last().tape)),
+        (shown(&scenario), parts(&scenario.last().tape)),
         (vec![], vec![BatchPart::Unknown])
     );
     // One is missing in the midst.
-    fetch(&mut talk, line, 1, 0, &whole[..30], whole.len());
-    assert_eq!(parts(&talk.last().tape), [BatchPart::Start]);
-    fetch(&mut talk, line, 1, 40, &whole[40..], whole.len());
+    fetch(&mut scenario, line, 1, 0, &whole[..30], whole.len());
+    assert_eq!(parts(&scenario.last().tape), [BatchPart::Start]);
+    fetch(&mut scenario, line, 1, 40, &whole[40..], whole.len());
     assert_eq!(
-        (shown(&talk), parts(&talk.last().tape)),
+        (shown(&scenario), parts(&scenario.last().tape)),
         (vec![], vec![BatchPart::Unknown])
     );
 }
@@ -180,46 +191,46 @@ fn a_chunk_without_its_beginning_is_shown_as_bytes() {
 fn a_chunk_that_begins_with_a_batch_is_read() {
     let whole = snapshot();
     let first = batch(0, 2).len();
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    fetch(&mut talk, line, 1, first, &whole[first..], whole.len());
-    assert_eq!(shown(&talk), ALL[1..]);
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    fetch(&mut scenario, line, 1, first, &whole[first..], whole.len());
+    assert_eq!(shown(&scenario), ALL[1..]);
 }
 
 #[test]
 fn snapshots_of_two_replicas_do_not_mix() {
     let whole = snapshot();
-    let mut talk = Talk::new();
-    let lines = [talk.connect(HOST_1), talk.connect(HOST_2)];
+    let mut scenario = Scenario::new();
+    let lines = [scenario.connect(HOST_1), scenario.connect(HOST_2)];
     for (i, chunk) in whole.chunks(70).enumerate() {
         for line in lines {
             for epoch in [1, 2] {
-                fetch(&mut talk, line, epoch, i * 70, chunk, whole.len());
+                fetch(&mut scenario, line, epoch, i * 70, chunk, whole.len());
             }
         }
     }
-    let mut found = shown(&talk);
+    let mut found = shown(&scenario);
     found.sort_unstable();
     assert_eq!(found, ALL.iter().flat_map(|batch| [*batch; 4]).collect::<Vec<_>>());
     // The last chunk once more, and then the whole from the start.
     let start = whole.len() / 70 * 70;
-    fetch(&mut talk, lines[0], 1, start, &whole[start..], whole.len());
-    assert_eq!(batches(&talk.last().tape), ALL[2..]);
+    fetch(&mut scenario, lines[0], 1, start, &whole[start..], whole.len());
+    assert_eq!(batches(&scenario.last().tape), ALL[2..]);
     // One that came before that.
-    fetch(&mut talk, lines[0], 1, 70, &whole[70..140], whole.len());
-    assert_eq!(parts(&talk.last().tape), [BatchPart::Unknown]);
-    fetch(&mut talk, lines[0], 1, 0, &whole, whole.len());
-    assert_eq!(batches(&talk.last().tape), ALL);
+    fetch(&mut scenario, lines[0], 1, 70, &whole[70..140], whole.len());
+    assert_eq!(parts(&scenario.last().tape), [BatchPart::Unknown]);
+    fetch(&mut scenario, lines[0], 1, 0, &whole, whole.len());
+    assert_eq!(batches(&scenario.last().tape), ALL);
 }
 
 #[test]
 fn reassembled_snapshots_have_their_own_buffer() {
     let whole = snapshot();
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    fetch(&mut talk, line, 1, 0, &whole[..10], whole.len());
-    fetch(&mut talk, line, 1, 10, &whole[10..], whole.len());
-    let events = talk.last().tape.events();
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    fetch(&mut scenario, line, 1, 0, &whole[..10], whole.len());
+    fetch(&mut scenario, line, 1, 10, &whole[10..], whole.len());
+    let events = scenario.last().tape.events();
     let at = events
         .iter()
         .position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == RECORD_BATCH));
@@ -235,7 +246,7 @@ fn reassembled_snapshots_have_their_own_buffer() {
         "{:?}",
         events[at + 1]
     );
-    assert_eq!(talk.last().tape.buffer(0), batch(0, 2));
+    assert_eq!(scenario.last().tape.buffer(0), batch(0, 2));
 }
 
 // What they teach.
@@ -260,8 +271,8 @@ fn known(analysis: &Analysis, connection: ConnectionId) -> Known {
     (levels.collect(), brokers.collect())
 }
 
-fn known_to(talk: &Talk) -> Known {
-    known(&talk.analysis, ConnectionId(0))
+fn known_to(scenario: &Scenario) -> Known {
+    known(&scenario.analysis, ConnectionId(0))
 }
 
 fn one_batch(offset: i64, value: Vec<u8>) -> Vec<u8> {
@@ -271,71 +282,74 @@ fn one_batch(offset: i64, value: Vec<u8>) -> Vec<u8> {
 #[test]
 fn a_snapshot_in_chunks_is_read_as_one() {
     let parts = [
-        one_batch(0, level("metadata.version", 25)),
+        one_batch(0, feature_level("metadata.version", 25)),
         one_batch(1, register(1, [7; 16], 5)),
-        one_batch(2, level("kraft.version", 1)),
+        one_batch(2, feature_level("kraft.version", 1)),
     ];
     let whole = parts.concat();
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
     for (i, chunk) in whole.chunks(60).enumerate() {
-        fetch_of(&mut talk, line, (30, 1), i * 60, chunk, whole.len());
+        fetch_of(&mut scenario, line, (30, 1), i * 60, chunk, whole.len());
     }
-    let (levels, brokers) = known_to(&talk);
+    let (levels, brokers) = known_to(&scenario);
     // Each of them by the response where its batch is complete.
     assert_eq!(levels["metadata.version"], (25, PduId(3)));
-    assert_eq!(levels["kraft.version"], (1, PduId(talk.said.len() as u32 - 1)));
+    assert_eq!(levels["kraft.version"], (1, PduId(scenario.messages.len() as u32 - 1)));
     assert_eq!(brokers.keys().collect::<Vec<_>>(), [&1]);
 }
 
 #[test]
 fn an_older_snapshot_does_not_undo_newer_records() {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    let late = talk.connect(HOST_2);
-    talk.ask(line, 12, &kafka_protocol::messages::FetchRequest::default());
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    let late = scenario.connect(HOST_2);
+    scenario.request(line, 12, &kafka_protocol::messages::FetchRequest::default());
     let log = [
-        one_batch(40, level("metadata.version", 26)),
+        one_batch(40, feature_level("metadata.version", 26)),
         one_batch(41, register(1, [8; 16], 9)),
     ]
     .concat();
-    talk.answer(line, &fetched(METADATA, log));
-    let before = known_to(&talk);
+    scenario.respond(line, &fetch_response(METADATA_TOPIC, log));
+    let before = known_to(&scenario);
     let whole = [
-        one_batch(0, level("metadata.version", 25)),
+        one_batch(0, feature_level("metadata.version", 25)),
         one_batch(1, register(1, [7; 16], 5)),
     ]
     .concat();
     for end in [30, 41, 42] {
-        fetch_of(&mut talk, late, (end, 1), 0, &whole, whole.len());
-        assert_eq!(known_to(&talk), before, "a snapshot up to {end}");
+        fetch_of(&mut scenario, late, (end, 1), 0, &whole, whole.len());
+        assert_eq!(known_to(&scenario), before, "a snapshot up to {end}");
     }
-    fetch_of(&mut talk, late, (43, 1), 0, &whole, whole.len());
-    let seen = PduId(talk.said.len() as u32 - 1);
-    assert_eq!(known_to(&talk).0["metadata.version"], (25, seen));
-    assert_eq!(known_to(&talk).1[&1], (5, seen));
+    fetch_of(&mut scenario, late, (43, 1), 0, &whole, whole.len());
+    let seen = PduId(scenario.messages.len() as u32 - 1);
+    assert_eq!(known_to(&scenario).0["metadata.version"], (25, seen));
+    assert_eq!(known_to(&scenario).1[&1], (5, seen));
 }
 
 #[test]
 fn two_replicas_can_fetch_the_same_snapshot() {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    let late = talk.connect(HOST_2);
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    let late = scenario.connect(HOST_2);
     let whole = [
-        one_batch(0, level("metadata.version", 25)),
+        one_batch(0, feature_level("metadata.version", 25)),
         one_batch(1, register(1, [7; 16], 5)),
     ]
     .concat();
-    fetch_of(&mut talk, line, (30, 1), 0, &whole, whole.len());
-    let before = known_to(&talk);
-    fetch_of(&mut talk, late, (30, 1), 0, &whole, whole.len());
-    assert_eq!(known_to(&talk), before);
-    talk.ask(line, 12, &kafka_protocol::messages::FetchRequest::default());
-    talk.answer(line, &fetched(METADATA, one_batch(29, level("metadata.version", 24))));
-    assert_eq!(known_to(&talk), before, "an offset that is in the snapshot");
-    talk.ask(line, 12, &kafka_protocol::messages::FetchRequest::default());
-    talk.answer(line, &fetched(METADATA, one_batch(30, unregister(1, 5))));
-    assert_eq!(known_to(&talk).1, BTreeMap::new(), "the first offset that is not");
+    fetch_of(&mut scenario, line, (30, 1), 0, &whole, whole.len());
+    let before = known_to(&scenario);
+    fetch_of(&mut scenario, late, (30, 1), 0, &whole, whole.len());
+    assert_eq!(known_to(&scenario), before);
+    scenario.request(line, 12, &kafka_protocol::messages::FetchRequest::default());
+    scenario.respond(
+        line,
+        &fetch_response(METADATA_TOPIC, one_batch(29, feature_level("metadata.version", 24))),
+    );
+    assert_eq!(known_to(&scenario), before, "an offset that is in the snapshot");
+    scenario.request(line, 12, &kafka_protocol::messages::FetchRequest::default());
+    scenario.respond(line, &fetch_response(METADATA_TOPIC, one_batch(30, unregister(1, 5))));
+    assert_eq!(known_to(&scenario).1, BTreeMap::new(), "the first offset that is not");
 }
 
 /// What the dump of a snapshot says, in JSON.
@@ -364,13 +378,13 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
             .iter()
             .rfind(|said| is_snapshot(said.summary.body))
             .expect("a snapshot");
-        let connection = last.read.connection;
+        let connection = last.captured.connection;
         let until = all
             .iter()
-            .filter(|said| said.read.connection == connection && said.read.frame <= last.read.frame);
-        let mut analysis = remembering_nothing_of(all.iter().map(|said| &said.read));
+            .filter(|said| said.captured.connection == connection && said.captured.frame <= last.captured.frame);
+        let mut analysis = analysis_with_connections_of(all.iter().map(|said| &said.captured));
         for said in until {
-            look(&said.read, Pass::First, &mut analysis, &mut Tape::new());
+            dissect_pdu(&said.captured, Pass::First, &mut analysis, &mut Tape::new());
         }
         let mut told = (BTreeMap::new(), BTreeMap::new());
         let mut told_topics = 0;

@@ -6,8 +6,8 @@ use kraft::internals::bytes::pdu::ConnectionId;
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::net::recognize::Side;
 
-use crate::support::alone::pdu;
 use crate::support::dump;
+use crate::support::standalone::pdu;
 
 /// The smallest legal request: zero numbers, empty strings, one element an array (79 bytes).
 const REQUEST: &str = "0000004b 003e0004 00000000 0000 00 00000000 01 00000000000000000000000000000000 \

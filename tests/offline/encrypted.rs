@@ -5,7 +5,7 @@ use std::time::Duration;
 use kraft::{Certainty, NotReadReason, Report, Verdict, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
-use crate::support::encrypted::{call, handshake, hello, record, refused_login};
+use crate::support::encrypted::{client_hello, exchange, failed_authentication, handshake, record};
 
 fn recorded(name: &str) -> Report {
     kraft::report(format!("captures/cases/tls-{name}.pcap")).expect("it is bundled")
@@ -32,7 +32,7 @@ fn rules(scene: impl FnOnce(&mut CaptureWriter)) -> Vec<String> {
 fn works(writer: &mut CaptureWriter, client: u16, requests: usize) -> Connection {
     let mut connection = handshake(writer, (client, 9096), None);
     for _ in 0..requests {
-        call(writer, &mut connection, 50, Duration::ZERO);
+        exchange(writer, &mut connection, 50, Duration::ZERO);
         writer.pause(Duration::from_millis(500));
     }
     connection
@@ -96,7 +96,7 @@ fn a_broker_that_answers_again_hangs_no_longer() {
 fn connections_without_an_answer_are_not_read_either() {
     for (port, from) in [(9092, End::Client), (9094, End::Client), (9094, End::Server)] {
         let report = report(|writer| {
-            let mut connection = Connection::midway(40_000, port);
+            let mut connection = Connection::midstream(40_000, port);
             (0..5).for_each(|_| _ = writer.send(&mut connection, from, &record(23, &[0; 300])));
         });
         let unread: Vec<_> = report
@@ -132,7 +132,8 @@ fn healthy_connections_are_only_not_read() {
 
 #[test]
 fn other_protocols_and_other_ports_are_left_alone() {
-    let verdict = |port, protocol, length| report(|writer| refused_login(writer, port, protocol, length)).verdict;
+    let verdict =
+        |port, protocol, length| report(|writer| failed_authentication(writer, port, protocol, length)).verdict;
     for port in [9092, 9094, 9096, 9098] {
         assert_eq!(verdict(port, None, 50), Verdict::Problems);
         assert_eq!(verdict(port, Some("h2"), 50), Verdict::NoKafka);
@@ -151,7 +152,7 @@ fn a_slow_answer_is_no_refusal_if_the_client_ends_the_connection() {
     let ended_by = |end| {
         rules(|writer| {
             let mut connection = works(writer, 40_000, 2);
-            call(writer, &mut connection, 50, Duration::from_millis(500));
+            exchange(writer, &mut connection, 50, Duration::from_millis(500));
             writer.send(&mut connection, end, &record(23, &[0; 19]));
             writer.close(&connection, End::Server);
         })
@@ -198,7 +199,7 @@ fn only_a_hello_that_waits_for_long_shows_a_hang() {
     let waits = |seconds, protocol| {
         rules(|writer| {
             let mut connection = writer.open(40_000, 9096);
-            writer.send(&mut connection, End::Client, &hello(protocol));
+            writer.send(&mut connection, End::Client, &client_hello(protocol));
             writer.pause(Duration::from_secs(seconds));
             writer.close(&connection, End::Client);
         })

@@ -12,8 +12,8 @@ use kraft::{NotReadReason, Reader, Report, Verdict, report, report_from};
 use pcap_file::DataLink;
 
 use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::floods::sized;
-use crate::support::frames::{ETHERNET, Frame, frames, pcap, pcap_of};
+use crate::support::floods::with_size_prefix;
+use crate::support::frames::{ETHERNET_HEADER_LEN, Frame, frames, pcap, pcap_with_link_type};
 
 const TROUBLE: &str = "captures/ok/problem-duplicate-id.pcap";
 const HEALTHY: &str = "captures/ok/typical-v4.pcap";
@@ -49,7 +49,11 @@ fn each_link_type_gives_the_same_report() {
         (DataLink::ETHERNET, &two_vlans),
     ] {
         assert_eq!(
-            of(&pcap_of(link, &frames, |frame| [header, &frame[ETHERNET..]].concat())),
+            of(&pcap_with_link_type(link, &frames, |frame| [
+                header,
+                &frame[ETHERNET_HEADER_LEN..]
+            ]
+            .concat())),
             expected,
             "{link:?}"
         );
@@ -80,14 +84,14 @@ fn mirrored_traffic_is_read_inside_its_tunnel() {
         datagram(
             6081,
             &[2, 0, 8, 0, 0, 0, 7, 0, 1, 8, 3, 1, 9, 9, 9, 9],
-            &frame[ETHERNET..],
+            &frame[ETHERNET_HEADER_LEN..],
         )
     };
     let ip_in_ip = |frame: &[u8]| {
         let mut outer = Vec::new();
         let header = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4([1; 4], [2; 4], 64);
         header
-            .write(&mut outer, IpNumber::IPV4, &frame[ETHERNET..])
+            .write(&mut outer, IpNumber::IPV4, &frame[ETHERNET_HEADER_LEN..])
             .expect("it is small enough");
         outer
     };
@@ -96,7 +100,7 @@ fn mirrored_traffic_is_read_inside_its_tunnel() {
     }];
     for (place, tunnel) in tunnels.into_iter().enumerate() {
         assert_eq!(
-            of(&pcap_of(DataLink::ETHERNET, &frames, tunnel)),
+            of(&pcap_with_link_type(DataLink::ETHERNET, &frames, tunnel)),
             expected,
             "tunnel {place}"
         );
@@ -105,7 +109,11 @@ fn mirrored_traffic_is_read_inside_its_tunnel() {
 
 #[test]
 fn an_unknown_link_type_is_not_called_free_of_kafka() {
-    let report = of(&pcap_of(DataLink::IEEE802_11, &frames(HEALTHY), <[u8]>::to_vec));
+    let report = of(&pcap_with_link_type(
+        DataLink::IEEE802_11,
+        &frames(HEALTHY),
+        <[u8]>::to_vec,
+    ));
     assert_eq!(
         (report.verdict, reasons(&report)),
         (Verdict::Incomplete, vec![NotReadReason::Undecoded])
@@ -322,14 +330,14 @@ fn pcapng_is_read_in_both_byte_orders_whatever_its_options_are() {
 
 #[test]
 fn first_segments_that_overtake_each_other_are_read_at_any_port() {
-    let request = sized([&[0, 18, 0, 0, 0, 0, 0, 1, 0, 30][..], &[b'a'; 30]].concat());
-    let response = sized(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
+    let request = with_size_prefix([&[0, 18, 0, 0, 0, 0, 0, 1, 0, 30][..], &[b'a'; 30]].concat());
+    let response = with_size_prefix(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
     let mut capture = CaptureWriter::new();
     let mut connection = capture.open(40_000, 7000);
     for (from, bytes, first) in [(End::Client, &request, 20), (End::Server, &response, 6)] {
         connection.lose(from, first);
         capture.send(&mut connection, from, &bytes[first..]);
-        capture.send_again(&mut connection, from, bytes.len() as u32, &bytes[..first]);
+        capture.retransmit(&mut connection, from, bytes.len() as u32, &bytes[..first]);
         connection.lose(from, bytes.len() - first);
     }
     let capture = capture.finish();

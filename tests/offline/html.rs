@@ -11,8 +11,8 @@ use kraft::{Report, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::corpus::{all_captures, in_parallel, sample};
-use crate::support::floods::sized;
-use crate::support::one_name;
+use crate::support::floods::with_size_prefix;
+use crate::support::uniform_names;
 
 fn page(report: &Report) -> String {
     let mut page = Vec::new();
@@ -23,7 +23,7 @@ fn page(report: &Report) -> String {
 /// The page of a capture in which every text is this name.
 fn page_with(name: &str) -> String {
     const DENIED: i16 = 29;
-    page(&report_from(&one_name::capture(name, DENIED)[..]).expect("it is a capture"))
+    page(&report_from(&uniform_names::capture(name, DENIED)[..]).expect("it is a capture"))
 }
 
 #[test]
@@ -111,10 +111,10 @@ fn many_clients(count: u16, name: &str) -> Report {
             &[client as u8 % 2 * 29],
             &[0; 20],
         ];
-        let mut connection = Connection::midway(10_000 + client, 9092);
-        writer.send(&mut connection, End::Client, &sized(request.concat()));
+        let mut connection = Connection::midstream(10_000 + client, 9092);
+        writer.send(&mut connection, End::Client, &with_size_prefix(request.concat()));
         writer.pause(Duration::from_millis(u64::from(client % 7)));
-        writer.send(&mut connection, End::Server, &sized(response.concat()));
+        writer.send(&mut connection, End::Server, &with_size_prefix(response.concat()));
     }
     report_from(&writer.finish()[..]).expect("it is a capture")
 }

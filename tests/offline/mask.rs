@@ -6,8 +6,8 @@ use std::path::Path;
 
 use kraft::{ReadStep, Reader, Report, Style};
 
-use crate::support::corpus::{all_captures, cases, in_parallel};
-use crate::support::one_name;
+use crate::support::corpus::{all_captures, in_parallel, regression_captures};
+use crate::support::uniform_names;
 
 /// The report as text, as each table, as JSON and as a page.
 fn all_output(report: &Report) -> String {
@@ -30,7 +30,7 @@ fn masked(path: impl AsRef<Path>) -> Report {
 fn a_marker_in_each_text_of_each_api_is_gone_whatever_the_error() {
     let mut rules = BTreeSet::new();
     for error in [0, -1, 3, 23, 29, 30, 31, 35, 40, 42, 53, 58, 82, 90, 101, 104, 127] {
-        let capture = one_name::capture("MARKER", error);
+        let capture = uniform_names::capture("MARKER", error);
         let [plain, masked] = [Reader::new(), Reader::new().mask()].map(|reader| {
             let report = reader
                 .stream("MARKER.pcap", &capture[..capture.len() - 1])
@@ -77,7 +77,7 @@ fn code_in(path: &Path) -> String {
 fn no_word_and_no_address_of_a_recording_is_left() {
     let code = code_in(Path::new("src"));
     let own: BTreeSet<&str> = words(&code).filter(|word| word.contains(char::is_alphabetic)).collect();
-    let checked = in_parallel(&[all_captures(), cases()].concat(), |path| {
+    let checked = in_parallel(&[all_captures(), regression_captures()].concat(), |path| {
         let mut names = BTreeSet::new();
         for message in kraft::messages(path).expect("it is bundled") {
             names.extend([message.source(), message.destination()].map(|end| end.ip().to_string()));

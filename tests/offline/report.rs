@@ -6,7 +6,7 @@ use std::time::Duration;
 use kraft::{Report, Verdict, report_from};
 use serde_json::Value;
 
-use crate::support::capture_writer::{CaptureWriter, on_other_ports};
+use crate::support::capture_writer::{CaptureWriter, with_ports_mapped};
 
 fn report(name: &str) -> Report {
     kraft::report(format!("captures/ok/{name}")).expect("it is bundled")
@@ -88,7 +88,7 @@ fn refused_connections_are_counted() {
 fn the_story_names_a_first_broker_that_refuses_connections() {
     let capture = fs::read("captures/ok/problem-no-controller.pcap").expect("it is bundled");
     let [of_kafka, other] = [9092, 8080].map(|port| {
-        let moved = on_other_ports(&capture, |old| if old == 39093 { port } else { old });
+        let moved = with_ports_mapped(&capture, |old| if old == 39093 { port } else { old });
         report_from(&moved[..]).expect("it is a capture")
     });
     assert!(

@@ -4,8 +4,8 @@ use etherparse::PacketBuilder;
 use kraft::Reader;
 
 use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::captured::captured;
-use crate::support::load::{request, response};
+use crate::support::captured::captured_pdus;
+use crate::support::registration::{request, response};
 
 const CLIENT: u16 = 40000;
 const SERVER: u16 = 9093;
@@ -280,7 +280,7 @@ fn pdu(size: u16) -> Vec<u8> {
 }
 
 fn places(file: &File) -> Vec<Place> {
-    let pdus = captured(Reader::new().stream("", &file.bytes[..]));
+    let pdus = captured_pdus(Reader::new().stream("", &file.bytes[..]));
     pdus.iter()
         .map(|pdu| (pdu.frame, pdu.connection.0, pdu.bytes.len(), pdu.length))
         .collect()

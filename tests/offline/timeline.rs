@@ -3,7 +3,7 @@
 use kraft::{Entry, LaneState, Report, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
-use crate::support::corpus::{all_captures, cases, in_parallel};
+use crate::support::corpus::{all_captures, in_parallel, regression_captures};
 use crate::support::produce_v3::{request, response};
 
 fn report(name: &str) -> Report {
@@ -135,7 +135,7 @@ fn a_refused_address_is_shown_with_the_response_that_has_told_it() {
 
 #[test]
 fn each_entry_has_a_proof_and_the_intervals_add_up() {
-    in_parallel(&[all_captures(), cases()].concat(), |path| {
+    in_parallel(&[all_captures(), regression_captures()].concat(), |path| {
         let report = kraft::report(path).expect("it is bundled");
         let name = path.display();
         for entry in [&report.problems, &report.resolved, &report.notes]
@@ -177,7 +177,7 @@ fn each_entry_has_a_proof_and_the_intervals_add_up() {
 fn the_proof_of_an_early_trouble_outlasts_many_messages() {
     const DENIED: u8 = 29;
     let mut writer = CaptureWriter::new();
-    let mut connection = Connection::midway(40_000, 9092);
+    let mut connection = Connection::midstream(40_000, 9092);
     for id in 0..30_000 {
         writer.send(&mut connection, End::Client, &request(id));
         writer.send(

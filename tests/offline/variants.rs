@@ -7,7 +7,7 @@ use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{name, recordings};
-use crate::support::frames::{ETHERNET, Frame, frames};
+use crate::support::frames::{ETHERNET_HEADER_LEN, Frame, frames};
 use crate::support::random::Random;
 
 /// The report of these frames, if no more than `most` bytes of each are captured.
@@ -26,7 +26,7 @@ fn report_of(frames: impl IntoIterator<Item = Frame>, most: usize) -> Report {
 
 /// Whether a frame of TCP goes to the lower port.
 fn goes_to_server((_, bytes): &Frame) -> bool {
-    let tcp = ETHERNET + if bytes[ETHERNET] >> 4 == 4 { 20 } else { 40 };
+    let tcp = ETHERNET_HEADER_LEN + if bytes[ETHERNET_HEADER_LEN] >> 4 == 4 { 20 } else { 40 };
     bytes.get(tcp + 2..tcp + 4) < bytes.get(tcp..tcp + 2)
 }
 

@@ -4,10 +4,10 @@ use data_encoding::HEXLOWER;
 use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::internals::schema::{APIS, Direction, FieldSpec, FieldType, header};
 
-use crate::support::batches::{batch, counted, keyed};
-use crate::support::bombs::Form;
+use crate::support::batches::{batch, batch_with_payload, keyed_record};
+use crate::support::bombs::Framing;
 use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::encoder::encoded;
+use crate::support::encoder::encode_message;
 use crate::support::tshark::tshark;
 
 const SECRET: &str = "hunter2";
@@ -92,7 +92,7 @@ fn records_that_only_resemble_those_of_connect_are_shown() {
     let records = batch(
         0,
         0,
-        &ORDINARY.map(|(key, value)| keyed(key.as_bytes(), value.as_bytes())),
+        &ORDINARY.map(|(key, value)| keyed_record(key.as_bytes(), value.as_bytes())),
     );
     let file = tshark().write(
         "not-connect.pcap",
@@ -117,17 +117,27 @@ fn records_that_only_resemble_those_of_connect_are_shown() {
 /// A record in all formats and codecs, whole, cut and damaged.
 fn forms(key: &str, value: &str) -> Vec<Vec<u8>> {
     const MAGIC: usize = 16;
-    let record = keyed(key.as_bytes(), value.as_bytes());
-    let plain = counted(0, 0, 1, &record);
+    let record = keyed_record(key.as_bytes(), value.as_bytes());
+    let plain = batch_with_payload(0, 0, 1, &record);
     let old = message_set(0, key.as_bytes(), value.as_bytes());
-    let mut whole = vec![plain.clone(), message_set(1, b"", &Form::Gzip.packed(&old)), old];
-    for form in [Form::Gzip, Form::SnappyJava, Form::Lz4, Form::Zstd] {
-        whole.push(counted(0, form.number().into(), 1, &form.packed(&record)));
+    let mut whole = vec![plain.clone(), message_set(1, b"", &Framing::Gzip.compress(&old)), old];
+    for form in [Framing::Gzip, Framing::SnappyJava, Framing::Lz4, Framing::Zstd] {
+        whole.push(batch_with_payload(
+            0,
+            form.codec_id().into(),
+            1,
+            &form.compress(&record),
+        ));
     }
     let cut: Vec<Vec<u8>> = whole.iter().map(|bytes| bytes[..bytes.len() - 10].to_vec()).collect();
     let unknown_magic = [&plain[..MAGIC], &[3], &plain[MAGIC + 1..]].concat();
-    let long_key = counted(0, 0, 1, &keyed([key, value].concat().as_bytes(), b""));
-    [whole, cut, vec![unknown_magic, long_key, counted(0, 7, 1, &record)]].concat()
+    let long_key = batch_with_payload(0, 0, 1, &keyed_record([key, value].concat().as_bytes(), b""));
+    [
+        whole,
+        cut,
+        vec![unknown_magic, long_key, batch_with_payload(0, 7, 1, &record)],
+    ]
+    .concat()
 }
 
 /// A message of magic 0, without a right checksum.
@@ -163,8 +173,8 @@ fn call((key, version): (i16, i16), records: &[u8]) -> [Vec<u8>; 2] {
         ),
     ];
     headers.map(|(direction, header, of_header)| {
-        let body = encoded(APIS[key as usize].message(direction), version, &choose, b"");
-        [encoded(header, of_header, &choose, b""), body].concat()
+        let body = encode_message(APIS[key as usize].message(direction), version, &choose, b"");
+        [encode_message(header, of_header, &choose, b""), body].concat()
     })
 }
 

@@ -9,8 +9,8 @@ use kraft::internals::schema::{FIELDS, FieldType};
 
 use crate::support::corpus::{captures, in_parallel, name, sample};
 use crate::support::pdml::{self, Item, Pdus};
-use crate::support::printed::printed;
 use crate::support::tshark::tshark;
+use crate::support::tshark_output::two_pass_output;
 
 /// A capture that is cut in all ways, each of the others is in one.
 const CUT_IN_ALL_WAYS: &str = "v4-kafka-3.9.pcap";
@@ -62,7 +62,7 @@ struct Whole {
 
 impl Whole {
     fn of(capture: &Path) -> Whole {
-        let file = tshark().readable(capture);
+        let file = tshark().readable_copy(capture);
         let lengths = tshark().run(&["-r", &file, "-T", "fields", "-e", "frame.len", "-e", "tcp.len"]);
         let payload = |(frame, line): (u32, &str)| {
             let (all, payload) = line.split_once('\t')?;
@@ -71,7 +71,7 @@ impl Whole {
         };
         let payloads = (1..).zip(lengths.lines()).filter_map(payload).collect();
         Whole {
-            shown: &printed(capture).pdus,
+            shown: &two_pass_output(capture).pdus,
             payloads,
             file,
         }
@@ -130,7 +130,7 @@ impl Whole {
 
 /// Gives the number of raw items in `cut` if they are those that `whole` has up to the end of what was captured.
 fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, String> {
-    let is_raw = |item: &&Item| item.len > 0 && !item.unpacked && item.filter != "kraft.undecoded";
+    let is_raw = |item: &&Item| item.len > 0 && !item.is_decompressed && item.filter != "kraft.undecoded";
     let is_known = |items: &[Item]| items.iter().any(|item| item.filter == "kraft.api_key");
     let raw: Vec<_> = cut.iter().filter(is_raw).collect();
     let whole_raw: Vec<_> = whole.iter().filter(is_raw).collect();
@@ -243,7 +243,7 @@ fn cut(file: &str, length: u32) -> String {
         status.is_ok_and(|status| status.success()),
         "editcap, which comes with tshark, cannot be run"
     );
-    let file = tshark().readable(&cut);
+    let file = tshark().readable_copy(&cut);
     let _ = std::fs::remove_file(cut);
     file
 }

@@ -12,8 +12,8 @@ use kraft::internals::schema::Direction;
 use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
-use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::damage::damaged;
+use crate::support::dissection::{DissectedPdu, pdus_of};
 use crate::support::random::Random;
 use crate::support::tshark::tshark;
 
@@ -32,15 +32,15 @@ const ABORT: [&str; 3] = [
 ];
 
 /// A request, its answer, and which of them is damaged.
-type Exchange<'a> = (&'a Dissected, Option<&'a Dissected>, Direction);
+type Exchange<'a> = (&'a DissectedPdu, Option<&'a DissectedPdu>, Direction);
 
 #[test]
 fn mutated_captures_of_every_codec_are_no_bug_of_a_dissector() {
     let mutated = env::var("KRAFT_MUTATED").map_or(MUTATED, |count| count.parse().expect("a number"));
-    let talks: Vec<&[Dissected]> = captures().iter().map(|capture| pdus_of(capture)).collect();
+    let talks: Vec<&[DissectedPdu]> = captures().iter().map(|capture| pdus_of(capture)).collect();
     let mut random = Random::new();
     for codec in 0..=4 {
-        let exchanges: Vec<Exchange> = talks.iter().flat_map(|talk| exchanges(talk, codec)).collect();
+        let exchanges: Vec<Exchange> = talks.iter().flat_map(|scenario| exchanges(scenario, codec)).collect();
         assert!(exchanges.len() > 3, "codec {codec}: only {}", exchanges.len());
         for from in (0..mutated).step_by(OF_ONE_FILE) {
             let count = OF_ONE_FILE.min(mutated - from);
@@ -89,22 +89,23 @@ fn captures() -> Vec<PathBuf> {
 }
 
 /// The exchanges of which one message has batches of a codec.
-fn exchanges(talk: &[Dissected], codec: i64) -> Vec<Exchange<'_>> {
-    let has = |said: &Dissected| {
+fn exchanges(scenario: &[DissectedPdu], codec: i64) -> Vec<Exchange<'_>> {
+    let has = |said: &DissectedPdu| {
         said.tape.events().iter().any(|event| {
             matches!(event, TapeEvent::Leaf { field, value: FieldValue::Int(of), .. } if *of == codec && CODEC_OF.contains(field))
         })
     };
     let find = |summary: &Summary| {
-        talk.iter()
+        scenario
+            .iter()
             .find(|said| said.summary.id.is_some() && said.summary.id == summary.request)
     };
-    let each = talk
+    let each = scenario
         .iter()
         .filter(|said| has(said))
         .filter_map(|said| match said.summary.direction {
             Direction::Request => {
-                let answer = talk.iter().find(|answer| answer.summary.request == said.summary.id);
+                let answer = scenario.iter().find(|answer| answer.summary.request == said.summary.id);
                 Some((said, answer, Direction::Request))
             }
             Direction::Response => Some((find(&said.summary)?, Some(said), Direction::Response)),
@@ -125,13 +126,13 @@ fn capture(exchanges: &[Exchange], random: &mut Random) -> Vec<u8> {
         for said in [Some(*request), *answer].into_iter().flatten() {
             let to_server = said.summary.direction == Direction::Request;
             let bytes = match said.summary.direction == *which {
-                true => damaged(&said.read.bytes, &said.tape, random).0,
-                false => said.read.bytes.clone(),
+                true => damaged(&said.captured.bytes, &said.tape, random).0,
+                false => said.captured.bytes.clone(),
             };
             let server = if to_server {
-                said.read.destination
+                said.captured.destination
             } else {
-                said.read.source
+                said.captured.source
             };
             for part in bytes.chunks(60_000) {
                 let packet = segment((client, server), to_server, next, part);

@@ -11,8 +11,8 @@ use std::sync::OnceLock;
 use End::{Client, Server};
 use serde_json::Value;
 
-use crate::support::capture_writer::{CaptureWriter, Connection, End, joined, on_other_ports};
-use crate::support::captured::{Captured, captured};
+use crate::support::capture_writer::{CaptureWriter, Connection, End, concat_captures, with_ports_mapped};
+use crate::support::captured::{CapturedPdu, captured_pdus};
 use crate::support::corpus::{captures, files, name};
 use crate::support::pdml::{self, Item};
 use crate::support::tshark::tshark;
@@ -45,7 +45,7 @@ fn the_port_of_the_server_does_not_matter() {
 #[test]
 fn the_port_of_the_client_does_not_matter() {
     for (server, client) in [(CONTROLLER, KAFKA), (ODD, KAFKA), (ODD, ENIP)] {
-        let renamed = on_other_ports(&several(), |old| if old == CONTROLLER { server } else { client });
+        let renamed = with_ports_mapped(&several(), |old| if old == CONTROLLER { server } else { client });
         let file = format!("client-{client}-server-{server}.pcap");
         assert_same(several_shown(), &shown(&file, &renamed, &[]));
     }
@@ -75,7 +75,7 @@ fn the_link_does_not_matter() {
 
 #[test]
 fn real_brokers_are_found_on_any_port() {
-    let capture = joined(&["v4-kafka-3.9.pcap", "sasl-kafka-4.4.pcap"].map(read));
+    let capture = concat_captures(&["v4-kafka-3.9.pcap", "sasl-kafka-4.4.pcap"].map(read));
     let renamed = on_server_port(&capture, ODD);
     assert_same(
         &shown("real.pcap", &capture, &[]),
@@ -92,7 +92,7 @@ fn several() -> Vec<u8> {
         "seg-coalesced",
         "seg-split-points",
     ];
-    joined(&files.map(|file| read(&format!("{file}.pcap"))))
+    concat_captures(&files.map(|file| read(&format!("{file}.pcap"))))
 }
 
 /// What is shown of them on the port of a controller.
@@ -102,7 +102,7 @@ fn several_shown() -> &'static Shown {
 }
 
 fn on_server_port(capture: &[u8], port: u16) -> Vec<u8> {
-    on_other_ports(capture, |old| if old == CONTROLLER { port } else { old })
+    with_ports_mapped(capture, |old| if old == CONTROLLER { port } else { old })
 }
 
 // Told by the user.
@@ -156,7 +156,7 @@ fn one_connection() -> (u16, Vec<u8>) {
 #[test]
 fn a_response_does_not_open_a_connection_on_an_odd_port() {
     let mut writer = CaptureWriter::new();
-    let mut lone = Connection::midway(EPHEMERAL, ODD);
+    let mut lone = Connection::midstream(EPHEMERAL, ODD);
     writer.send(&mut lone, Server, &answer(7));
     writer.send(&mut lone, Server, &answer(8));
     let shown = shown("response-only.pcap", &writer.finish(), &[]);
@@ -166,7 +166,7 @@ fn a_response_does_not_open_a_connection_on_an_odd_port() {
 #[test]
 fn connections_older_than_the_capture_are_found_at_their_first_request() {
     let mut writer = CaptureWriter::new();
-    let mut connection = Connection::midway(EPHEMERAL, ODD);
+    let mut connection = Connection::midstream(EPHEMERAL, ODD);
     // SMPP takes this response for its own, and waits for more bytes behind its end.
     let orphan = writer.send(&mut connection, Server, &answer(7));
     let first = exchange(&mut writer, &mut connection, 8);
@@ -191,10 +191,10 @@ fn connections_older_than_the_capture_are_found_at_their_first_request() {
 #[test]
 fn connections_older_than_the_capture_are_shown_on_known_ports() {
     let mut writer = CaptureWriter::new();
-    let mut connection = Connection::midway(EPHEMERAL, CONTROLLER);
+    let mut connection = Connection::midstream(EPHEMERAL, CONTROLLER);
     let orphan = writer.send(&mut connection, Server, &answer(7));
     let first = exchange(&mut writer, &mut connection, 8);
-    let mut inside = Connection::midway(EPHEMERAL + 1, CONTROLLER);
+    let mut inside = Connection::midstream(EPHEMERAL + 1, CONTROLLER);
     let strays = [
         writer.send(&mut inside, Client, &registration(8)[100..]),
         writer.send(&mut inside, Server, &answer(8)[10..]),
@@ -388,11 +388,11 @@ fn retransmissions_are_shown_once() {
     let request = registration(1);
     let answer = answer(1);
     writer.send(&mut connection, Client, &request[..100]);
-    writer.send_again(&mut connection, Client, 100, &request[..100]);
+    writer.retransmit(&mut connection, Client, 100, &request[..100]);
     let whole = writer.send(&mut connection, Client, &request[100..]);
-    writer.send_again(&mut connection, Client, request.len() as u32, &request);
+    writer.retransmit(&mut connection, Client, request.len() as u32, &request);
     let response = writer.send(&mut connection, Server, &answer);
-    writer.send_again(&mut connection, Server, answer.len() as u32, &answer);
+    writer.retransmit(&mut connection, Server, answer.len() as u32, &answer);
     let next = exchange(&mut writer, &mut connection, 2);
     let shown = shown("again.pcap", &writer.finish(), &[]);
     assert_eq!(shown.frames(), [whole, response, next[0], next[1]]);
@@ -408,7 +408,7 @@ fn overlapping_segments_are_read_when_tcp_puts_them_in_order() {
     let request = registration(1);
     writer.send(&mut connection, Client, &request[..50]);
     writer.send(&mut connection, Client, &request[50..100]);
-    let whole = writer.send_again(&mut connection, Client, 30, &request[70..]);
+    let whole = writer.retransmit(&mut connection, Client, 30, &request[70..]);
     let response = writer.send(&mut connection, Server, &answer(1));
     let next = exchange(&mut writer, &mut connection, 2);
     let shown = shown(
@@ -425,7 +425,7 @@ fn overlapping_segments_are_read_when_tcp_puts_them_in_order() {
 
 /// Connections on an odd port, and such as lose their framing on the port of a controller.
 fn sound_and_broken() -> Vec<u8> {
-    joined(&[
+    concat_captures(&[
         on_server_port(&several(), ODD),
         implausible(&IMPLAUSIBLE).capture,
         holes().capture,
@@ -515,7 +515,8 @@ fn sasl_does_not_disturb_pairing() {
     let pdus = pdus(&capture);
     for response in pdus.iter().filter(|pdu| pdu.source.port() == CONTROLLER) {
         let id = &response.bytes[4..8];
-        let is_request = |pdu: &&Captured| pdu.destination == response.source && pdu.connection == response.connection;
+        let is_request =
+            |pdu: &&CapturedPdu| pdu.destination == response.source && pdu.connection == response.connection;
         let mut requests = pdus.iter().filter(is_request).filter(|pdu| &pdu.bytes[8..12] == id);
         let request = requests
             .next()
@@ -619,7 +620,7 @@ fn logged(registration: &Value) -> (Call, Facts) {
 }
 
 fn decrypted(capture: &Path) -> BTreeMap<Call, Facts> {
-    let file = tshark().readable(capture);
+    let file = tshark().readable_copy(capture);
     let mut calls: BTreeMap<Call, Facts> = BTreeMap::new();
     for (fields, port, filter) in [
         (
@@ -661,7 +662,7 @@ fn rows(file: &str, filter: &str, fields: &[&str]) -> Vec<Vec<String>> {
 fn encrypted_brokers_are_found_on_any_port() {
     for capture in encrypted() {
         let bytes = fs::read(&capture).expect("a bundled capture");
-        let renamed = on_other_ports(&bytes, |old| if old == CONTROLLER { 40_443 } else { old });
+        let renamed = with_ports_mapped(&bytes, |old| if old == CONTROLLER { 40_443 } else { old });
         let mut both = [
             shown(name(&capture), &bytes, &[]),
             shown(&format!("odd-{}", name(&capture)), &renamed, &[]),
@@ -862,8 +863,8 @@ fn with_id(frame: u32, at: usize, id: i32) -> Vec<u8> {
     bytes
 }
 
-fn pdus(capture: &Path) -> Vec<Captured> {
-    captured(kraft::Reader::new().file(capture))
+fn pdus(capture: &Path) -> Vec<CapturedPdu> {
+    captured_pdus(kraft::Reader::new().file(capture))
 }
 
 fn read(file: &str) -> Vec<u8> {

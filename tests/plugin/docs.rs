@@ -18,9 +18,9 @@ use kraft::internals::schema::{self, FilterType, MessageSpec, Versions, header};
 
 use super::report::read_back;
 use crate::rules::pairs;
-use crate::support::conversation::{Conversation, conversation};
 use crate::support::corpus::{self, captures, name};
-use crate::support::told::{of_connections, told};
+use crate::support::dissection::{DissectedCapture, dissect_capture};
+use crate::support::expert_items::{connection_expert_items, pdu_expert_items};
 use crate::support::tshark::tshark;
 
 /// What the dissector calls itself in the tree.
@@ -236,7 +236,7 @@ fn printed(command: &str) -> String {
 }
 
 fn readable(capture: &str) -> String {
-    tshark().readable(&root().join(capture))
+    tshark().readable_copy(&root().join(capture))
 }
 
 // Its tables.
@@ -505,11 +505,14 @@ fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
     captures.sort_by_key(|capture| !name(capture).starts_with("problem-"));
     let mut examples = BTreeMap::new();
     for capture in captures {
-        let Conversation { talk, analysis } = conversation(&capture);
-        let of_messages = talk
+        let DissectedCapture {
+            pdus: scenario,
+            analysis,
+        } = dissect_capture(&capture);
+        let of_messages = scenario
             .iter()
-            .flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
-        let of_connections = of_connections(&analysis).into_iter().map(|(_, told)| told);
+            .flat_map(|said| pdu_expert_items(&analysis, said.summary.id.expect("it is recorded")));
+        let of_connections = connection_expert_items(&analysis).into_iter().map(|(_, told)| told);
         for told in of_messages.chain(of_connections) {
             examples.entry(told.rule.name).or_insert(told.text);
         }
@@ -521,7 +524,7 @@ fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
     let troubles = golden.flat_map(|capture| troubles_in(&capture));
     // The tests of rules have a text for each, but with addresses that nobody has. What is said of bytes stands behind a field's name.
     let of_messages = pairs().filter(|pair| fault::FAULT_EXPERT_INFOS.iter().all(|rule| rule.name != pair.rule));
-    let of_tests = of_messages.map(|pair| (pair.rule.to_owned(), pair.says.replace("[::]", "10.0.0.1")));
+    let of_tests = of_messages.map(|pair| (pair.rule.to_owned(), pair.text.replace("[::]", "10.0.0.1")));
     for (name, text) in troubles.chain(of_tests) {
         if let Some(rule) = rules.iter().find(|rule| rule.name == name) {
             examples.entry(rule.name).or_insert(text);

@@ -5,9 +5,9 @@ use std::path::Path;
 use kraft::{NotReadReason, Report, Verdict};
 
 use crate::support::capture_writer::CaptureWriter;
-use crate::support::encrypted::refused_login;
-use crate::support::printed::json_of;
+use crate::support::encrypted::failed_authentication;
 use crate::support::tshark::tshark;
+use crate::support::tshark_output::json_of;
 
 fn report(json: &str) -> Report {
     Report::from_json(json.as_bytes()).expect("it is a report")
@@ -17,7 +17,7 @@ fn report(json: &str) -> Report {
 fn one_preference_names_any_other_port() {
     for port in [443, 7001] {
         let mut writer = CaptureWriter::new();
-        refused_login(&mut writer, port, None, 50);
+        failed_authentication(&mut writer, port, None, 50);
         let file = tshark().write(&format!("refused-at-{port}.pcap"), &writer.finish());
         let with =
             |options: &[&str]| report(&tshark().run(&[&["-q", "-z", "kraft,json", "-r", &file], options].concat()));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use etherparse::PacketBuilder;
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
-use crate::support::floods::{bytes_of, sized};
+use crate::support::floods::{from_hex, with_size_prefix};
 use crate::support::tshark::tshark;
 
 /// Options of a segment that are nothing but items of Wireshark's tree: as many as fit.
@@ -64,7 +64,7 @@ fn every_item_of_a_pdu_fails_once() {
 /// it: since 4.6 epan adds some of a frame's own where it catches nothing.
 fn shown(file: &str, limit: usize) -> Option<Vec<String>> {
     let limit = format!("gui.max_tree_items:{limit}");
-    let output = tshark().attempt(&["-o", &limit, "-n", "-2", "-V", "-r", file]);
+    let output = tshark().try_run(&["-o", &limit, "-n", "-2", "-V", "-r", file]);
     let [text, said] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     if output.status.success() {
         return Some(frames(&text));
@@ -186,13 +186,14 @@ fn two_frames(asked: u32, says: &str) -> Vec<u8> {
     let requests = (1..=3).flat_map(|id: u32| {
         let client = if id == asked { says.as_bytes() } else { b"k2" };
         let header = [
-            &bytes_of("003e0009")[..],
+            &from_hex("003e0009")[..],
             &id.to_be_bytes(),
             &(client.len() as u16).to_be_bytes(),
         ];
-        sized([&header.concat(), client, &[0]].concat())
+        with_size_prefix([&header.concat(), client, &[0]].concat())
     });
-    let answers = (1..=3).flat_map(|id: u32| sized([&id.to_be_bytes()[..], &bytes_of("00 00000000 0023")].concat()));
+    let answers =
+        (1..=3).flat_map(|id: u32| with_size_prefix([&id.to_be_bytes()[..], &from_hex("00 00000000 0023")].concat()));
     capture([(true, requests.collect(), &[][..]), (false, answers.collect(), &[])])
 }
 
@@ -203,21 +204,21 @@ fn requests() -> Vec<u8> {
 /// A small request with its answer, a large one with its own, and one more. The segment of the large one has options, so
 /// that others are done with fewer items than the layers below it take alone.
 fn requests_of(client: &str) -> Vec<u8> {
-    let registration = bytes_of(
+    let registration = from_hex(
         "00 00000001 0241 00000000000000000000000000000001 02 0241 0242 2385 0000 00 \
          02 0241 0001 0019 00 00 00 02 00000000000000000000000000000064 ffffffffffffffff 00",
     );
     let id = [
-        &bytes_of("003e0004 00000002")[..],
+        &from_hex("003e0004 00000002")[..],
         &(client.len() as u16).to_be_bytes(),
         client.as_bytes(),
     ]
     .concat();
-    let small = |hex| sized(bytes_of(hex));
+    let small = |hex| with_size_prefix(from_hex(hex));
     capture([
         (true, small("003e0009 00000001 0001 41 00"), &[][..]),
         (false, small("00000001 00 00000000 0023"), &[]),
-        (true, sized([id, registration].concat()), &PADDING),
+        (true, with_size_prefix([id, registration].concat()), &PADDING),
         (false, small("00000002 00 00000000 0000 0000000000000007 00"), &[]),
         (true, small("003e0009 00000003 0001 41 00"), &[]),
     ])

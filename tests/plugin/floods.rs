@@ -5,7 +5,7 @@ use std::time::Duration;
 use etherparse::PacketBuilder;
 use pcap_file::pcap::{PcapPacket, PcapWriter};
 
-use crate::support::floods::{BEFORE_LISTENERS_V4, FLOODS, SIZE, flood, sized};
+use crate::support::floods::{BEFORE_LISTENERS_V4, FLOODS, SIZE, flood, with_size_prefix};
 use crate::support::tshark::tshark;
 
 /// Bytes of a flood in one packet.
@@ -17,13 +17,13 @@ fn messages_full_of_values_do_not_trigger_dissector_bugs() {
     let mut file = PcapWriter::new(Vec::new()).expect("a vector takes all");
     for (number, of) in FLOODS.iter().enumerate() {
         let client = 50_000 + number as u16;
-        if let Some([key, version]) = of.answers {
-            let asked = sized([&[0, key, 0, version][..], &[0, 0, 0, 1, 0, 0]].concat());
+        if let Some([key, version]) = of.response_to {
+            let asked = with_size_prefix([&[0, key, 0, version][..], &[0, 0, 0, 1, 0, 0]].concat());
             file.write_packet(&segment((client, 9093), (1, 1), &asked))
                 .expect("a vector takes all");
         }
-        let payload = flood(of.beginning, of.pattern, PACKET);
-        let (ports, from) = if of.answers.is_some() {
+        let payload = flood(of.prefix, of.pattern, PACKET);
+        let (ports, from) = if of.response_to.is_some() {
             ((9093, client), (1, 15))
         } else {
             ((client, 9093), (1, 1))
@@ -39,7 +39,7 @@ fn messages_full_of_values_do_not_trigger_dissector_bugs() {
         &said[said.find("Dissector bug").unwrap_or(0)..][..200]
     );
     let floods = said.matches("Apache Kafka (KRaft), ").count();
-    let asked = FLOODS.iter().filter(|flood| flood.answers.is_some()).count();
+    let asked = FLOODS.iter().filter(|flood| flood.response_to.is_some()).count();
     assert_eq!(floods, FLOODS.len() + asked, "each of them is shown");
 }
 

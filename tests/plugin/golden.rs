@@ -16,8 +16,8 @@ use kraft::internals::report::taps::{REPORT_TAP, Tap};
 use super::report::read_back;
 use super::text::table_of;
 use crate::support::corpus::{all_captures, in_parallel, name};
-use crate::support::printed::{table, totals};
 use crate::support::tshark::tshark;
+use crate::support::tshark_output::{table, totals};
 
 /// Captures whose packet list is golden, too: healthy brokers and controllers, clients, and problems of each kind.
 const WITH_PACKET_LIST: [&str; 10] = [
@@ -111,7 +111,13 @@ fn packet_list(capture: &Path) -> String {
         return String::new();
     }
     let fields = ["-T", "fields", "-e", "frame.number", "-e", "_ws.col.Info"];
-    let list = tshark().run(&[&["-2", "-r", &tshark().readable(capture), "-Y", "kraft"], &fields[..]].concat());
+    let list = tshark().run(
+        &[
+            &["-2", "-r", &tshark().readable_copy(capture), "-Y", "kraft"],
+            &fields[..],
+        ]
+        .concat(),
+    );
     format!("\nPackets:\n{list}")
 }
 
@@ -140,7 +146,7 @@ fn printed_trees(capture: &str) -> Vec<String> {
     let file = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("captures/kafka")
         .join(capture);
-    let printed = tshark().run(&["-2", "-r", &tshark().readable(&file), "-Y", "kraft", "-O", "kraft"]);
+    let printed = tshark().run(&["-2", "-r", &tshark().readable_copy(&file), "-Y", "kraft", "-O", "kraft"]);
     let printed: String = printed
         .lines()
         .map(|line| format!("{}\n", shortened(without_bytes(line))))

@@ -8,10 +8,10 @@ use kraft::{NotReadReason, Report};
 
 use super::report::read;
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
-use crate::support::corpus::{all_captures, cases, in_parallel, name};
-use crate::support::load::{request, response};
-use crate::support::printed::json_of;
+use crate::support::corpus::{all_captures, in_parallel, name, regression_captures};
+use crate::support::registration::{request, response};
 use crate::support::tshark::tshark;
+use crate::support::tshark_output::json_of;
 
 /// Captures in which the reader of files finds more messages. tshark drops one that has a hole, or whose segments overlap or come out
 /// of order. The verdict and the troubles are the same.
@@ -33,7 +33,7 @@ fn json(report: &Report) -> String {
 
 #[test]
 fn both_hosts_give_the_same_report_unless_there_are_secrets() {
-    let compared = in_parallel(&[all_captures(), cases()].concat(), |capture| {
+    let compared = in_parallel(&[all_captures(), regression_captures()].concat(), |capture| {
         let mut reading = kraft::Reader::new().file(capture).start().expect("it is bundled");
         while reading.step() != kraft::ReadStep::End {}
         let has_secrets = reading.has_secrets();
@@ -82,7 +82,7 @@ fn both_hosts_see_the_same_on_connections_that_fail() {
             let request = request();
             for seconds in [1, 2, 4, 8] {
                 writer.pause(Duration::from_secs(seconds));
-                writer.send_again(&mut connection, End::Client, request.len() as u32, &request);
+                writer.retransmit(&mut connection, End::Client, request.len() as u32, &request);
             }
             writer.close(&connection, End::Client);
         }),
@@ -120,7 +120,7 @@ fn the_command_asks_tshark_for_a_file_with_secrets() {
     let whole = fs::read(capture).expect("it is bundled");
     let expected = of_tshark(capture);
     assert!(expected.capture.messages > 300);
-    assert_eq!(of_command(&[&tshark().readable(capture)]), expected);
+    assert_eq!(of_command(&[&tshark().readable_copy(capture)]), expected);
     let cut = of_command(&[&tshark().write("cut-with-secrets.pcapng", &whole[..whole.len() * 3 / 4 + 1])]);
     assert!(
         cut.capture.messages > 100 && cut.not_read.iter().any(|it| it.reason == NotReadReason::FileDamaged),
@@ -184,7 +184,7 @@ fn both_hosts_give_the_same_page() {
     for passes in ["-n", "-2"] {
         assert!(
             tshark()
-                .run(&["-q", passes, "-r", &tshark().readable(capture), "-z", "kraft,html"])
+                .run(&["-q", passes, "-r", &tshark().readable_copy(capture), "-z", "kraft,html"])
                 .as_bytes()
                 == page
         );
@@ -193,7 +193,7 @@ fn both_hosts_give_the_same_page() {
 
 #[test]
 fn what_tshark_decrypts_for_the_command_is_masked_too() {
-    let file = tshark().readable(Path::new("captures/ok/tls13-kafka-4.4.pcapng"));
+    let file = tshark().readable_copy(Path::new("captures/ok/tls13-kafka-4.4.pcapng"));
     let report = of_command(&["--mask", &file]);
     assert!(report.masked && report.capture.messages > 0, "{report}");
     assert!(json(&of_command(&[&file])).contains("127.0.0.1") && !json(&report).contains("127.0.0.1"));

@@ -9,7 +9,7 @@ use kraft::internals::report::rows::Cell;
 use serde_json::{Value, json};
 
 use super::report::read;
-use crate::support::capture_writer::{ports_asked_for, with_broker_on_port};
+use crate::support::capture_writer::{syn_destination_ports, with_broker_on_port};
 use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::tshark::{Tshark, tshark};
 
@@ -33,7 +33,7 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
     let stories = in_parallel(&captures, |path| {
         let capture = fs::read(path).expect("a capture");
         // The first port like 9092 or 9192.
-        let recorded = ports_asked_for(&capture)
+        let recorded = syn_destination_ports(&capture)
             .find(|port| port % 100 == 92)
             .expect("a client connects");
         let [on_9092, on_other] = [KAFKA, OTHER].map(|port| {
@@ -108,7 +108,7 @@ fn without_ports(text: &str, ports: [u16; 2]) -> String {
 
 #[test]
 fn all_messages_on_port_9092_are_ours() {
-    let file = tshark().readable(&case(CLIENTS));
+    let file = tshark().readable_copy(&case(CLIENTS));
     for arguments in [
         &[][..],
         &["-2"],
@@ -154,7 +154,14 @@ fn decode_as_gives_port_9092_back() {
             "-e",
             "_ws.col.Info",
         ];
-        tshark.run(&[&["-n", "-r", &tshark.readable(&case(CLIENTS))], arguments, &on_port[..]].concat())
+        tshark.run(
+            &[
+                &["-n", "-r", &tshark.readable_copy(&case(CLIENTS))],
+                arguments,
+                &on_port[..],
+            ]
+            .concat(),
+        )
     };
     let without = shown(&Tshark::with_plugin("absent-clients", b""), &[]);
     // What the dialog saves.
@@ -188,7 +195,7 @@ fn the_page_lists_the_old_filter_names_that_work() {
         .filter_map(|line| line.split('\t').nth(2))
         .filter(|name| name.starts_with("kafka."))
         .collect();
-    let file = tshark().readable(&case(CLIENTS));
+    let file = tshark().readable_copy(&case(CLIENTS));
     let any = Vec::from_iter(all.clone()).join(" or ");
     let fields = all.iter().flat_map(|name| ["-e", name]);
     let arguments: Vec<&str> = ["-r", &file, "-Y", &any, "-T", "fields"]
@@ -212,7 +219,7 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
     let capture = case("produce-ids-65536.pcap");
     for name in old_names() {
         let values = |tshark: &Tshark| {
-            let file = tshark.readable(&capture);
+            let file = tshark.readable_copy(&capture);
             tshark.run(&[
                 "-r",
                 &file,
@@ -233,7 +240,7 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
             assert_eq!(values(tshark()), expected, "{name}");
         }
     }
-    let file = tshark().readable(&capture);
+    let file = tshark().readable_copy(&capture);
     let found = |arguments: &[&str]| frames(tshark(), &file, arguments).len();
     assert_eq!(found(&["-Y", "kafka and kraft"]), 40);
     assert_eq!(
@@ -247,7 +254,7 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
 
 #[test]
 fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
-    let file = tshark().readable(&case(CLIENTS));
+    let file = tshark().readable_copy(&case(CLIENTS));
     // Not by `-T fields`, with which Wireshark 4.0 builds the whole tree.
     let count = |filter| tshark().run(&["-r", &file, "-Y", filter]).lines().count();
     assert_eq!(count("kraft.api_key == 0 and not kraft.topic.name"), 0);
@@ -256,7 +263,7 @@ fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
     let partitions = count("kraft.response_to and kraft.api_key == 1 and kraft.partition.high_watermark");
     assert!(count("kraft.lag") == partitions && partitions > 100, "{partitions}");
     // In LeaveGroup, each member has its own error.
-    let file = tshark().readable(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/kafka/all-4.4.pcap"));
+    let file = tshark().readable_copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/kafka/all-4.4.pcap"));
     let count = |filter| frames(tshark(), &file, &["-Y", filter]).len();
     assert!(count("kraft.member.error_code !== 0") > 0);
     assert_eq!(count("kraft.member.error_code !== 0 and not kraft.error"), 0);
@@ -264,7 +271,7 @@ fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
 
 #[test]
 fn only_who_asks_gets_the_name_of_each_partition() {
-    let file = tshark().readable(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/kafka/all-4.4.pcap"));
+    let file = tshark().readable_copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/kafka/all-4.4.pcap"));
     let fetches = |arguments: &[&str]| tshark().run(&[&["-r", &file, "-Y", "kraft.api_key == 1"], arguments].concat());
     let asked = fetches(&["-T", "fields", "-e", "kraft.partition_id"]);
     let asked = asked.split([',', '\n']).filter(|value| !value.is_empty()).count();

@@ -1,7 +1,7 @@
 //! Tests that what a large healthy cluster sends is read to its end: 100,000 partitions change their leader, as after the failure of a
 //! broker, and a client asks for all of them.
 
-use crate::support::batches::{METADATA, batch, fetched, level, metadata, record};
+use crate::support::batches::{METADATA_TOPIC, batch, feature_level, fetch_response, metadata_record, record};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::tshark::tshark;
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
@@ -24,9 +24,13 @@ fn changes_of_all_partitions_are_read_to_their_end() {
     let records = changes.chain(batch(
         PARTITIONS.into(),
         0,
-        &[record(0, &level("metadata.version", 25))],
+        &[record(0, &feature_level("metadata.version", 25))],
     ));
-    let (story, tree) = shown(1, &FetchRequest::default(), &fetched(METADATA, records.collect()));
+    let (story, tree) = shown(
+        1,
+        &FetchRequest::default(),
+        &fetch_response(METADATA_TOPIC, records.collect()),
+    );
     assert!(story.contains("metadata.version was finalized at level 25"), "{story}");
     let last = "Record Batch: offsets 99000-99999, 1000 records (1000 PartitionChange)";
     assert!(tree.contains(last), "the tree does not have the last partitions");
@@ -86,7 +90,7 @@ fn shown(key: u8, request: &impl Encodable, response: &impl Encodable) -> (Strin
 /// A PartitionChangeRecord with a new leader and a new ISR.
 fn change(partition: i32) -> Vec<u8> {
     let isr = [&[0, 9, 3][..], &1i32.to_be_bytes(), &2i32.to_be_bytes()].concat();
-    metadata(
+    metadata_record(
         5,
         0,
         &[&partition.to_be_bytes(), &[7; 16], &[2], &isr, &[1, 4, 0, 0, 0, 2]],

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, name};
+use crate::support::dissection::{DissectedPdu, pdus_of};
 use crate::support::instructions::require_valgrind;
 use crate::support::tshark::{statistics, tshark};
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
@@ -117,15 +117,15 @@ fn is_made_once(record: &str) -> bool {
 }
 
 /// A request and its response, as they were sent.
-type Exchange = [&'static Dissected; 2];
+type Exchange = [&'static DissectedPdu; 2];
 
 /// For each API the exchange with the most items that are not too many, or else the one with the fewest.
 fn exchanges() -> Vec<Exchange> {
     let mut found: BTreeMap<i16, (usize, Exchange)> = BTreeMap::new();
     for capture in captures() {
-        let mut talk: BTreeMap<_, &Dissected> = BTreeMap::new();
+        let mut scenario: BTreeMap<_, &DissectedPdu> = BTreeMap::new();
         for said in pdus_of(&capture) {
-            let asked = said.summary.request.and_then(|request| talk.remove(&request));
+            let asked = said.summary.request.and_then(|request| scenario.remove(&request));
             match (asked, said.summary.api) {
                 (Some(asked), Some((key, _))) => {
                     let size = items(asked).max(items(said));
@@ -137,7 +137,7 @@ fn exchanges() -> Vec<Exchange> {
                         found.insert(key, (size, [asked, said]));
                     }
                 }
-                _ => drop(said.summary.id.map(|id| talk.insert(id, said))),
+                _ => drop(said.summary.id.map(|id| scenario.insert(id, said))),
             }
         }
     }
@@ -145,7 +145,7 @@ fn exchanges() -> Vec<Exchange> {
 }
 
 /// Items of a message in the tree, roughly.
-fn items(said: &Dissected) -> usize {
+fn items(said: &DissectedPdu) -> usize {
     let count = |event: &TapeEvent| match event {
         TapeEvent::Close | TapeEvent::Buffer { .. } => 0,
         TapeEvent::Leaf {
@@ -179,12 +179,12 @@ fn swept(exchanges: &[Exchange]) -> Vec<u8> {
             writer.send(
                 &mut line,
                 End::Client,
-                &[&filler_request(more)[..], &asked.read.bytes].concat(),
+                &[&filler_request(more)[..], &asked.captured.bytes].concat(),
             );
             writer.send(
                 &mut line,
                 End::Server,
-                &[&filler_response(more)[..], &answered.read.bytes].concat(),
+                &[&filler_response(more)[..], &answered.captured.bytes].concat(),
             );
         }
     }
@@ -201,7 +201,7 @@ fn names_of_topics(exchanges: &[Exchange]) -> Vec<u8> {
                 value: FieldValue::Uuid,
                 ..
             } if schema::field(field).is_some_and(|field| field.names == ValueNames::TopicIds) => {
-                said.read.bytes.get(at as usize..at as usize + 16)
+                said.captured.bytes.get(at as usize..at as usize + 16)
             }
             _ => None,
         })
@@ -279,7 +279,7 @@ fn a_closed_capture_leaves_nothing_behind() {
         .into_iter()
         .find(|path| name(path) == "v4-kafka-3.9.pcap")
         .expect("a capture");
-    let file = tshark().readable(&capture);
+    let file = tshark().readable_copy(&capture);
     let valgrind = [VALGRIND, &["--show-leak-kinds=all"]].concat();
     let [once, often] = ["100000", "100"].map(|packets| {
         left_behind(

@@ -9,9 +9,9 @@ use kraft::internals::report::message::Message;
 use kraft::internals::report::value::Value;
 
 use super::tshark::{UNFRAMED, hex, in_two_passes, read_alike};
-use crate::support::captured::as_sent;
-use crate::support::conversation::{Conversation, conversation};
+use crate::support::captured::as_pdu;
 use crate::support::corpus::{in_parallel, name};
+use crate::support::dissection::{DissectedCapture, dissect_capture};
 use crate::support::pdml::{self, Item, Pdus};
 use crate::support::tshark::tshark;
 
@@ -29,10 +29,13 @@ const LATER: [&str; 3] = ["kraft.response_in", "kraft.occurrences", "kraft.last_
 fn messages_have_the_fields_of_the_protocol_tree() {
     in_parallel(&read_alike(), |capture| {
         // The shared trees are those of a second pass, so the messages are, too.
-        let Conversation { talk, analysis } = conversation(capture);
-        let ours = talk
+        let DissectedCapture {
+            pdus: scenario,
+            analysis,
+        } = dissect_capture(capture);
+        let ours = scenario
             .iter()
-            .map(|said| Message::from_pdu(&said.summary, &as_sent(&said.read), &said.tape, &analysis));
+            .map(|said| Message::from_pdu(&said.summary, &as_pdu(&said.captured), &said.tape, &analysis));
         compare(
             name(capture),
             ours,
@@ -51,9 +54,9 @@ fn messages_of_the_first_pass_have_the_fields_that_tshark_is_asked_for() {
         "ok/codecs-kafka-4.4.pcap",
         "ok/log-kafka-3.9.pcap",
     ] {
-        let file = tshark().readable(&Path::new("captures").join(capture));
+        let file = tshark().readable_copy(&Path::new("captures").join(capture));
         let filter = format!("kraft or {}", ASKED_FOR.join(" or "));
-        let trees = pdml::pdus(&tshark().run(&[&["-r", &file, "-Y", &filter][..], &pdml::OURS].concat()));
+        let trees = pdml::pdus(&tshark().run(&[&["-r", &file, "-Y", &filter][..], &pdml::KRAFT_ONLY].concat()));
         compare(capture, messages(capture), &trees, &LATER);
     }
 }

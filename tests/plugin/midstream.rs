@@ -90,7 +90,7 @@ fn a_real_producer_is_found_on_another_port() {
 #[test]
 fn a_request_is_found_inside_a_segment() {
     let mut writer = CaptureWriter::new();
-    let mut connection = Connection::midway(CLIENT, KAFKA);
+    let mut connection = Connection::midstream(CLIENT, KAFKA);
     send(&mut writer, &mut connection, Client, &burst()[FULL..]);
     answer_burst(&mut writer, &mut connection);
     let file = tshark().write("inside.pcap", &writer.finish());
@@ -127,7 +127,7 @@ fn a_connection_that_begins_with_another_protocol_is_not_searched() {
 #[test]
 fn the_rest_of_a_response_is_not_called_a_wrong_size() {
     let mut writer = CaptureWriter::new();
-    let mut connection = Connection::midway(CLIENT, ODD);
+    let mut connection = Connection::midstream(CLIENT, ODD);
     send(&mut writer, &mut connection, Client, &request(VERSION, 2, "shop", 100));
     send(&mut writer, &mut connection, Server, &[0xff; 40]);
     send(&mut writer, &mut connection, Server, &response(VERSION, 2, 1));
@@ -139,7 +139,7 @@ fn the_rest_of_a_response_is_not_called_a_wrong_size() {
 #[test]
 fn each_cut_message_counts_once_and_is_paired() {
     let mut writer = CaptureWriter::new();
-    let mut connection = Connection::midway(CLIENT, ODD);
+    let mut connection = Connection::midstream(CLIENT, ODD);
     for id in 1..=3 {
         send(
             &mut writer,

@@ -1,8 +1,8 @@
 //! Tests that no text from the wire can control a terminal, forge a line or reverse one.
 
 use crate::support::batches;
-use crate::support::one_name::capture;
 use crate::support::tshark::{statistics, tshark};
+use crate::support::uniform_names::capture;
 
 /// A name with control characters, and one with others only. A user cannot have the first one.
 const NAMES: [&str; 2] = [
@@ -39,7 +39,7 @@ fn filters_get_names_as_they_are() {
     ] {
         let text = tshark().run(&["-r", &file, "-Y", field, "-T", "fields", "-e", field]);
         let mut values = text.lines().flat_map(|line| line.split(','));
-        let other = values.find(|value| ![NAMES[1], batches::METADATA].contains(value));
+        let other = values.find(|value| ![NAMES[1], batches::METADATA_TOPIC].contains(value));
         assert!(!text.is_empty() && other.is_none(), "{field}: {other:?}");
     }
 }

@@ -6,7 +6,7 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{ProduceRequest, RequestHeader};
 use kafka_protocol::protocol::{Encodable, StrBytes};
 
-use crate::support::batches::{batch, keyed};
+use crate::support::batches::{batch, keyed_record};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::tshark::tshark;
 
@@ -40,12 +40,12 @@ fn values(file: &str, filter: &str, field: &str, more: &[&str]) -> Vec<String> {
 /// The same for what was written to a topic of [`FORMATS`].
 fn written(topic: &str, field: &str, more: &[&str]) -> Vec<String> {
     let filter = format!("kraft.api_key == 0 and kraft.topic.name == \"{topic}\"");
-    values(&tshark().readable(Path::new(FORMATS)), &filter, field, more)
+    values(&tshark().readable_copy(Path::new(FORMATS)), &filter, field, more)
 }
 
 /// A capture in which one record is written to each of some topics.
 fn produced(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]) -> String {
-    let records = batch(0, 0, &[keyed(key, value)]);
+    let records = batch(0, 0, &[keyed_record(key, value)]);
     let partition = PartitionProduceData::default().with_records(Some(records.into()));
     let header = RequestHeader::default().with_request_api_version(7);
     let mut writer = CaptureWriter::new();
@@ -70,7 +70,7 @@ fn produced(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]) -> St
 
 #[test]
 fn values_of_real_serializers_have_their_schema_ids() {
-    let file = tshark().readable(Path::new(FORMATS));
+    let file = tshark().readable_copy(Path::new(FORMATS));
     let ids = values(
         &file,
         "kraft.record.value.schema_id",
@@ -86,7 +86,7 @@ fn values_of_real_serializers_have_their_schema_ids() {
 
 #[test]
 fn internal_topics_have_no_schema_ids() {
-    let file = tshark().readable(Path::new(INTERNAL));
+    let file = tshark().readable_copy(Path::new(INTERNAL));
     let any = "kraft.record.key.schema_id or kraft.record.value.schema_id";
     assert!(values(&file, "kraft", "kraft.record.key", &[]).len() > 50);
     assert_eq!(tshark().run(&["-r", &file, "-Y", any]), "");

@@ -11,12 +11,12 @@ use kraft::internals::report::rows::{Cell, TableSection};
 use kraft::internals::report::{Report, diagnosis_table};
 use serde_json::{Value, json};
 
-use crate::support::batches::counted;
+use crate::support::batches::batch_with_payload;
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{PerCapture, all_captures, in_parallel, name};
-use crate::support::floods::sized;
-use crate::support::printed::json_of;
+use crate::support::floods::with_size_prefix;
 use crate::support::tshark::tshark;
+use crate::support::tshark_output::json_of;
 
 const PAGE: &str = include_str!("../../docs/report.md");
 
@@ -152,7 +152,7 @@ fn assert_each_finds_a_frame(capture: &Path, filters: &[String]) {
     if filters.is_empty() {
         return;
     }
-    let file = tshark().readable(capture);
+    let file = tshark().readable_copy(capture);
     let options = filters.iter().map(|filter| format!("-zio,phs,{filter}"));
     let options: Vec<String> = options.collect();
     let arguments: Vec<&str> = ["-q", "-r", &file]
@@ -218,7 +218,7 @@ fn a_report_that_is_read_back_gives_the_same_json() {
 
 #[test]
 fn a_filter_chooses_what_the_report_is_about() {
-    let file = tshark().readable(Path::new("captures/ok/problem-old-broker.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/ok/problem-old-broker.pcap"));
     let verdicts = [
         "kraft.broker_id == 2",
         "kraft.broker_id == 1 and kraft.api_key == 63",
@@ -285,17 +285,17 @@ fn assert_total(arguments: &[&str], (table, key): (&str, &str), total: u64) {
 /// A Produce request with a batch that says that it has so many records.
 fn produce(records: i32) -> Vec<u8> {
     const VERSION: u8 = 7;
-    let partition = PartitionProduceData::default().with_records(Some(counted(0, 0, records, &[]).into()));
+    let partition = PartitionProduceData::default().with_records(Some(batch_with_payload(0, 0, records, &[]).into()));
     let topic = TopicProduceData::default().with_name(TopicName(StrBytes::from_static_str("orders")));
     let request = ProduceRequest::default().with_topic_data(vec![topic.with_partition_data(vec![partition])]);
     let mut bytes = vec![0, 0, 0, VERSION, 0, 0, 0, 1, 0, 1, b'k'];
     request.encode(&mut bytes, VERSION.into()).expect("a message");
-    sized(bytes)
+    with_size_prefix(bytes)
 }
 
 fn report(capture: &Path) -> &'static Value {
     static REPORTS: PerCapture<Value> = PerCapture::new();
-    REPORTS.of(capture, || serde_json::from_str(json_of(capture)).expect("it is JSON"))
+    REPORTS.get_or_init(capture, || serde_json::from_str(json_of(capture)).expect("it is JSON"))
 }
 
 /// The report of a bundled capture, from tshark's JSON.

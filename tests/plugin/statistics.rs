@@ -18,8 +18,8 @@ use kraft::internals::schema::values::ValueNames;
 
 use crate::support::corpus::{all_captures, captures, in_parallel, name};
 use crate::support::pdml::Item;
-use crate::support::printed::{printed, totals};
 use crate::support::tshark::tshark;
+use crate::support::tshark_output::{totals, two_pass_output};
 
 /// Rules about what stands in records, which are read only where somebody looks: they are not counted.
 const OF_RECORDS: [&str; 8] = [
@@ -131,7 +131,7 @@ fn a_filter_does_not_hide_that_a_request_was_answered() {
 #[test]
 fn trees_and_tables_with_filters_of_their_own_do_not_disturb_each_other() {
     let recording = capture("problem-old-broker.pcap");
-    let file = tshark().readable(&recording);
+    let file = tshark().readable_copy(&recording);
     let arguments = [
         "-q",
         "-z",
@@ -159,7 +159,7 @@ fn trees_and_tables_with_filters_of_their_own_do_not_disturb_each_other() {
 
 #[test]
 fn the_protocol_hierarchy_includes_the_plugin() {
-    let file = tshark().readable(&capture("v4-kafka-3.9.pcap"));
+    let file = tshark().readable_copy(&capture("v4-kafka-3.9.pcap"));
     let of_frames = tshark().run(&["-r", &file, "-Y", "kraft", "-T", "fields", "-e", "frame.number"]);
     let frames = of_frames.lines().count();
     for passes in [&[][..], &["-2"]] {
@@ -185,7 +185,7 @@ fn statistics_include_messages_whose_tree_fails() {
         "-o",
         "gui.max_tree_items:200",
         "-r",
-        &tshark().readable(&recording),
+        &tshark().readable_copy(&recording),
         "-V",
     ]);
     assert!(
@@ -216,7 +216,7 @@ fn capture(wanted: &str) -> PathBuf {
 
 /// What tshark prints of a capture: the tree of those frames that pass the filter, and the table of all response times.
 fn statistics(capture: &Path, options: &[&str], filter: &str) -> String {
-    let file = tshark().readable(capture);
+    let file = tshark().readable_copy(capture);
     let tree = if filter.is_empty() {
         "kraft,tree".to_owned()
     } else {
@@ -396,7 +396,7 @@ static ERROR_FILTERS: LazyLock<HashSet<&str>> = LazyLock::new(|| {
 
 /// All PDUs of a capture; requests know their answers.
 fn shown(capture: &Path) -> Vec<Pdu> {
-    let frames = printed(capture).pdus.iter();
+    let frames = two_pass_output(capture).pdus.iter();
     let pdus = frames.flat_map(|(&frame, pdus)| pdus.iter().map(move |items| Pdu { frame, items }));
     // What is said of connections stands in frames without messages. Only an answer in another protocol is a PDU.
     let rules = EVENT_RULES

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use super::report::read;
 use crate::support::corpus::{all_captures, captures, in_parallel, name, sample};
-use crate::support::printed::{printed, table, totals, with_totals};
 use crate::support::tshark::tshark;
+use crate::support::tshark_output::{table, totals, two_pass_output, with_totals};
 
 /// Recordings that are tested with filters.
 const FILTERED: [&str; 2] = ["problem-duplicate-id.pcap", "failover-kafka-4.4.pcap"];
@@ -33,7 +33,7 @@ fn two_passes_without_protocol_trees_print_the_same_totals_as_one() {
 #[test]
 fn tables_are_the_same_in_one_pass_and_two() {
     in_parallel(&all_captures(), |capture| {
-        let [one, two] = [totals(capture), &printed(capture).totals];
+        let [one, two] = [totals(capture), &two_pass_output(capture).totals];
         assert_eq!(one.statistics, two.statistics, "{}", name(capture));
         // In a tree, findings are in the order of their bytes.
         let [one, two] = [one, two].map(|totals| totals.findings.lines().collect::<BTreeSet<_>>());
@@ -66,7 +66,7 @@ fn a_filter_chooses_which_repetitions_are_counted() {
         ("frame.number>200", (202, 343, 900)),
     ] {
         for passes in [&[][..], &["-2"]] {
-            let file = tshark().readable(&recording);
+            let file = tshark().readable_copy(&recording);
             let json = option("json", filter);
             let report = read(&[passes, &["-r", &file, "-z", &json]].concat());
             let is_it = |text: &str| text.contains("Node 2 is connected to a broker");
@@ -92,7 +92,7 @@ fn a_filter_chooses_which_repetitions_are_counted() {
 fn the_brokers_table_agrees_with_the_protocol_tree() {
     let told = in_parallel(&all_captures(), |capture| {
         let mut shown: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
-        for pdus in printed(capture).pdus.values() {
+        for pdus in two_pass_output(capture).pdus.values() {
             for items in pdus {
                 let value = |filter| items.iter().find(|item| item.filter == filter).map(|item| &*item.show);
                 let asks = value("kraft.response_to").is_none();
@@ -175,7 +175,7 @@ fn every_filter_of_a_row_finds_something() {
         assert!(filters.len() > 4, "{filters:?}");
         for filter in filters {
             assert!(!filter.is_empty(), "{}: a row has no filter", name(&recording));
-            let found = tshark().run(&["-r", &tshark().readable(&recording), "-Y", &filter]);
+            let found = tshark().run(&["-r", &tshark().readable_copy(&recording), "-Y", &filter]);
             assert!(!found.is_empty(), "{}: {filter}", name(&recording));
         }
     }
@@ -183,7 +183,7 @@ fn every_filter_of_a_row_finds_something() {
 
 #[test]
 fn a_table_that_is_asked_for_twice_counts_once() {
-    let file = tshark().readable(&capture("problem-old-broker.pcap"));
+    let file = tshark().readable_copy(&capture("problem-old-broker.pcap"));
     let once = tshark().run(&["-q", "-z", "kraft,brokers", "-r", &file]);
     let twice = tshark().run(&["-q", "-z", "kraft,brokers", "-z", "kraft,brokers", "-r", &file]);
     assert_eq!(twice, once.repeat(2));
@@ -222,7 +222,7 @@ fn tables(capture: &Path, options: &[&str], filter: &str) -> [Vec<String>; 2] {
 
 /// The tables, the story and the events.
 fn text_of_tables(capture: &Path, options: &[&str], filter: &str) -> String {
-    let file = tshark().readable(capture);
+    let file = tshark().readable_copy(capture);
     let asked = TABLES.map(|table| option(table, filter));
     let asked: Vec<&str> = asked.iter().flat_map(|asked| ["-z", asked]).collect();
     tshark().run(&[options, &["-q", "-r", &file], &asked].concat())

@@ -12,8 +12,8 @@ use kraft::internals::report::{Report, Verdict};
 
 use super::report::read_back;
 use crate::support::corpus::{all_captures, in_parallel, name};
-use crate::support::printed::{table, totals};
 use crate::support::tshark::tshark;
+use crate::support::tshark_output::{table, totals};
 
 const SCREEN: Style = Style {
     width: Some(80),
@@ -221,7 +221,7 @@ fn control_characters_in_json_do_not_reach_the_terminal() {
 #[test]
 fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
     let report = read_back(Path::new(OLD_BROKER));
-    let file = tshark().readable(Path::new(OLD_BROKER));
+    let file = tshark().readable_copy(Path::new(OLD_BROKER));
     let on_terminal = |size: &str, variables: &[&str]| {
         let script = format!("script -qec \"stty {size}; $* 2>/dev/null\" /dev/null");
         let under = [

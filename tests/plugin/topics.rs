@@ -8,7 +8,7 @@ use crate::support::tshark::tshark;
 const CODECS: &str = "captures/ok/codecs-kafka-4.4.pcap";
 
 fn fields(arguments: &[&str]) -> Vec<String> {
-    let capture = tshark().readable(Path::new(CODECS));
+    let capture = tshark().readable_copy(Path::new(CODECS));
     let all = [
         &[
             "-r",
@@ -60,7 +60,7 @@ fn lua_dissectors_can_decode_keys_and_values() {
         DissectorTable.get("kraft.topic.key"):add("codec-lz4", told)
     "#;
     let script = tshark().write("topics.lua", script.as_bytes());
-    let capture = tshark().readable(Path::new(CODECS));
+    let capture = tshark().readable_copy(Path::new(CODECS));
     let arguments = [
         "-X",
         &format!("lua_script:{script}"),
@@ -87,7 +87,7 @@ fn lua_dissectors_can_decode_keys_and_values() {
 
 #[test]
 fn the_info_column_names_topics_whose_messages_have_only_ids() {
-    let capture = tshark().readable(Path::new(CODECS));
+    let capture = tshark().readable_copy(Path::new(CODECS));
     let shown = tshark().run(&[
         "-r",
         &capture,
@@ -107,7 +107,7 @@ fn the_info_column_names_topics_whose_messages_have_only_ids() {
 
 #[test]
 fn text_is_shown_as_text_and_stays_bytes_for_filters() {
-    let capture = tshark().readable(Path::new(CODECS));
+    let capture = tshark().readable_copy(Path::new(CODECS));
     let shown = tshark().run(&["-r", &capture, "-O", "kraft", "-Y", "kraft.record.key == \"order-1\""]);
     assert!(shown.contains("Record Header: trace = trace-1\n"), "{shown}");
     assert!(
@@ -118,7 +118,7 @@ fn text_is_shown_as_text_and_stays_bytes_for_filters() {
 
 #[test]
 fn batches_and_records_of_the_metadata_log_say_what_they_are() {
-    let capture = tshark().readable(Path::new("captures/ok/log-kafka-4.4.pcap"));
+    let capture = tshark().readable_copy(Path::new("captures/ok/log-kafka-4.4.pcap"));
     let shown = tshark().run(&["-r", &capture, "-O", "kraft", "-Y", "kraft.record_batch"]);
     for label in [
         "Fetch v18 Response, __cluster_metadata-0 from 9: 5 records (Topic, Config, 3 Partition)\n",

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::capture_writer::{CaptureWriter, Connection, End, on_other_ports};
+use crate::support::capture_writer::{CaptureWriter, Connection, End, with_ports_mapped};
 use crate::support::corpus::{captures, in_parallel, name, sample};
 use crate::support::protocols::PROTOCOLS;
 use crate::support::random::Random;
@@ -22,7 +22,7 @@ fn disabled_is_like_not_installed() {
     assert!(ports.contains(&KAFKA) && ports.contains(&44_818), "{ports:?}");
     let capture = case("produce-ids-65536.pcap");
     for port in ports {
-        let renamed = on_other_ports(&capture, |old| if old == KAFKA { port } else { old });
+        let renamed = with_ports_mapped(&capture, |old| if old == KAFKA { port } else { old });
         let file = format!("off-{port}.pcap");
         let without = rows(&absent, &file, &renamed, &[]);
         assert_eq!(
@@ -52,7 +52,7 @@ fn gated_ports() -> Vec<u16> {
 #[test]
 fn responses_that_look_like_requests_do_not_open_connections() {
     let capture = case("produce-ids-65536.pcap");
-    let of = |port: u16| on_other_ports(&capture, |old| if old == KAFKA { port } else { old });
+    let of = |port: u16| with_ports_mapped(&capture, |old| if old == KAFKA { port } else { old });
     for midway in [without_handshake(&of(40_000)), without_handshake(&of(44_818))] {
         let rows = rows(tshark(), "produce-midway.pcap", &midway, &[]);
         // Its Produce requests open it, so their responses stay responses.
@@ -72,7 +72,7 @@ fn responses_are_not_taken_for_requests_on_the_default_ports() {
     // Of a Produce response, ids from 65536 on read as a Fetch, the topic as the client id.
     let response = [&[0, 0, 0, 50, 0, 1, 0, 7][..], &topics, &[0; 24]].concat();
     for port in [CONTROLLER, KAFKA] {
-        for mut connection in [writer.open(40_001, port), Connection::midway(40_002, port)] {
+        for mut connection in [writer.open(40_001, port), Connection::midstream(40_002, port)] {
             writer.send(&mut connection, End::Server, &response);
         }
     }
@@ -195,7 +195,7 @@ fn http_on_the_port_of_controllers_stays_http() {
 #[test]
 fn http_on_port_9092_is_shown_as_on_a_port_of_nobody() {
     let protocols = |port: u16, passes: &[&str]| {
-        let renamed = on_other_ports(
+        let renamed = with_ports_mapped(
             &case("http-on-9093.pcap"),
             |old| if old == CONTROLLER { port } else { old },
         );
@@ -256,7 +256,7 @@ fn port_9092_needs_neither_a_handshake_nor_the_heuristic() {
 fn tls_on_port_9092_is_decrypted_as_on_any_other_port() {
     let capture = fs::read("captures/ok/tls13-kafka-4.4.pcapng").expect("the capture is there");
     let protocols = |port: u16, passes: &[&str]| {
-        let renamed = on_other_ports(&capture, |old| if old == CONTROLLER { port } else { old });
+        let renamed = with_ports_mapped(&capture, |old| if old == CONTROLLER { port } else { old });
         let rows = rows(tshark(), &format!("tls-{port}.pcapng"), &renamed, passes);
         rows.into_iter().map(|[_, protocol, ..]| protocol).collect::<Vec<_>>()
     };
@@ -274,7 +274,7 @@ fn tls_on_port_9092_is_decrypted_as_on_any_other_port() {
 fn a_broker_port_that_is_used_as_controller_port_is_reported() {
     const BROKER: u16 = 19_092;
     let capture = fs::read("captures/ok/problem-broker-port.pcap").expect("the capture is there");
-    let renamed = on_other_ports(&capture, |old| if old == BROKER { KAFKA } else { old });
+    let renamed = with_ports_mapped(&capture, |old| if old == BROKER { KAFKA } else { old });
     for passes in [&[][..], &["-2"]] {
         let rows = rows(tshark(), "raft-client-on-9092.pcap", &renamed, passes);
         let told = rows.iter().filter(|row| {
@@ -415,7 +415,7 @@ fn the_second_pass_shows_what_the_first_did() {
         let capture = fs::read(path).expect("a capture");
         // By the port, and by the heuristic.
         for port in [CONTROLLER, 19_093] {
-            let renamed = || on_other_ports(&capture, |old| if old == CONTROLLER { port } else { old });
+            let renamed = || with_ports_mapped(&capture, |old| if old == CONTROLLER { port } else { old });
             let capture = if port == CONTROLLER { capture.clone() } else { renamed() };
             let file = format!("passes-{port}-{}", name(path));
             let [one, two] = [&[][..], &["-2"]].map(|passes| rows(tshark(), &file, &capture, passes));

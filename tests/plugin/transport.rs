@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use kraft::internals::rules::EVENT_RULES;
 use kraft::internals::rules::network::protocol::FOREIGN;
 
-use crate::support::capture_writer::{CaptureWriter, End, on_other_ports};
-use crate::support::conversation::conversation;
+use crate::support::capture_writer::{CaptureWriter, End, with_ports_mapped};
 use crate::support::corpus::{captures, in_parallel, name, sample};
+use crate::support::dissection::dissect_capture;
+use crate::support::expert_items::connection_expert_items;
 use crate::support::frames::{frames, pcap};
-use crate::support::told::of_connections;
 use crate::support::tshark::tshark;
 
 /// A filter for all that is said of connections in frames without messages.
@@ -63,12 +63,12 @@ fn findings_about_connections_are_the_same_in_wireshark() {
         .collect();
     let in_all_forms = sample(captures.clone(), 3);
     let rules = in_parallel(&captures, |path| {
-        let analysis = conversation(path).analysis;
-        let told = of_connections(&analysis);
+        let analysis = dissect_capture(path).analysis;
+        let told = connection_expert_items(&analysis);
         if told.is_empty() {
             return Vec::new();
         }
-        let file = tshark().readable(path);
+        let file = tshark().readable_copy(path);
         let shown = said(&file, &["-2"]);
         assert_eq!(shown.len(), told.len(), "{file}: {shown:?}");
         for (row, (frame, told)) in shown.iter().zip(&told) {
@@ -77,7 +77,7 @@ fn findings_about_connections_are_the_same_in_wireshark() {
             assert!(row[2].ends_with(&told.text), "{file}: {row:?}: {}", told.text);
             assert_eq!(
                 row[3],
-                told.times.map_or(String::new(), |times| times.to_string()),
+                told.occurrences.map_or(String::new(), |times| times.to_string()),
                 "{file}: {row:?}"
             );
         }
@@ -100,7 +100,7 @@ fn findings_about_connections_are_the_same_in_wireshark() {
 
 #[test]
 fn findings_about_connections_are_expert_information() {
-    let file = tshark().readable(Path::new("captures/ok/problem-dead-port.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/ok/problem-dead-port.pcap"));
     let list = tshark().run(&["-2", "-q", "-r", &file, "-z", "expert,warn,kraft"]);
     let is_listed = |line: &str| line.contains("KRaft  127.0.0.1:9099 refuses all connections");
     assert!(list.lines().any(is_listed), "{list}");
@@ -108,7 +108,7 @@ fn findings_about_connections_are_expert_information() {
 
 #[test]
 fn disabled_findings_about_connections_disappear() {
-    let file = tshark().readable(Path::new("captures/ok/problem-controller-down.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/ok/problem-controller-down.pcap"));
     assert!(!said(&file, &[]).is_empty());
     assert!(said(&file, &["--disable-protocol", "kraft"]).is_empty());
 }
@@ -127,7 +127,7 @@ fn a_port_that_was_given_back_has_no_findings() {
 
 #[test]
 fn tls_on_a_plaintext_listener_is_reported() {
-    let file = tshark().readable(Path::new("captures/cases/tls-against-plaintext.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/cases/tls-against-plaintext.pcap"));
     let said = said(&file, &["-2"]);
     let [first] = &said[..] else { panic!("{said:?}") };
     let text = "10.1.0.1:9093 closed a TLS connection without a response. Is the listener plaintext?";
@@ -138,7 +138,7 @@ fn tls_on_a_plaintext_listener_is_reported() {
 fn tls_to_a_plaintext_broker_is_only_reported_on_ports_of_kafka() {
     let capture = fs::read("captures/ok/clients-tls-to-plaintext.pcap").expect("a capture");
     let findings = |port| {
-        let moved = on_other_ports(&capture, |old| if old == 9192 { port } else { old });
+        let moved = with_ports_mapped(&capture, |old| if old == 9192 { port } else { old });
         said(&tshark().write(&format!("tls-to-{port}.pcap"), &moved), &[]).len()
     };
     assert_eq!([9092, 31492].map(findings), [1, 0]);
@@ -146,7 +146,7 @@ fn tls_to_a_plaintext_broker_is_only_reported_on_ports_of_kafka() {
 
 #[test]
 fn a_listener_that_requires_sasl_closes_plain_connections() {
-    let file = tshark().readable(Path::new("captures/cases/no-sasl-on-sasl-listener.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/cases/no-sasl-on-sasl-listener.pcap"));
     let said: Vec<String> = said(&file, &["-2"]).into_iter().map(|row| row[2].clone()).collect();
     // The last request is a Metadata request, which a controller refuses with or without a login.
     let [first] = &said[..] else { panic!("{said:?}") };
@@ -218,7 +218,7 @@ fn sized(message: &[u8]) -> Vec<u8> {
 #[test]
 fn unanswered_registrations_say_why() {
     let texts = |file: &str, passes: &[&str]| {
-        let file = tshark().readable(&Path::new("captures/cases").join(file));
+        let file = tshark().readable_copy(&Path::new("captures/cases").join(file));
         let fields = [
             "-r",
             &file,
@@ -253,7 +253,7 @@ fn unanswered_registrations_say_why() {
 
 #[test]
 fn where_reassembly_is_off_nothing_is_malformed() {
-    let file = tshark().readable(Path::new("captures/cases/tcp-reassembly-off.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/cases/tcp-reassembly-off.pcap"));
     for preference in ["kraft.desegment:FALSE", "tcp.desegment_tcp_streams:FALSE"] {
         for passes in [&[][..], &["-2"]] {
             let shown = tshark().run(&[passes, &["-r", &file, "-o", preference, "-V"]].concat());
@@ -269,7 +269,7 @@ fn where_reassembly_is_off_nothing_is_malformed() {
 
 #[test]
 fn requests_are_not_called_unanswered_if_the_server_was_not_captured() {
-    let file = tshark().readable(Path::new("captures/cases/only-requests.pcap"));
+    let file = tshark().readable_copy(Path::new("captures/cases/only-requests.pcap"));
     for passes in [&[][..], &["-2"]] {
         let tree = tshark().run(&[passes, &["-q", "-r", &file, "-z", "kraft,tree"]].concat());
         let row = |name: &str| {
@@ -295,7 +295,7 @@ fn requests_are_not_called_unanswered_if_the_server_was_not_captured() {
 fn every_server_that_uses_kafka_is_watched() {
     const BROKER: u16 = 9292;
     let capture = fs::read("captures/cases/no-sasl-on-sasl-listener.pcap").expect("the capture is there");
-    let renamed = on_other_ports(&capture, |port| if port == 9093 { BROKER } else { port });
+    let renamed = with_ports_mapped(&capture, |port| if port == 9093 { BROKER } else { port });
     let texts = |name, capture: &[u8]| {
         let file = tshark().write(name, capture);
         said(&file, &["-2"])

@@ -17,11 +17,11 @@ use kraft::internals::net::pdus::NamedBroker;
 use kraft::internals::schema::values::ValueNames;
 use kraft::internals::schema::{self, Direction, FieldSpec, FieldStyle, FieldType, FilterType};
 
-use crate::support::conversation::{BEGINS_WRONG, Conversation, Dissected, conversation};
 use crate::support::corpus::{captures, in_parallel, name, sample};
+use crate::support::dissection::{BAD_SIZE_PREFIX_CAPTURE, DissectedCapture, DissectedPdu, dissect_capture};
 use crate::support::pdml::{self, Item, Pdus};
-use crate::support::printed::printed;
-use crate::support::tshark::{texts, tshark};
+use crate::support::tshark::{stdout_and_stderr, tshark};
+use crate::support::tshark_output::two_pass_output;
 
 /// Segments that arrive out of order are put in order by the offline reader, and by tshark only when it is told to; with
 /// holes and cut packets it then loses what it finds by default.
@@ -36,19 +36,19 @@ const DECODE_AS: [&str; 2] = ["-d", "tcp.port==9093,kraft"];
 /// The options with which tshark finds the same PDUs as the offline reader.
 fn options(capture: &Path) -> &'static [&'static str] {
     match name(capture) {
-        BEGINS_WRONG => &DECODE_AS,
+        BAD_SIZE_PREFIX_CAPTURE => &DECODE_AS,
         name if OUT_OF_ORDER.contains(&name) => &IN_ORDER,
         _ => &[],
     }
 }
 
 fn shown(capture: &Path, options: &[&str]) -> Pdus {
-    pdml::pdus(&tshark().run(&[options, &["-r", &tshark().readable(capture)], &pdml::OURS].concat()))
+    pdml::pdus(&tshark().run(&[options, &["-r", &tshark().readable_copy(capture)], &pdml::KRAFT_ONLY].concat()))
 }
 
 pub fn in_two_passes(capture: &Path) -> Cow<'static, Pdus> {
     match options(capture) {
-        [] => Cow::Borrowed(&printed(capture).pdus),
+        [] => Cow::Borrowed(&two_pass_output(capture).pdus),
         options => Cow::Owned(shown(capture, &[&["-2"], options].concat())),
     }
 }
@@ -70,10 +70,13 @@ fn the_protocol_tree_agrees_with_the_tape() {
     let wrong = in_parallel(&read_alike(), |capture| {
         let tree = in_two_passes(capture);
         let mut expected = Pdus::new();
-        let Conversation { talk, analysis } = conversation(capture);
-        for said in &talk {
+        let DissectedCapture {
+            pdus: scenario,
+            analysis,
+        } = dissect_capture(capture);
+        for said in &scenario {
             expected
-                .entry(said.read.frame)
+                .entry(said.captured.frame)
                 .or_default()
                 .push(Drawing::items(said, &analysis));
         }
@@ -120,13 +123,13 @@ fn one_pass_shows_the_same_trees_as_two() {
 
 #[test]
 fn a_tshark_that_fails_is_noticed() {
-    let file = tshark().readable(Path::new("captures/ok/errors-v4.pcap"));
-    let output = tshark().attempt(&["-r", &file, "-Y", "kraft.no_such_field"]);
+    let file = tshark().readable_copy(Path::new("captures/ok/errors-v4.pcap"));
+    let output = tshark().try_run(&["-r", &file, "-Y", "kraft.no_such_field"]);
     assert!(
         String::from_utf8_lossy(&output.stderr).contains("kraft.no_such_field"),
         "{output:?}"
     );
-    assert!(catch_unwind(|| texts(output, &[])).is_err());
+    assert!(catch_unwind(|| stdout_and_stderr(output, &[])).is_err());
 }
 
 #[test]
@@ -136,7 +139,7 @@ fn the_info_column_describes_the_message() {
         .find(|path| name(path) == "errors-v4.pcap")
         .expect("a bundled capture");
     let columns = ["-T", "fields", "-e", "_ws.col.Protocol", "-e", "_ws.col.Info"];
-    let file = tshark().readable(&capture);
+    let file = tshark().readable_copy(&capture);
     let text = tshark().run(&[&["-r", &file, "-Y", "kraft.api_key == 62"], &columns[..]].concat());
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(
@@ -162,7 +165,7 @@ fn a_column_with_details_shows_both_forms_of_an_id() {
         .into_iter()
         .find(|path| name(path) == "v4-kafka-3.9.pcap")
         .expect("a bundled capture");
-    let file = tshark().readable(&capture);
+    let file = tshark().readable_copy(&capture);
     let column = "gui.column.format:\"Process\",\"%Cus:kraft.incarnation_id:0:D\"";
     let text = tshark().run(&["-r", &file, "-Y", "kraft.incarnation_id", "-o", column]);
     let first = text.lines().next().map(str::trim);
@@ -176,7 +179,7 @@ fn a_column_with_details_shows_both_forms_of_an_id() {
 
 /// What a PDU should be shown with.
 struct Drawing<'a> {
-    said: &'a Dissected,
+    said: &'a DissectedPdu,
     analysis: &'a Analysis,
     findings: &'a [Finding],
     /// For each open node, the bytes that offsets are in.
@@ -188,7 +191,7 @@ struct Drawing<'a> {
 
 impl<'a> Drawing<'a> {
     /// The items that a PDU should be shown with, generated ones and expert items included.
-    fn items(said: &'a Dissected, analysis: &'a Analysis) -> Vec<Item> {
+    fn items(said: &'a DissectedPdu, analysis: &'a Analysis) -> Vec<Item> {
         let findings = said
             .summary
             .id
@@ -198,7 +201,7 @@ impl<'a> Drawing<'a> {
             said,
             analysis,
             findings,
-            open: vec![&said.read.bytes],
+            open: vec![&said.captured.bytes],
             unpacked: None,
             items: Vec::new(),
         };
@@ -256,7 +259,7 @@ impl<'a> Drawing<'a> {
 
     fn add(&mut self, filter: &str, at: u32, len: u32, show: String) {
         self.items.push(Item {
-            unpacked: self.unpacked.is_some(),
+            is_decompressed: self.unpacked.is_some(),
             ..item(filter, at, len, show)
         });
     }
@@ -414,7 +417,7 @@ fn link(finding: &Finding, analysis: &Analysis) -> Option<Item> {
 }
 
 /// What is not in the bytes of the PDU.
-fn generated(said: &Dissected, analysis: &Analysis) -> Vec<Item> {
+fn generated(said: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
     let summary = &said.summary;
     let mut items = Vec::new();
     if let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) {
@@ -465,7 +468,7 @@ fn item(filter: &str, at: u32, len: u32, show: String) -> Item {
         at: if len == 0 { 0 } else { at },
         len,
         show,
-        unpacked: false,
+        is_decompressed: false,
     }
 }
 
@@ -523,7 +526,7 @@ fn is_subject(item: &Item) -> bool {
 fn agree(want: &Item, got: &Item) -> bool {
     let show = if want.show == ESCAPED { &got.show } else { &want.show };
     // Wireshark counts offsets in other bytes in its own way.
-    let at = if want.unpacked { got.at } else { want.at };
+    let at = if want.is_decompressed { got.at } else { want.at };
     (&want.filter, at, want.len, show) == (&got.filter, got.at, got.len, &got.show)
 }
 
@@ -533,7 +536,7 @@ fn expert_statistics_have_complete_texts() {
         .into_iter()
         .find(|path| name(path) == "problem-fast-restart.pcap")
         .expect("a capture");
-    let told = tshark().run(&["-q", "-z", "expert", "-r", &tshark().readable(&capture)]);
+    let told = tshark().run(&["-q", "-z", "expert", "-r", &tshark().readable_copy(&capture)]);
     assert!(
         told.contains("   4   Response              KRaft  Broker 1 has likely restarted: wait until"),
         "{told}"
@@ -547,7 +550,7 @@ fn a_broker_id_finds_both_directions() {
         .into_iter()
         .find(|path| name(path) == "v4-kafka-3.9.pcap")
         .expect("a bundled capture");
-    let file = tshark().readable(&capture);
+    let file = tshark().readable_copy(&capture);
     let count = |filter: &str| tshark().run(&["-r", &file, "-Y", filter]).lines().count();
     // What is fetched of the metadata log tells of brokers, too.
     let by_name = "kraft.broker_id == 2 and not kraft.record_batch";

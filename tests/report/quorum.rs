@@ -2,8 +2,8 @@
 
 use kraft::internals::state::quorum::QuorumRole;
 
-use crate::support::conversation::{Conversation, conversation};
 use crate::support::corpus::{captures, name};
+use crate::support::dissection::{DissectedCapture, dissect_capture};
 
 /// A node: its id, what it does, the end of its log, its lag.
 type Node = (i32, QuorumRole, Option<i64>, Option<i64>);
@@ -14,7 +14,7 @@ fn known(capture: &str) -> (Vec<(i32, i32)>, Vec<i32>, Vec<Node>) {
         .into_iter()
         .find(|path| name(path) == capture)
         .expect("the capture is there");
-    let Conversation { analysis, .. } = conversation(&path);
+    let DissectedCapture { analysis, .. } = dissect_capture(&path);
     let quorums = &analysis.state.quorums;
     let cluster = quorums.only_cluster().expect("there is one cluster");
     assert_eq!(

@@ -16,47 +16,51 @@ use kraft::internals::state::changes::Change;
 use crate::rules::group::reads;
 use crate::rules::messages::{accepted, alive, heartbeat, incarnation, refused, registration};
 use crate::rules::quorum::{fetch, fetched as fetched_log, vote, voted};
-use crate::support::batches::{METADATA, batch, fetched, record, register};
-use crate::support::talk::{HOST_1, HOST_2, Talk};
+use crate::support::batches::{METADATA_TOPIC, batch, fetch_response, record, register};
+use crate::support::scenario::{HOST_1, HOST_2, Scenario};
 
 /// A row of the first section, by column.
 type Row = BTreeMap<&'static str, String>;
 
 /// The rows of a table for which `passes` chooses the messages, by their frames.
-fn rows(talk: &Talk, name: &str, passes: impl Fn(u32) -> bool) -> Vec<Row> {
-    rows_of_section(talk, name, if name == "report" { 4 } else { 0 }, passes)
+fn rows(scenario: &Scenario, name: &str, passes: impl Fn(u32) -> bool) -> Vec<Row> {
+    rows_of_section(scenario, name, if name == "report" { 4 } else { 0 }, passes)
 }
 
 /// The report of all messages, without tables.
-pub fn report(talk: &Talk) -> Report {
-    listener(talk, REPORT_TAP, |_| true).report(&talk.analysis)
+pub fn report(scenario: &Scenario) -> Report {
+    listener(scenario, REPORT_TAP, |_| true).report(&scenario.analysis)
 }
 
 /// A cell in the first row of a table.
-pub fn first_cell(talk: &Talk, table: &str, column: &str) -> String {
-    rows(talk, table, |_| true)[0][column].clone()
+pub fn first_cell(scenario: &Scenario, table: &str, column: &str) -> String {
+    rows(scenario, table, |_| true)[0][column].clone()
 }
 
 /// The rules of what is wrong at the end.
-pub fn troubles(talk: &Talk) -> Vec<String> {
-    report(talk).problems.iter().map(|entry| entry.rule.clone()).collect()
+pub fn troubles(scenario: &Scenario) -> Vec<String> {
+    report(scenario)
+        .problems
+        .iter()
+        .map(|entry| entry.rule.clone())
+        .collect()
 }
 
 /// What happened.
-pub fn story(talk: &Talk) -> Vec<String> {
-    cells(&rows(talk, "report", |_| true), &["Description"])
+pub fn story(scenario: &Scenario) -> Vec<String> {
+    cells(&rows(scenario, "report", |_| true), &["Description"])
 }
 
 /// A listener that has counted the messages that `passes` chooses.
-fn listener(talk: &Talk, number: usize, passes: impl Fn(u32) -> bool) -> Tap {
+fn listener(scenario: &Scenario, number: usize, passes: impl Fn(u32) -> bool) -> Tap {
     let mut listeners = Taps::default();
-    for said in &talk.said {
-        let seen = talk.seen(said);
+    for said in &scenario.messages {
+        let seen = scenario.tapped(said);
         let frame = seen.frame_ref.frame;
         listeners.begin_packet();
-        listeners.add_pdu(seen, &talk.analysis);
+        listeners.add_pdu(seen, &scenario.analysis);
         if passes(frame) {
-            listeners.on_filter_match(number, frame, &talk.analysis);
+            listeners.on_filter_match(number, frame, &scenario.analysis);
         }
     }
     let mut listener = Tap::new(number);
@@ -66,12 +70,12 @@ fn listener(talk: &Talk, number: usize, passes: impl Fn(u32) -> bool) -> Tap {
     listener
 }
 
-fn rows_of_section(talk: &Talk, name: &str, section: usize, passes: impl Fn(u32) -> bool) -> Vec<Row> {
+fn rows_of_section(scenario: &Scenario, name: &str, section: usize, passes: impl Fn(u32) -> bool) -> Vec<Row> {
     let number = (0..=REPORT_TAP)
         .find(|number| Tap::new(*number).names().0 == name)
         .expect("there is such a table");
-    let section = listener(talk, number, passes)
-        .sections(&talk.analysis)
+    let section = listener(scenario, number, passes)
+        .sections(&scenario.analysis)
         .swap_remove(section);
     let shown = |cell: Cell| match cell {
         Cell::Unknown => String::new(),
@@ -105,17 +109,17 @@ fn cells(rows: &[Row], columns: &[&str]) -> Vec<String> {
 
 #[test]
 fn two_processes_with_one_id_have_a_row_each() {
-    let mut talk = Talk::new();
+    let mut scenario = Scenario::new();
     for (host, process, answer) in [
         (HOST_1, 1, accepted(7)),
         (HOST_2, 2, refused(101)),
         (HOST_2, 2, refused(101)),
     ] {
-        let line = talk.connect(host);
-        talk.ask(line, 4, &registration(1).with_incarnation_id(incarnation(process)));
-        talk.answer(line, &answer);
+        let line = scenario.connect(host);
+        scenario.request(line, 4, &registration(1).with_incarnation_id(incarnation(process)));
+        scenario.respond(line, &answer);
     }
-    let rows = rows(&talk, "brokers", |_| true);
+    let rows = rows(&scenario, "brokers", |_| true);
     assert_eq!(
         cells(&rows, &["Broker", "State", "Attempts"]),
         ["1 | fenced | 1", "1 | rejected | 2"]
@@ -125,13 +129,13 @@ fn two_processes_with_one_id_have_a_row_each() {
 #[test]
 fn a_refusal_takes_the_place_of_the_warning_that_foretold_it() {
     let about_directory = |error: i16| {
-        let mut talk = Talk::new();
-        let line = talk.connect(HOST_1);
+        let mut scenario = Scenario::new();
+        let line = scenario.connect(HOST_1);
         for _ in 0..3 {
-            talk.ask(line, 4, &registration(1).with_log_dirs(vec![uuid::Uuid::nil()]));
-            talk.answer(line, &refused(error));
+            scenario.request(line, 4, &registration(1).with_log_dirs(vec![uuid::Uuid::nil()]));
+            scenario.respond(line, &refused(error));
         }
-        let all = cells(&rows(&talk, "report", |_| true), &["Count", "Description"]);
+        let all = cells(&rows(&scenario, "report", |_| true), &["Count", "Description"]);
         all.into_iter()
             .filter(|sentence| sentence.contains("is reserved"))
             .collect::<Vec<_>>()
@@ -144,15 +148,15 @@ fn a_refusal_takes_the_place_of_the_warning_that_foretold_it() {
 
 #[test]
 fn a_refusal_does_not_hide_a_second_fault() {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    talk.ask(
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    scenario.request(
         line,
         4,
         &registration(1).with_log_dirs([0, 1].map(uuid::Uuid::from_u128).into()),
     );
-    talk.answer(line, &refused(119));
-    let told = story(&talk).concat();
+    scenario.respond(line, &refused(119));
+    let told = story(&scenario).concat();
     assert_eq!(
         ["AAA is reserved", "AAQ is reserved"].map(|fault| told.matches(fault).count()),
         [1, 1],
@@ -162,28 +166,28 @@ fn a_refusal_does_not_hide_a_second_fault() {
 
 #[test]
 fn a_new_refusal_does_not_bring_back_an_old_trouble() {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
     for answer in [refused(31), accepted(7), refused(119)] {
-        talk.pause(1000);
-        talk.ask(line, 4, &registration(1));
-        talk.answer(line, &answer);
+        scenario.pause(1000);
+        scenario.request(line, 4, &registration(1));
+        scenario.respond(line, &answer);
     }
-    assert_eq!(troubles(&talk), ["invalid_registration"]);
+    assert_eq!(troubles(&scenario), ["invalid_registration"]);
 }
 
 /// A broker tries to register with pauses of so many milliseconds, and gets these error codes, or no answer.
-fn attempts(pause: i64, answers: &[Option<i16>]) -> Talk {
-    let mut talk = Talk::new();
+fn attempts(pause: i64, answers: &[Option<i16>]) -> Scenario {
+    let mut scenario = Scenario::new();
     for answer in answers {
-        talk.pause(pause);
-        let line = talk.connect(HOST_1);
-        talk.ask(line, 4, &registration(1));
+        scenario.pause(pause);
+        let line = scenario.connect(HOST_1);
+        scenario.request(line, 4, &registration(1));
         answer
             .iter()
-            .for_each(|code| talk.answer(line, &accepted(7).with_error_code(*code)));
+            .for_each(|code| scenario.respond(line, &accepted(7).with_error_code(*code)));
     }
-    talk
+    scenario
 }
 
 #[test]
@@ -219,12 +223,12 @@ fn a_short_search_for_the_active_controller_is_no_trouble() {
 fn a_broker_that_stops_trying_may_have_been_accepted_elsewhere() {
     // Its own heartbeat proves it. That of another broker only shows that time has passed.
     for (broker, pause, is_trouble) in [(1, 100, false), (2, 100, true), (2, 10_000, false)] {
-        let mut talk = attempts(1000, &[Some(41), Some(41)]);
-        talk.pause(pause);
-        let line = talk.connect(HOST_1);
-        talk.ask(line, 1, &heartbeat(broker, 7));
+        let mut scenario = attempts(1000, &[Some(41), Some(41)]);
+        scenario.pause(pause);
+        let line = scenario.connect(HOST_1);
+        scenario.request(line, 1, &heartbeat(broker, 7));
         assert_eq!(
-            !troubles(&talk).is_empty(),
+            !troubles(&scenario).is_empty(),
             is_trouble,
             "broker {broker} after {pause} ms"
         );
@@ -233,47 +237,47 @@ fn a_broker_that_stops_trying_may_have_been_accepted_elsewhere() {
 
 #[test]
 fn brokers_of_two_clusters_have_a_trouble_each() {
-    let mut talk = Talk::new();
+    let mut scenario = Scenario::new();
     for (cluster, error) in [("blue", 31), ("green", 119)] {
-        let line = talk.connect(HOST_1);
-        talk.ask(
+        let line = scenario.connect(HOST_1);
+        scenario.request(
             line,
             4,
             &registration(1).with_cluster_id(StrBytes::from_static_str(cluster)),
         );
-        talk.answer(line, &refused(error));
+        scenario.respond(line, &refused(error));
     }
-    assert_eq!(troubles(&talk), ["not_authorized", "invalid_registration"]);
+    assert_eq!(troubles(&scenario), ["not_authorized", "invalid_registration"]);
 }
 
 #[test]
 fn the_cluster_is_only_named_if_there_are_several() {
-    let mut talk = Talk::new();
+    let mut scenario = Scenario::new();
     for (cluster, expected) in [("blue", &[""][..]), ("green", &["blue", "green"])] {
-        let line = talk.connect(HOST_1);
-        talk.ask(
+        let line = scenario.connect(HOST_1);
+        scenario.request(
             line,
             4,
             &registration(1).with_cluster_id(StrBytes::from_static_str(cluster)),
         );
-        assert_eq!(cells(&rows(&talk, "brokers", |_| true), &["Cluster"]), expected);
+        assert_eq!(cells(&rows(&scenario, "brokers", |_| true), &["Cluster"]), expected);
     }
 }
 
 #[test]
 fn two_nodes_with_one_id_have_a_row_each() {
     let read = |closes: bool| {
-        let mut talk = Talk::new();
-        let lines = [HOST_1, HOST_2].map(|host| talk.connect(host));
+        let mut scenario = Scenario::new();
+        let lines = [HOST_1, HOST_2].map(|host| scenario.connect(host));
         for place in [0, 0, 0, 1, 1] {
-            talk.ask(lines[place], 12, &fetch(9, 40));
-            talk.answer(lines[place], &fetched_log(0, (2, 7), 40, Vec::new()));
+            scenario.request(lines[place], 12, &fetch(9, 40));
+            scenario.respond(lines[place], &fetched_log(0, (2, 7), 40, Vec::new()));
             if closes && place == 0 {
-                talk.pause(500);
-                talk.close(lines[0], Side::A);
+                scenario.pause(500);
+                scenario.close(lines[0], Side::A);
             }
         }
-        cells(&rows(&talk, "quorum", |_| true), &["Node", "State"])
+        cells(&rows(&scenario, "quorum", |_| true), &["Node", "State"])
     };
     assert_eq!(read(false), ["9 | replica", "2 | leader", "9 | duplicate node.id"]);
     assert_eq!(read(true), ["9 | replica", "2 | leader"], "it was restarted");
@@ -281,13 +285,13 @@ fn two_nodes_with_one_id_have_a_row_each() {
 
 #[test]
 fn a_filter_does_not_change_the_state_of_a_broker() {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    talk.ask(line, 4, &registration(1));
-    talk.answer(line, &refused(101));
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    scenario.request(line, 4, &registration(1));
+    scenario.respond(line, &refused(101));
     for passes in [|_| true, |frame| frame == 1, |frame| frame == 2] {
         assert_eq!(
-            cells(&rows(&talk, "brokers", passes), &["Broker", "State"]),
+            cells(&rows(&scenario, "brokers", passes), &["Broker", "State"]),
             ["1 | rejected"]
         );
     }
@@ -295,15 +299,15 @@ fn a_filter_does_not_change_the_state_of_a_broker() {
 
 #[test]
 fn heartbeats_are_counted_and_the_longest_gap_is_measured() {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
     for pause in [0, 2000, 6000, 2000] {
-        talk.pause(pause);
-        talk.ask(line, 1, &heartbeat(1, 7));
-        talk.answer(line, &alive());
+        scenario.pause(pause);
+        scenario.request(line, 1, &heartbeat(1, 7));
+        scenario.respond(line, &alive());
     }
     let counted = |passes: fn(u32) -> bool| {
-        let rows = rows(&talk, "brokers", passes);
+        let rows = rows(&scenario, "brokers", passes);
         cells(&rows, &["Broker", "Heartbeats", "Longest gap", "Last seen"])
     };
     assert_eq!(counted(|_| true), ["1 | 4 | 6 | 10"]);
@@ -312,26 +316,26 @@ fn heartbeats_are_counted_and_the_longest_gap_is_measured() {
 
 #[test]
 fn a_response_counts_if_its_request_does() {
-    let mut talk = Talk::new();
+    let mut scenario = Scenario::new();
     for id in [1, 2] {
-        let line = talk.connect(HOST_1);
-        talk.ask(line, 4, &registration(id));
-        talk.answer(line, &accepted(7));
+        let line = scenario.connect(HOST_1);
+        scenario.request(line, 4, &registration(id));
+        scenario.respond(line, &accepted(7));
     }
-    let registered = |passes: fn(u32) -> bool| cells(&rows(&talk, "brokers", passes), &["Broker", "Registered"]);
+    let registered = |passes: fn(u32) -> bool| cells(&rows(&scenario, "brokers", passes), &["Broker", "Registered"]);
     assert_eq!(registered(|frame| frame == 1), ["1 | 0.000 s, frame 2, epoch 7"]);
     assert_eq!(registered(|frame| frame == 4), ["2 | 0.000 s, frame 4, epoch 7"]);
 }
 
 #[test]
 fn votes_are_counted_for_their_candidate() {
-    let mut talk = Talk::new();
+    let mut scenario = Scenario::new();
     for (pre_vote, granted) in [(true, true), (true, false), (false, true)] {
-        let line = talk.connect(HOST_1);
-        talk.ask(line, 2, &vote(1, 5, pre_vote));
-        talk.answer(line, &voted(granted, (-1, 5)));
+        let line = scenario.connect(HOST_1);
+        scenario.request(line, 2, &vote(1, 5, pre_vote));
+        scenario.respond(line, &voted(granted, (-1, 5)));
     }
-    let rows = rows(&talk, "quorum", |_| true);
+    let rows = rows(&scenario, "quorum", |_| true);
     let counts = cells(
         &rows,
         &["Node", "State", "Votes requested", "Votes granted", "Pre-votes"],
@@ -341,14 +345,14 @@ fn votes_are_counted_for_their_candidate() {
 
 #[test]
 fn the_attempts_of_a_process_are_told_once_with_their_number() {
-    let mut talk = Talk::new();
+    let mut scenario = Scenario::new();
     for (process, answer) in [(1, refused(101)), (1, refused(101)), (2, accepted(7))] {
-        let line = talk.connect(HOST_1);
-        talk.ask(line, 4, &registration(1).with_incarnation_id(incarnation(process)));
-        talk.answer(line, &answer);
+        let line = scenario.connect(HOST_1);
+        scenario.request(line, 4, &registration(1).with_incarnation_id(incarnation(process)));
+        scenario.respond(line, &answer);
     }
     let told = cells(
-        &rows(&talk, "report", |_| true),
+        &rows(&scenario, "report", |_| true),
         &["Frame", "Count", "Last frame", "Description"],
     );
     // Not the findings.
@@ -373,14 +377,14 @@ fn the_attempts_of_a_process_are_told_once_with_their_number() {
 
 #[test]
 fn a_broker_may_be_known_from_the_metadata_log_alone() {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    talk.ask(line, 12, &FetchRequest::default());
-    talk.answer(
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    scenario.request(line, 12, &FetchRequest::default());
+    scenario.respond(
         line,
-        &fetched(METADATA, batch(0, 0, &[record(0, &register(5, [1; 16], 7))])),
+        &fetch_response(METADATA_TOPIC, batch(0, 0, &[record(0, &register(5, [1; 16], 7))])),
     );
-    let rows = rows(&talk, "brokers", |_| true);
+    let rows = rows(&scenario, "brokers", |_| true);
     let cells = cells(&rows, &["Broker", "Process", "Registered", "Heartbeats"]);
     assert_eq!(cells, ["5 | AQEBAQ | 0.000 s, frame 2, epoch 7 | 0"]);
 }
@@ -406,8 +410,8 @@ fn the_report_says_how_many_changes_are_missing() {
 
 #[test]
 fn a_group_has_its_members_and_how_far_it_is_behind() {
-    let mut talk = Talk::new();
-    reads(&mut talk, 10, [183, 399]);
+    let mut scenario = Scenario::new();
+    reads(&mut scenario, 10, [183, 399]);
     let columns = [
         "Group",
         "State",
@@ -418,43 +422,43 @@ fn a_group_has_its_members_and_how_far_it_is_behind() {
         "Lag by partition",
     ];
     let expected = ["billing | rebalancing | 1 | worker-2 | 0 | 363 | orders-0: 363"];
-    assert_eq!(cells(&rows(&talk, "groups", |_| true), &columns), expected);
+    assert_eq!(cells(&rows(&scenario, "groups", |_| true), &columns), expected);
     assert_eq!(
-        cells(&rows(&talk, "groups", |frame| frame == 6), &columns),
+        cells(&rows(&scenario, "groups", |frame| frame == 6), &columns),
         expected,
         "a filter does not change the state"
     );
-    assert!(rows(&talk, "groups", |_| false).is_empty());
+    assert!(rows(&scenario, "groups", |_| false).is_empty());
 }
 
 #[test]
 fn a_group_that_is_behind_at_the_end_is_a_trouble() {
-    let mut talk = Talk::new();
-    reads(&mut talk, 2000, [183, 399]);
-    assert_eq!(troubles(&talk), ["backlog_growing"]);
-    reads(&mut talk, 10, [36, 40]);
-    assert!(troubles(&talk).is_empty());
+    let mut scenario = Scenario::new();
+    reads(&mut scenario, 2000, [183, 399]);
+    assert_eq!(troubles(&scenario), ["backlog_growing"]);
+    reads(&mut scenario, 10, [36, 40]);
+    assert!(troubles(&scenario).is_empty());
 }
 
 #[test]
 fn topics_and_clients_have_what_was_written_and_read() {
-    let mut talk = Talk::new();
+    let mut scenario = Scenario::new();
     let records = batch(0, 0, &[record(0, b"a"), record(1, b"b")]);
     let written = PartitionProduceData::default().with_records(Some(records.clone().into()));
     let name = TopicName(StrBytes::from_static_str("orders"));
     let topic = TopicProduceData::default()
         .with_name(name)
         .with_partition_data(vec![written]);
-    let line = talk.connect(HOST_1);
-    talk.client = "shop";
+    let line = scenario.connect(HOST_1);
+    scenario.client_id = "shop";
     for pause in [2000, 250] {
-        talk.ask(line, 9, &ProduceRequest::default().with_topic_data(vec![topic.clone()]));
-        talk.pause(pause);
+        scenario.request(line, 9, &ProduceRequest::default().with_topic_data(vec![topic.clone()]));
+        scenario.pause(pause);
     }
-    let line = talk.connect(HOST_2);
-    talk.client = "worker-2";
-    talk.ask(line, 12, &FetchRequest::default());
-    talk.answer(line, &fetched("orders", records).with_error_code(3));
+    let line = scenario.connect(HOST_2);
+    scenario.client_id = "worker-2";
+    scenario.request(line, 12, &FetchRequest::default());
+    scenario.respond(line, &fetch_response("orders", records).with_error_code(3));
     let columns = [
         "Topic",
         "Producers",
@@ -464,14 +468,14 @@ fn topics_and_clients_have_what_was_written_and_read() {
         "Errors",
         "Filter",
     ];
-    let topics = rows(&talk, "topics", |_| true);
+    let topics = rows(&scenario, "topics", |_| true);
     assert_eq!(
         cells(&topics, &columns),
         ["orders | shop | 4 | worker-2 | 2 | 0 | kraft.topic.name == \"orders\""]
     );
     let speeds = cells(&topics, &["Produced/s", "Consumed/s", "End-to-end latency"]);
     assert_eq!(speeds, ["2.0 records, 0.1 kB |  | mean 2.250 s, max 2.250 s"]);
-    let clients = rows(&talk, "clients", |_| true);
+    let clients = rows(&scenario, "clients", |_| true);
     let expected = ["shop | ::1 | 2 | 0", "worker-2 | ::2 | 1 | 1"];
     assert_eq!(cells(&clients, &["Client", "Address", "Requests", "Errors"]), expected);
 }

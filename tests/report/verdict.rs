@@ -9,14 +9,20 @@ use kraft::internals::report::{NotReadReason, Report, Verdict};
 
 use super::tables::report;
 use crate::rules::messages::{accepted, registration};
-use crate::support::talk::{HOST_1, HOST_2, Line, Talk};
+use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 
 const MOVED: i16 = 6;
 const TOO_FEW_REPLICAS: i16 = 19;
 const DENIED: i16 = 29;
 
 /// A producer writes to partitions of a topic, and gets the same error for each.
-pub fn writes(talk: &mut Talk, line: Line, topic: &str, partitions: impl IntoIterator<Item = i32>, error: i16) {
+pub fn writes(
+    scenario: &mut Scenario,
+    line: ConnectionHandle,
+    topic: &str,
+    partitions: impl IntoIterator<Item = i32>,
+    error: i16,
+) {
     let partition = |index| {
         PartitionProduceResponse::default()
             .with_index(index)
@@ -25,18 +31,18 @@ pub fn writes(talk: &mut Talk, line: Line, topic: &str, partitions: impl IntoIte
     let topic = TopicProduceResponse::default()
         .with_name(TopicName(topic.to_owned().into()))
         .with_partition_responses(partitions.into_iter().map(partition).collect());
-    talk.ask(line, 9, &ProduceRequest::default().with_acks(-1));
-    talk.answer(line, &ProduceResponse::default().with_responses(vec![topic]));
+    scenario.request(line, 9, &ProduceRequest::default().with_acks(-1));
+    scenario.respond(line, &ProduceResponse::default().with_responses(vec![topic]));
 }
 
 /// The report after producers with one id have each written to a topic.
 fn after(writings: &[(u64, &str, i16)]) -> Report {
-    let mut talk = Talk::new();
+    let mut scenario = Scenario::new();
     for (host, topic, error) in writings {
-        let line = talk.connect(*host);
-        writes(&mut talk, line, topic, [0], *error);
+        let line = scenario.connect(*host);
+        writes(&mut scenario, line, topic, [0], *error);
     }
-    report(&talk)
+    report(&scenario)
 }
 
 #[test]
@@ -86,15 +92,15 @@ fn one_cause_that_hits_many_producers_is_one_entry() {
 #[test]
 fn a_trouble_that_is_over_waits_for_no_other_purpose() {
     // A connection that a controller refuses waits for this one, or for the leader at any address.
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_2);
-    talk.ask(line, 4, &registration(1));
-    talk.answer(line, &accepted(7));
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_2);
+    scenario.request(line, 4, &registration(1));
+    scenario.respond(line, &accepted(7));
     let awaits = [seen::RST, seen::SYN_ACK].map(|answer| {
-        let line = talk.connect(HOST_1);
-        talk.see(line, seen::SYN, Side::A, 0);
-        talk.see(line, seen::SYN | answer, Side::B, 0);
-        talk.analysis.journal.awaits_any()
+        let line = scenario.connect(HOST_1);
+        scenario.tcp_frame(line, seen::SYN, Side::A, 0);
+        scenario.tcp_frame(line, seen::SYN | answer, Side::B, 0);
+        scenario.analysis.journal.awaits_any()
     });
     assert_eq!(awaits, [true, false]);
 }
@@ -109,12 +115,12 @@ fn a_name_does_not_change_how_sure_a_finding_is() {
 
 #[test]
 fn harmless_events_do_not_use_the_room_of_troubles() {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    writes(&mut talk, line, "first", [0], DENIED);
-    (0..50).for_each(|topic| writes(&mut talk, line, &topic.to_string(), 0..1000, MOVED));
-    writes(&mut talk, line, "last", [0], DENIED);
-    let report = report(&talk);
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    writes(&mut scenario, line, "first", [0], DENIED);
+    (0..50).for_each(|topic| writes(&mut scenario, line, &topic.to_string(), 0..1000, MOVED));
+    writes(&mut scenario, line, "last", [0], DENIED);
+    let report = report(&scenario);
     let texts: Vec<&str> = report.problems.iter().map(|entry| &*entry.text.text).collect();
     assert_eq!(
         texts,
@@ -127,10 +133,10 @@ fn harmless_events_do_not_use_the_room_of_troubles() {
 
 #[test]
 fn the_newest_troubles_are_kept_and_the_report_says_that_others_are_missing() {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    (0..11_010).for_each(|topic| writes(&mut talk, line, &topic.to_string(), [0], DENIED));
-    let report = report(&talk);
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    (0..11_010).for_each(|topic| writes(&mut scenario, line, &topic.to_string(), [0], DENIED));
+    let report = report(&scenario);
     assert!(
         report
             .problems

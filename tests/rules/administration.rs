@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
 
 use super::pair::Pair;
 use crate::decoder::nested::{create_topics, encoded, principal};
-use crate::support::talk::{HOST_1, Line, Talk};
+use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[CHANGES];
@@ -19,96 +19,96 @@ pub const PAIRS: &[&[Pair]] = &[CHANGES];
 const CHANGES: &[Pair] = &[
     Pair {
         rule: "too_few_brokers",
-        said: |talk| lacks_brokers(talk, "__consumer_offsets"),
-        unsaid: |talk| lacks_brokers(talk, "orders"),
-        at: "Topics[0].ErrorCode",
-        by: None,
-        says: "Clients get no coordinator: the cluster has too few brokers to create __consumer_offsets. Lower \
+        triggers: |scenario| lacks_brokers(scenario, "__consumer_offsets"),
+        does_not_trigger: |scenario| lacks_brokers(scenario, "orders"),
+        field: "Topics[0].ErrorCode",
+        evidence_frame: None,
+        text: "Clients get no coordinator: the cluster has too few brokers to create __consumer_offsets. Lower \
                offsets.topic.replication.factor on the brokers, or start those that are missing",
     },
     Pair {
         rule: "request_failed",
-        said: |talk| upgrades(talk, 95),
-        unsaid: |talk| upgrades(talk, 41),
-        at: "Results[0].ErrorCode",
-        by: None,
-        says: "Client admin cannot change feature metadata.version: Broker 2 only supports versions 1-19. The error is \
+        triggers: |scenario| upgrades(scenario, 95),
+        does_not_trigger: |scenario| upgrades(scenario, 41),
+        field: "Results[0].ErrorCode",
+        evidence_frame: None,
+        text: "Client admin cannot change feature metadata.version: Broker 2 only supports versions 1-19. The error is \
                INVALID_UPDATE_VERSION (95). Upgrade or unregister the nodes that lack it",
     },
     Pair {
         rule: "request_failed",
-        said: |talk| unregisters(talk, 102),
-        unsaid: |talk| unregisters(talk, 0),
-        at: "ErrorCode",
-        by: None,
-        says: "Client admin cannot unregister a broker: no broker with this id is registered. The error is \
+        triggers: |scenario| unregisters(scenario, 102),
+        does_not_trigger: |scenario| unregisters(scenario, 0),
+        field: "ErrorCode",
+        evidence_frame: None,
+        text: "Client admin cannot unregister a broker: no broker with this id is registered. The error is \
                BROKER_ID_NOT_REGISTERED (102). Check the id (kafka-cluster.sh list-endpoints)",
     },
     Pair {
         // The value is not shown, because it may be a password.
         rule: "request_failed",
-        said: |talk| {
+        triggers: |scenario| {
             configures(
-                talk,
+                scenario,
                 "orders",
                 "Invalid value hunter2 for configuration segment.bytes: Not a number of type INT",
             )
         },
-        unsaid: |talk| configures(talk, "orders", ""),
-        at: "Responses[0].ErrorCode",
-        by: None,
-        says: "Client admin cannot change the configuration of topic orders: segment.bytes: Not a number of type INT. The error is INVALID_CONFIG (40). Check its name and its value",
+        does_not_trigger: |scenario| configures(scenario, "orders", ""),
+        field: "Responses[0].ErrorCode",
+        evidence_frame: None,
+        text: "Client admin cannot change the configuration of topic orders: segment.bytes: Not a number of type INT. The error is INVALID_CONFIG (40). Check its name and its value",
     },
     Pair {
         rule: "request_failed",
-        said: |talk| forwards(talk, 38),
-        unsaid: |talk| forwards(talk, 29),
-        at: "ResponseData..Topics[0].ErrorCode",
-        by: None,
-        says: "User alice cannot create topic orders: Replication factor: 3 larger than available brokers: 1. The error is \
+        triggers: |scenario| forwards(scenario, 38),
+        does_not_trigger: |scenario| forwards(scenario, 29),
+        field: "ResponseData..Topics[0].ErrorCode",
+        evidence_frame: None,
+        text: "User alice cannot create topic orders: Replication factor: 3 larger than available brokers: 1. The error is \
                INVALID_REPLICATION_FACTOR (38). Use from 1 to the number of running brokers",
     },
     Pair {
         rule: "expected_error",
-        said: |talk| creates(talk, 36),
-        unsaid: |talk| creates(talk, 38),
-        at: "Topics[0].ErrorCode",
-        by: None,
-        says: "Client admin cannot create topic orders: the topic exists already. The error is TOPIC_ALREADY_EXISTS (36)",
+        triggers: |scenario| creates(scenario, 36),
+        does_not_trigger: |scenario| creates(scenario, 38),
+        field: "Topics[0].ErrorCode",
+        evidence_frame: None,
+        text: "Client admin cannot create topic orders: the topic exists already. The error is TOPIC_ALREADY_EXISTS (36)",
     },
 ];
 
-fn connects(talk: &mut Talk) -> Line {
-    talk.client = "admin";
-    talk.connect(HOST_1)
+fn connects(scenario: &mut Scenario) -> ConnectionHandle {
+    scenario.client_id = "admin";
+    scenario.connect(HOST_1)
 }
 
-fn upgrades(talk: &mut Talk, error: i16) {
-    let line = connects(talk);
-    talk.ask(line, 1, &UpdateFeaturesRequest::default());
+fn upgrades(scenario: &mut Scenario, error: i16) {
+    let line = connects(scenario);
+    scenario.request(line, 1, &UpdateFeaturesRequest::default());
     let result = UpdatableFeatureResult::default()
         .with_feature("metadata.version".into())
         .with_error_code(error);
     let result = result.with_error_message(Some("Broker 2 only supports versions 1-19.".into()));
-    talk.answer(line, &UpdateFeaturesResponse::default().with_results(vec![result]));
+    scenario.respond(line, &UpdateFeaturesResponse::default().with_results(vec![result]));
 }
 
-fn unregisters(talk: &mut Talk, error: i16) {
-    let line = connects(talk);
-    talk.ask(line, 0, &UnregisterBrokerRequest::default());
-    talk.answer(line, &UnregisterBrokerResponse::default().with_error_code(error));
+fn unregisters(scenario: &mut Scenario, error: i16) {
+    let line = connects(scenario);
+    scenario.request(line, 0, &UnregisterBrokerRequest::default());
+    scenario.respond(line, &UnregisterBrokerResponse::default().with_error_code(error));
 }
 
 /// Without a message, the change succeeds.
-fn configures(talk: &mut Talk, topic: &'static str, message: &'static str) {
-    let line = connects(talk);
-    talk.ask(line, 1, &AlterConfigsRequest::default());
+fn configures(scenario: &mut Scenario, topic: &'static str, message: &'static str) {
+    let line = connects(scenario);
+    scenario.request(line, 1, &AlterConfigsRequest::default());
     let resource = AlterConfigsResourceResponse::default()
         .with_resource_type(2)
         .with_resource_name(topic.into());
     let resource = resource.with_error_code(if message.is_empty() { 0 } else { 40 });
     let resource = resource.with_error_message(Some(message.into()));
-    talk.answer(line, &AlterConfigsResponse::default().with_responses(vec![resource]));
+    scenario.respond(line, &AlterConfigsResponse::default().with_responses(vec![resource]));
 }
 
 fn created(error: i16, message: Option<&'static str>) -> CreateTopicsResponse {
@@ -117,32 +117,32 @@ fn created(error: i16, message: Option<&'static str>) -> CreateTopicsResponse {
     CreateTopicsResponse::default().with_topics(vec![topic])
 }
 
-fn creates(talk: &mut Talk, error: i16) {
-    let line = connects(talk);
-    talk.ask(line, 7, &CreateTopicsRequest::default());
-    talk.answer(line, &created(error, None));
+fn creates(scenario: &mut Scenario, error: i16) {
+    let line = connects(scenario);
+    scenario.request(line, 7, &CreateTopicsRequest::default());
+    scenario.respond(line, &created(error, None));
 }
 
-fn lacks_brokers(talk: &mut Talk, topic: &'static str) {
-    let line = connects(talk);
+fn lacks_brokers(scenario: &mut Scenario, topic: &'static str) {
+    let line = connects(scenario);
     let mut response = created(38, None);
     response.topics[0].name.0 = topic.into();
-    talk.ask(line, 7, &CreateTopicsRequest::default());
-    talk.answer(line, &response);
+    scenario.request(line, 7, &CreateTopicsRequest::default());
+    scenario.respond(line, &response);
 }
 
 /// A broker forwards what alice wants.
-fn forwards(talk: &mut Talk, error: i16) {
-    let line = talk.connect(HOST_1);
+fn forwards(scenario: &mut Scenario, error: i16) {
+    let line = scenario.connect(HOST_1);
     let request = EnvelopeRequest::default().with_request_data(create_topics().into());
-    talk.ask(line, 0, &request.with_request_principal(Some(principal("alice"))));
+    scenario.request(line, 0, &request.with_request_principal(Some(principal("alice"))));
     let response = created(error, Some("Replication factor: 3 larger than available brokers: 1."));
     let inner = [
         encoded(&ResponseHeader::default().with_correlation_id(9), 1),
         encoded(&response, 7),
     ]
     .concat();
-    talk.answer(
+    scenario.respond(
         line,
         &EnvelopeResponse::default().with_response_data(Some(inner.into())),
     );

@@ -11,53 +11,54 @@ use kafka_protocol::protocol::Request;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tcp::seen;
 
-use crate::support::talk::{CONTROLLER_2, HOST_1, Line, Talk};
-use crate::support::told::of_connections;
+use crate::support::expert_items::connection_expert_items;
+use crate::support::scenario::{CONTROLLER_2, ConnectionHandle, HOST_1, Scenario};
 
 const CLIENT: Side = Side::A;
 const SERVER: Side = Side::B;
 const OPEN: u8 = seen::SYN | seen::SYN_ACK | seen::DATA;
 
 /// The rules that apply to connections, and what they say.
-fn said(conversation: impl FnOnce(&mut Talk)) -> Vec<(&'static str, String)> {
-    let mut talk = Talk::new();
-    talk.client = "orders-app";
-    conversation(&mut talk);
-    of_connections(&talk.analysis)
+fn said(conversation: impl FnOnce(&mut Scenario)) -> Vec<(&'static str, String)> {
+    let mut scenario = Scenario::new();
+    scenario.client_id = "orders-app";
+    conversation(&mut scenario);
+    connection_expert_items(&scenario.analysis)
         .into_iter()
         .map(|(_, told)| (told.rule.name, told.text))
         .collect()
 }
 
-fn rules(conversation: impl FnOnce(&mut Talk)) -> Vec<&'static str> {
+fn rules(conversation: impl FnOnce(&mut Scenario)) -> Vec<&'static str> {
     said(conversation).into_iter().map(|(rule, _)| rule).collect()
 }
 
 /// A client that has asked a broker of Kafka 4 for its versions.
-pub fn greets(talk: &mut Talk) -> Line {
-    let line = talk.connect(HOST_1);
-    talk.see(line, OPEN, CLIENT, 0);
-    talk.ask(line, 3, &ApiVersionsRequest::default());
+pub fn greets(scenario: &mut Scenario) -> ConnectionHandle {
+    let line = scenario.connect(HOST_1);
+    scenario.tcp_frame(line, OPEN, CLIENT, 0);
+    scenario.request(line, 3, &ApiVersionsRequest::default());
     let fetch = ApiVersion::default()
         .with_api_key(1)
         .with_min_version(4)
         .with_max_version(18);
-    talk.answer(line, &ApiVersionsResponse::default().with_api_keys(vec![fetch]));
+    scenario.respond(line, &ApiVersionsResponse::default().with_api_keys(vec![fetch]));
     line
 }
 
 /// After a pause, a client asks, and a side ends the connection.
-fn ends_after(talk: &mut Talk, seconds: i64, request: &impl Request, version: i16, (last, by): (u8, Side)) {
-    let line = greets(talk);
-    talk.pause(seconds * 1000);
-    talk.ask(line, version, request);
-    talk.pause(10);
-    talk.see(line, OPEN | last, by, 0);
+fn ends_after(scenario: &mut Scenario, seconds: i64, request: &impl Request, version: i16, (last, by): (u8, Side)) {
+    let line = greets(scenario);
+    scenario.pause(seconds * 1000);
+    scenario.request(line, version, request);
+    scenario.pause(10);
+    scenario.tcp_frame(line, OPEN | last, by, 0);
 }
 
 #[test]
 fn an_idle_connection_that_is_reset_was_dropped_in_between() {
-    let idle = |seconds, last| rules(|talk| ends_after(talk, seconds, &MetadataRequest::default(), 9, (last, SERVER)));
+    let idle =
+        |seconds, last| rules(|scenario| ends_after(scenario, seconds, &MetadataRequest::default(), 9, (last, SERVER)));
     assert_eq!(idle(5, seen::RST), ["idle_connection_dropped"]);
     assert_eq!(idle(1, seen::RST), ["closed_after_api_versions"], "it was not idle");
     assert_eq!(
@@ -65,9 +66,9 @@ fn an_idle_connection_that_is_reset_was_dropped_in_between() {
         ["closed_after_api_versions"],
         "the broker has closed it"
     );
-    let twice = said(|talk| {
+    let twice = said(|scenario| {
         for _ in 0..3 {
-            ends_after(talk, 5, &MetadataRequest::default(), 9, (seen::RST, SERVER));
+            ends_after(scenario, 5, &MetadataRequest::default(), 9, (seen::RST, SERVER));
         }
     });
     assert_eq!((twice.len(), twice[1].0), (2, "idle_connection_dropped_again"));
@@ -82,14 +83,14 @@ fn an_idle_connection_that_is_reset_was_dropped_in_between() {
 #[test]
 fn a_listener_that_closes_connections_without_a_login_requires_sasl() {
     let closes = |times, logs_in: bool| {
-        said(|talk| {
+        said(|scenario| {
             for _ in 0..times {
-                let line = greets(talk);
+                let line = greets(scenario);
                 if logs_in {
-                    talk.ask(line, 1, &SaslHandshakeRequest::default());
+                    scenario.request(line, 1, &SaslHandshakeRequest::default());
                 }
-                talk.ask(line, 9, &MetadataRequest::default());
-                talk.see(line, OPEN | seen::FIN, SERVER, 0);
+                scenario.request(line, 9, &MetadataRequest::default());
+                scenario.tcp_frame(line, OPEN | seen::FIN, SERVER, 0);
             }
         })
     };
@@ -114,13 +115,13 @@ fn a_listener_that_closes_connections_without_a_login_requires_sasl() {
 #[test]
 fn a_client_that_uses_a_dropped_version_is_too_old() {
     let asks = |version: i16| {
-        said(|talk| {
-            let line = greets(talk);
-            talk.ask_with(line, 1, &ListOffsetsRequest::default(), |mut bytes| {
+        said(|scenario| {
+            let line = greets(scenario);
+            scenario.request_with(line, 1, &ListOffsetsRequest::default(), |mut bytes| {
                 bytes[6..8].copy_from_slice(&version.to_be_bytes());
                 bytes
             });
-            talk.see(line, OPEN | seen::FIN, SERVER, 0);
+            scenario.tcp_frame(line, OPEN | seen::FIN, SERVER, 0);
         })
     };
     let old = asks(0);
@@ -133,12 +134,12 @@ fn a_client_that_uses_a_dropped_version_is_too_old() {
 #[test]
 fn a_broker_that_receives_requests_and_is_silent_hangs() {
     fn gives_up(seconds: i64, request: &impl Request, unacknowledged: u32) -> Vec<(&'static str, String)> {
-        said(|talk| {
-            let line = greets(talk);
-            talk.pause(60_000);
-            talk.ask(line, 5, request);
-            talk.pause(seconds * 1000);
-            talk.see(line, OPEN | seen::FIN, CLIENT, unacknowledged);
+        said(|scenario| {
+            let line = greets(scenario);
+            scenario.pause(60_000);
+            scenario.request(line, 5, request);
+            scenario.pause(seconds * 1000);
+            scenario.tcp_frame(line, OPEN | seen::FIN, CLIENT, unacknowledged);
         })
     }
     let metadata = MetadataRequest::default();
@@ -169,12 +170,12 @@ fn a_broker_that_receives_requests_and_is_silent_hangs() {
 #[test]
 fn a_path_that_carries_only_small_packets_is_no_silent_broker() {
     let gives_up = |times, lost| {
-        said(|talk| {
+        said(|scenario| {
             for _ in 0..times {
-                let line = greets(talk);
-                talk.ask(line, 9, &MetadataRequest::default());
-                talk.pause(2000);
-                talk.see_lost(line, OPEN | seen::FIN, CLIENT, 0, [0, lost]);
+                let line = greets(scenario);
+                scenario.request(line, 9, &MetadataRequest::default());
+                scenario.pause(2000);
+                scenario.tcp_frame_with_loss(line, OPEN | seen::FIN, CLIENT, 0, [0, lost]);
             }
         })
     };
@@ -193,13 +194,13 @@ fn a_path_that_carries_only_small_packets_is_no_silent_broker() {
 #[test]
 fn a_large_answer_that_only_begins_was_lost_on_its_way() {
     let gets = |size| {
-        rules(|talk| {
+        rules(|scenario| {
             for _ in 0..3 {
-                let line = greets(talk);
-                talk.ask(line, 9, &MetadataRequest::default());
-                talk.begin_answer(line, size);
-                talk.pause(2000);
-                talk.see(line, OPEN | seen::FIN, CLIENT, 0);
+                let line = greets(scenario);
+                scenario.request(line, 9, &MetadataRequest::default());
+                scenario.begin_response(line, size);
+                scenario.pause(2000);
+                scenario.tcp_frame(line, OPEN | seen::FIN, CLIENT, 0);
             }
         })
     };
@@ -212,15 +213,15 @@ fn produces(connections: u32, requests: u32, bytes: usize, closed_by: Side) -> V
     let batch = PartitionProduceData::default().with_records(Some(vec![0; bytes].into()));
     let topic = TopicProduceData::default().with_partition_data(vec![batch]);
     let request = ProduceRequest::default().with_acks(1).with_topic_data(vec![topic]);
-    rules(|talk| {
+    rules(|scenario| {
         for _ in 0..connections {
-            let line = greets(talk);
-            talk.ask(line, 9, &request);
+            let line = greets(scenario);
+            scenario.request(line, 9, &request);
             for _ in 1..requests {
-                talk.answer(line, &ProduceResponse::default());
-                talk.ask(line, 9, &request);
+                scenario.respond(line, &ProduceResponse::default());
+                scenario.request(line, 9, &request);
             }
-            talk.see(line, OPEN | seen::FIN, closed_by, 0);
+            scenario.tcp_frame(line, OPEN | seen::FIN, closed_by, 0);
         }
     })
 }
@@ -243,26 +244,26 @@ fn a_broker_closes_connections_at_requests_that_are_too_large() {
 
 #[test]
 fn a_broker_also_hangs_on_a_connection_that_is_older_than_the_capture() {
-    let hangs = rules(|talk| {
-        let line = talk.connect(HOST_1);
-        talk.ask(line, 9, &MetadataRequest::default());
-        talk.answer(line, &MetadataResponse::default());
-        talk.ask(line, 9, &MetadataRequest::default());
-        talk.pause(30_000);
-        talk.see(line, seen::DATA | seen::FIN, CLIENT, 0);
+    let hangs = rules(|scenario| {
+        let line = scenario.connect(HOST_1);
+        scenario.request(line, 9, &MetadataRequest::default());
+        scenario.respond(line, &MetadataResponse::default());
+        scenario.request(line, 9, &MetadataRequest::default());
+        scenario.pause(30_000);
+        scenario.tcp_frame(line, seen::DATA | seen::FIN, CLIENT, 0);
     });
     assert_eq!(hangs, ["broker_hangs"]);
 }
 
 #[test]
 fn a_copy_of_an_answered_request_does_not_wait() {
-    let said = rules(|talk| {
-        let line = greets(talk);
-        talk.ask(line, 9, &MetadataRequest::default());
-        talk.hear(line, talk.last().bytes.clone());
-        talk.answer(line, &MetadataResponse::default());
-        talk.pause(30_000);
-        talk.see(line, OPEN | seen::FIN, CLIENT, 0);
+    let said = rules(|scenario| {
+        let line = greets(scenario);
+        scenario.request(line, 9, &MetadataRequest::default());
+        scenario.client_bytes(line, scenario.last().bytes.clone());
+        scenario.respond(line, &MetadataResponse::default());
+        scenario.pause(30_000);
+        scenario.tcp_frame(line, OPEN | seen::FIN, CLIENT, 0);
     });
     assert!(said.is_empty(), "{said:?}");
 }
@@ -270,17 +271,17 @@ fn a_copy_of_an_answered_request_does_not_wait() {
 #[test]
 fn a_request_that_is_repeated_after_a_pause_was_dropped_in_between() {
     let repeats = |pause_ms, is_answered: bool| {
-        rules(|talk| {
-            let line = greets(talk);
-            talk.pause(pause_ms);
-            talk.ask(line, 9, &MetadataRequest::default());
-            talk.pause(3000);
-            talk.see_lost(line, OPEN, CLIENT, 50, [50, 0]);
+        rules(|scenario| {
+            let line = greets(scenario);
+            scenario.pause(pause_ms);
+            scenario.request(line, 9, &MetadataRequest::default());
+            scenario.pause(3000);
+            scenario.tcp_frame_with_loss(line, OPEN, CLIENT, 50, [50, 0]);
             if is_answered {
-                talk.answer(line, &MetadataResponse::default());
+                scenario.respond(line, &MetadataResponse::default());
             }
-            let new = talk.connect(HOST_1);
-            talk.see(new, seen::SYN | seen::SYN_ACK, SERVER, 0);
+            let new = scenario.connect(HOST_1);
+            scenario.tcp_frame(new, seen::SYN | seen::SYN_ACK, SERVER, 0);
         })
     };
     assert_eq!(repeats(60_000, false), ["idle_connection_dropped_again"]);
@@ -290,22 +291,22 @@ fn a_request_that_is_repeated_after_a_pause_was_dropped_in_between() {
 
 /// A client learns where broker 1 is, and tries to connect there.
 fn tries(host: &'static str, port: i32, seconds: i64, works: bool) -> Vec<(&'static str, String)> {
-    said(|talk| {
-        let line = greets(talk);
-        talk.ask(line, 9, &MetadataRequest::default());
+    said(|scenario| {
+        let line = greets(scenario);
+        scenario.request(line, 9, &MetadataRequest::default());
         let broker = MetadataResponseBroker::default()
             .with_node_id(BrokerId(1))
             .with_host(host.into())
             .with_port(port);
-        talk.answer(line, &MetadataResponse::default().with_brokers(vec![broker]));
+        scenario.respond(line, &MetadataResponse::default().with_brokers(vec![broker]));
         if works {
-            talk.ask(line, 1, &ListOffsetsRequest::default());
+            scenario.request(line, 1, &ListOffsetsRequest::default());
         }
         for _ in 0..=seconds {
-            let line = talk.connect_to(HOST_1, CONTROLLER_2);
-            talk.see(line, seen::SYN, CLIENT, 0);
-            talk.see(line, seen::SYN | seen::RST, SERVER, 0);
-            talk.pause(1000);
+            let line = scenario.connect_to(HOST_1, CONTROLLER_2);
+            scenario.tcp_frame(line, seen::SYN, CLIENT, 0);
+            scenario.tcp_frame(line, seen::SYN | seen::RST, SERVER, 0);
+            scenario.pause(1000);
         }
     })
 }
@@ -338,33 +339,33 @@ fn a_broker_may_be_down_if_others_are_at_work() {
 }
 
 /// So many times after a pause, a client connects, is served, and asks for records. A side closes the connection after some time.
-fn is_cut(talk: &mut Talk, times: usize, (pause_ms, waits_ms): (i64, i64), by: Side) {
+fn is_cut(scenario: &mut Scenario, times: usize, (pause_ms, waits_ms): (i64, i64), by: Side) {
     for _ in 0..times {
-        talk.pause(pause_ms);
-        let line = greets(talk);
-        talk.ask(line, 9, &MetadataRequest::default());
-        talk.answer(line, &MetadataResponse::default());
-        talk.ask(line, 12, &FetchRequest::default().with_max_wait_ms(6000));
-        talk.pause(waits_ms);
-        talk.see(line, OPEN | seen::FIN, by, 0);
+        scenario.pause(pause_ms);
+        let line = greets(scenario);
+        scenario.request(line, 9, &MetadataRequest::default());
+        scenario.respond(line, &MetadataResponse::default());
+        scenario.request(line, 12, &FetchRequest::default().with_max_wait_ms(6000));
+        scenario.pause(waits_ms);
+        scenario.tcp_frame(line, OPEN | seen::FIN, by, 0);
     }
 }
 
 #[test]
 fn connections_that_work_and_are_closed_again_and_again_do_not_last() {
     assert_eq!(
-        rules(|talk| is_cut(talk, 3, (100, 3000), SERVER)).last(),
+        rules(|scenario| is_cut(scenario, 3, (100, 3000), SERVER)).last(),
         Some(&"connections_closed_repeatedly")
     );
     assert!(
-        !rules(|talk| is_cut(talk, 9, (100, 100), SERVER)).contains(&"connections_closed_repeatedly"),
+        !rules(|scenario| is_cut(scenario, 9, (100, 100), SERVER)).contains(&"connections_closed_repeatedly"),
         "the server stops"
     );
 }
 
 #[test]
 fn a_client_that_never_waits_for_its_answer_is_told_why() {
-    let said_of = |times, waits_ms| said(|talk| is_cut(talk, times, (100, waits_ms), CLIENT));
+    let said_of = |times, waits_ms| said(|scenario| is_cut(scenario, times, (100, waits_ms), CLIENT));
     let [("request_timeout_too_short", text)] = &said_of(3, 5000)[..] else {
         panic!("{:?}", said_of(3, 5000))
     };

@@ -9,9 +9,9 @@ use kraft::internals::bytes::expert::Severity;
 use kraft::internals::schema::Direction;
 use serde_json::Value;
 
-use crate::support::conversation::{Conversation, Dissected, conversation};
 use crate::support::corpus::{captures, files, is_capture, name};
-use crate::support::told::{Told, of_connections, told};
+use crate::support::dissection::{DissectedCapture, DissectedPdu, dissect_capture};
+use crate::support::expert_items::{ExpertItem, connection_expert_items, pdu_expert_items};
 
 /// A cause in the words of the controller's log, and in those of the finding beside it.
 struct Cause {
@@ -367,10 +367,13 @@ fn spoken(capture: &str, rule: &str) -> Vec<String> {
         .into_iter()
         .find(|path| name(path) == capture)
         .expect("the capture is there");
-    let Conversation { talk, analysis } = conversation(&path);
-    let told = talk
+    let DissectedCapture {
+        pdus: scenario,
+        analysis,
+    } = dissect_capture(&path);
+    let told = scenario
         .iter()
-        .flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
+        .flat_map(|said| pdu_expert_items(&analysis, said.summary.id.expect("it is recorded")));
     told.filter(|told| told.rule.name == rule)
         .map(|told| told.text)
         .collect()
@@ -385,7 +388,7 @@ fn failed_connections_are_reported_once() {
             .collect();
         assert!(!scenes.is_empty(), "{scene_of}");
         for capture in scenes {
-            let told: Vec<Told> = said_of_connections(&capture)
+            let told: Vec<ExpertItem> = said_of_connections(&capture)
                 .into_iter()
                 .filter(|told| told.rule.name == rule)
                 .collect();
@@ -402,8 +405,8 @@ fn failed_connections_are_reported_once() {
 }
 
 /// What is said of the connections in a capture.
-fn said_of_connections(capture: &Path) -> Vec<Told> {
-    of_connections(&conversation(capture).analysis)
+fn said_of_connections(capture: &Path) -> Vec<ExpertItem> {
+    connection_expert_items(&dissect_capture(capture).analysis)
         .into_iter()
         .map(|(_, told)| told)
         .collect()
@@ -413,12 +416,13 @@ fn said_of_connections(capture: &Path) -> Vec<Told> {
 fn every_refusal_is_explained_as_the_controller_explains_it() {
     let mut confirmed = BTreeSet::new();
     for capture in trouble() {
-        let talk = conversation(&capture);
+        let scenario = dissect_capture(&capture);
         for (registration, reason) in refusals(&log(&capture)) {
-            let answer = answer(&talk, &registration);
-            let told = told(&talk.analysis, answer.summary.id.expect("it is recorded"));
-            let is_it =
-                |(_, cause): &(usize, &Cause)| cause.capture == name(&capture) && cause.tells(&reason, &told, &talk);
+            let answer = answer(&scenario, &registration);
+            let told = pdu_expert_items(&scenario.analysis, answer.summary.id.expect("it is recorded"));
+            let is_it = |(_, cause): &(usize, &Cause)| {
+                cause.capture == name(&capture) && cause.tells(&reason, &told, &scenario)
+            };
             let cause = CAUSES.iter().enumerate().find(is_it);
             let lines: Vec<String> = told.iter().map(ToString::to_string).collect();
             let (index, _) = cause.unwrap_or_else(|| panic!("{}:\n{reason}\n{}", name(&capture), lines.join("\n")));
@@ -447,7 +451,7 @@ fn refusals_before_a_registration_are_explained_as_in_kafkas_log() {
 impl Named {
     /// Fails where log and finding do not tell the same.
     fn confirm(&self, capture: &Path) {
-        let talk = conversation(capture);
+        let scenario = dissect_capture(capture);
         let log = log(capture);
         let lines = log["quotes"]
             .as_array()
@@ -458,11 +462,11 @@ impl Named {
             .filter_map(|line| words(line, self.log))
             .next()
             .expect("the log says so");
-        let told = talk
-            .talk
+        let told = scenario
+            .pdus
             .iter()
-            .flat_map(|said| told(&talk.analysis, said.summary.id.expect("it is recorded")));
-        let spoken: Vec<Told> = told.filter(|told| told.rule.name == self.rule).collect();
+            .flat_map(|said| pdu_expert_items(&scenario.analysis, said.summary.id.expect("it is recorded")));
+        let spoken: Vec<ExpertItem> = told.filter(|told| told.rule.name == self.rule).collect();
         let [told] = &spoken[..] else {
             panic!("{}: {} times", name(capture), spoken.len())
         };
@@ -473,18 +477,18 @@ impl Named {
             assert!(told.text.contains(&says), "{}: {says}\n{told}", name(capture));
         }
         assert_eq!(told.rule.severity, Severity::Error);
-        assert_eq!(told.times.is_some(), self.again, "{}: {told}", name(capture));
-        assert!(is_proved(self.by, told, &talk), "{}: {told}", name(capture));
+        assert_eq!(told.occurrences.is_some(), self.again, "{}: {told}", name(capture));
+        assert!(is_proved(self.by, told, &scenario), "{}: {told}", name(capture));
     }
 }
 
 /// Whether the evidence of a finding is a message that is summed up like this.
-fn is_proved(by: Option<&str>, told: &Told, talk: &Conversation) -> bool {
+fn is_proved(by: Option<&str>, told: &ExpertItem, scenario: &DissectedCapture) -> bool {
     match (by, told.evidence) {
-        (Some(by), Some((_, frame))) => talk
-            .talk
+        (Some(by), Some((_, frame))) => scenario
+            .pdus
             .iter()
-            .any(|said| said.read.frame == frame && info(said).starts_with(by)),
+            .any(|said| said.captured.frame == frame && info(said).starts_with(by)),
         (by, evidence) => by.is_none() && evidence.is_none(),
     }
 }
@@ -546,11 +550,14 @@ fn a_repeated_cause_has_the_same_text() {
     const MOST: usize = 3;
     let mut many = Vec::new();
     for capture in trouble() {
-        let Conversation { talk, analysis } = conversation(&capture);
+        let DissectedCapture {
+            pdus: scenario,
+            analysis,
+        } = dissect_capture(&capture);
         let mut texts: BTreeMap<(&str, String), BTreeSet<String>> = BTreeMap::new();
-        for said in &talk {
+        for said in &scenario {
             let id = said.summary.id.expect("it is recorded");
-            for told in told(&analysis, id)
+            for told in pdu_expert_items(&analysis, id)
                 .into_iter()
                 .filter(|told| told.rule.severity > Severity::Chat)
             {
@@ -644,7 +651,7 @@ fn healthy_clusters_have_no_warnings() {
 
 impl Cause {
     /// Whether log and finding both tell this cause.
-    fn tells(&self, reason: &str, told: &[Told], talk: &Conversation) -> bool {
+    fn tells(&self, reason: &str, told: &[ExpertItem], scenario: &DissectedCapture) -> bool {
         let Some(words) = words(reason, self.log) else {
             return false;
         };
@@ -660,7 +667,7 @@ impl Cause {
             told.rule.name == self.rule
                 && told.rule.severity == severity
                 && told.text.contains(&says)
-                && is_proved(self.by, told, talk)
+                && is_proved(self.by, told, scenario)
         })
     }
 }
@@ -678,9 +685,9 @@ fn words<'a>(line: &'a str, pattern: &str) -> Option<Vec<&'a str>> {
     words.iter().all(|word| !word.contains(' ')).then_some(words)
 }
 
-fn info(said: &Dissected) -> String {
+fn info(said: &DissectedPdu) -> String {
     let mut info = String::new();
-    said.summary.write_info(&said.read.bytes, &said.tape, &mut info);
+    said.summary.write_info(&said.captured.bytes, &said.tape, &mut info);
     info
 }
 
@@ -731,30 +738,34 @@ fn refusals(log: &Value) -> impl Iterator<Item = (Value, String)> {
 }
 
 /// The response to a registration: to the port of its broker, with its correlation id behind the size prefix.
-fn answer<'a>(talk: &'a Conversation, registration: &Value) -> &'a Dissected {
-    let is_it = |said: &&Dissected| {
+fn answer<'a>(scenario: &'a DissectedCapture, registration: &Value) -> &'a DissectedPdu {
+    let is_it = |said: &&DissectedPdu| {
         let id = said
-            .read
+            .captured
             .bytes
             .get(4..8)
             .and_then(|id| Some(i32::from_be_bytes(*id.first_chunk()?)));
         said.summary.direction == Direction::Response
-            && registration["client_port"] == said.read.destination.port()
+            && registration["client_port"] == said.captured.destination.port()
             && registration["correlation_id"] == Value::from(id)
     };
-    talk.talk
+    scenario
+        .pdus
         .iter()
         .find(is_it)
         .unwrap_or_else(|| panic!("the capture has no response to {registration}"))
 }
 
 /// What is said above a note in a capture.
-fn worrying(capture: &Path, counts: impl Fn(&Told) -> bool) -> Vec<String> {
-    let Conversation { talk, analysis } = conversation(capture);
-    let told = talk
+fn worrying(capture: &Path, counts: impl Fn(&ExpertItem) -> bool) -> Vec<String> {
+    let DissectedCapture {
+        pdus: scenario,
+        analysis,
+    } = dissect_capture(capture);
+    let told = scenario
         .iter()
-        .flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
-    let of_connections = of_connections(&analysis).into_iter().map(|(_, told)| told);
+        .flat_map(|said| pdu_expert_items(&analysis, said.summary.id.expect("it is recorded")));
+    let of_connections = connection_expert_items(&analysis).into_iter().map(|(_, told)| told);
     let worrying = told
         .chain(of_connections)
         .filter(|told| told.rule.severity > Severity::Note && counts(told));

@@ -10,7 +10,7 @@ use kraft::internals::net::tcp::{TcpFrame, seen};
 use kraft::internals::state::connection::SaslTurn;
 
 use super::SHOWN;
-use crate::support::told::{Told, of_connections};
+use crate::support::expert_items::{ExpertItem, connection_expert_items};
 
 const SERVER: Side = Side::A;
 const CLIENT: Side = Side::B;
@@ -109,8 +109,8 @@ impl OneClient {
         self
     }
 
-    fn told(&self) -> Vec<Told> {
-        of_connections(&self.analysis)
+    fn told(&self) -> Vec<ExpertItem> {
+        connection_expert_items(&self.analysis)
             .into_iter()
             .map(|(_, told)| told)
             .collect()
@@ -141,7 +141,7 @@ fn lasting_problems_are_warnings() {
         "{told}"
     );
     assert_eq!(
-        (told.evidence.map(|(_, frame)| frame), told.times),
+        (told.evidence.map(|(_, frame)| frame), told.occurrences),
         (Some(3), Some(240))
     );
 }

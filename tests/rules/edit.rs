@@ -1,7 +1,7 @@
 //! Makes small changes to encoded messages.
 
 use crate::support::rows::{Row, rows};
-use crate::support::talk::{HOST_1, Talk};
+use crate::support::scenario::{HOST_1, Scenario};
 
 /// A request with other bytes in the place of a field, its length included.
 pub fn replaced(request: Vec<u8>, path: &str, bytes: &[u8]) -> Vec<u8> {
@@ -35,10 +35,10 @@ fn spliced(mut request: Vec<u8>, at: u32, len: u32, bytes: &[u8]) -> Vec<u8> {
 }
 
 fn field(request: &[u8], path: &str) -> Row {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
-    talk.hear(line, request.to_vec());
-    let rows = rows(&talk.said[0].tape, request);
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
+    scenario.client_bytes(line, request.to_vec());
+    let rows = rows(&scenario.messages[0].tape, request);
     rows.into_iter()
         .find(|row| row.path == path)
         .unwrap_or_else(|| panic!("the request has no {path}"))

@@ -15,13 +15,19 @@ use kraft::internals::schema::{self, Api, FieldSpec, FieldType, header};
 use crate::report::tables::{report, troubles};
 use crate::report::verdict::writes;
 use crate::support::consumer::orders;
-use crate::support::encoder::encoded;
-use crate::support::talk::{HOST_1, Line, Talk};
+use crate::support::encoder::encode_message;
+use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 const UNKNOWN: i64 = 999;
 
 /// A request of an API, and a response with this error in one field.
-fn is_refused(talk: &mut Talk, line: Line, (api, version): (&'static Api, i16), field: &'static FieldSpec, code: i64) {
+fn is_refused(
+    scenario: &mut Scenario,
+    line: ConnectionHandle,
+    (api, version): (&'static Api, i16),
+    field: &'static FieldSpec,
+    code: i64,
+) {
     let framed = |parts: &[&[u8]]| [&(parts.concat().len() as u32).to_be_bytes()[..], &parts.concat()].concat();
     let choose = |other: &'static FieldSpec| match other.kind {
         _ if std::ptr::eq(other, field) => Some((code as i16).to_be_bytes().to_vec()),
@@ -30,17 +36,17 @@ fn is_refused(talk: &mut Talk, line: Line, (api, version): (&'static Api, i16), 
         _ => None,
     };
     let key = api.request.key;
-    let id = (talk.said.len() as i32).to_be_bytes();
+    let id = (scenario.messages.len() as i32).to_be_bytes();
     let client: &[u8] = [&b""[..], b"\0\x04shop", b"\0\x04shop\0"][header::request_version(key, version) as usize];
-    let request = encoded(api.request, version, &choose, &[]);
-    talk.hear(
+    let request = encode_message(api.request, version, &choose, &[]);
+    scenario.client_bytes(
         line,
         framed(&[&key.to_be_bytes(), &version.to_be_bytes(), &id, client, &request]),
     );
     let tags = vec![0; header::response_version(key, version) as usize];
-    talk.hear_answer(
+    scenario.server_bytes(
         line,
-        framed(&[&id, &tags, &encoded(api.response, version, &choose, &[])]),
+        framed(&[&id, &tags, &encode_message(api.response, version, &choose, &[])]),
     );
 }
 
@@ -80,14 +86,14 @@ fn every_error_at_every_place_of_every_api_is_a_trouble_if_it_lasts() {
     for (api, version, field) in places().filter(|(.., field)| field.name != "TopicConfigErrorCode") {
         let codes = ValueNames::ErrorCodes.all().map(|(code, _)| code).chain([UNKNOWN]);
         let is_missed = |code: &i64| {
-            let mut talk = Talk::new();
-            let line = talk.connect(HOST_1);
+            let mut scenario = Scenario::new();
+            let line = scenario.connect(HOST_1);
             for time in 0..8 {
-                talk.pause(if time == 0 { 0 } else { 5000 });
-                is_refused(&mut talk, line, (api, version), field, *code);
+                scenario.pause(if time == 0 { 0 } else { 5000 });
+                is_refused(&mut scenario, line, (api, version), field, *code);
             }
             tried += 1;
-            report(&talk).verdict != Verdict::Problems
+            report(&scenario).verdict != Verdict::Problems
         };
         let codes: Vec<i64> = codes
             .filter(|code| !is_part_of_protocol(api, *code))
@@ -116,16 +122,16 @@ fn every_final_error_counts_at_once_and_is_told_by_its_name() {
     }
 }
 
-fn creates(code: i16, words: Option<String>) -> Talk {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
+fn creates(code: i16, words: Option<String>) -> Scenario {
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
     let topic = CreatableTopicResult::default()
         .with_name(orders())
         .with_error_code(code)
         .with_error_message(words.map(Into::into));
-    talk.ask(line, 7, &CreateTopicsRequest::default());
-    talk.answer(line, &CreateTopicsResponse::default().with_topics(vec![topic]));
-    talk
+    scenario.request(line, 7, &CreateTopicsRequest::default());
+    scenario.respond(line, &CreateTopicsResponse::default().with_topics(vec![topic]));
+    scenario
 }
 
 #[test]
@@ -139,14 +145,14 @@ fn the_words_of_the_server_are_never_cut() {
 }
 
 /// A producer gets these errors, each some seconds after the one before.
-fn tries(errors: &[i16], seconds: i64) -> (Talk, Line) {
-    let mut talk = Talk::new();
-    let line = talk.connect(HOST_1);
+fn tries(errors: &[i16], seconds: i64) -> (Scenario, ConnectionHandle) {
+    let mut scenario = Scenario::new();
+    let line = scenario.connect(HOST_1);
     for error in errors {
-        talk.pause(seconds * 1000);
-        writes(&mut talk, line, "orders", 0..1000, *error);
+        scenario.pause(seconds * 1000);
+        writes(&mut scenario, line, "orders", 0..1000, *error);
     }
-    (talk, line)
+    (scenario, line)
 }
 
 #[test]
@@ -166,9 +172,9 @@ fn an_error_that_clients_retry_is_a_note_until_it_lasts() {
 #[test]
 fn a_client_that_gives_up_has_a_trouble() {
     for (by, rules) in [(Side::A, &["retriable_error"][..]), (Side::B, &[])] {
-        let (mut talk, line) = tries(&[6, 6, 6], 3);
-        talk.close(line, by);
-        assert_eq!(troubles(&talk), rules);
+        let (mut scenario, line) = tries(&[6, 6, 6], 3);
+        scenario.close(line, by);
+        assert_eq!(troubles(&scenario), rules);
     }
 }
 
@@ -189,17 +195,17 @@ fn advice_has_the_names_of_the_library_of_the_client() {
         ("sarama", "Consumer.Group.Session.Timeout"),
         ("something-new", "session.timeout.ms"),
     ] {
-        let mut talk = Talk::new();
-        let line = talk.connect(HOST_1);
-        talk.ask(
+        let mut scenario = Scenario::new();
+        let line = scenario.connect(HOST_1);
+        scenario.request(
             line,
             3,
             &ApiVersionsRequest::default().with_client_software_name(software.into()),
         );
-        talk.answer(line, &ApiVersionsResponse::default());
-        talk.ask(line, 5, &JoinGroupRequest::default());
-        talk.answer(line, &JoinGroupResponse::default().with_error_code(26));
-        let remedy = &report(&talk).problems[0].remedy;
+        scenario.respond(line, &ApiVersionsResponse::default());
+        scenario.request(line, 5, &JoinGroupRequest::default());
+        scenario.respond(line, &JoinGroupResponse::default().with_error_code(26));
+        let remedy = &report(&scenario).problems[0].remedy;
         assert!(
             remedy.contains(&format!("Set {setting} between group.min.session.timeout.ms")),
             "{remedy}"

@@ -14,8 +14,8 @@ use kafka_protocol::protocol::StrBytes;
 use kraft::internals::net::recognize::Side;
 
 use super::pair::Pair;
-use crate::support::consumer::{Consumer, commit};
-use crate::support::talk::{HOST_1, HOST_2, Line, Talk};
+use crate::support::consumer::{Consumer, offset_commit};
+use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[LEAVING, COMMITTING, JOINING, READING];
@@ -23,47 +23,47 @@ pub const PAIRS: &[&[Pair]] = &[LEAVING, COMMITTING, JOINING, READING];
 const LEAVING: &[Pair] = &[
     Pair {
         rule: "max_poll_interval_exceeded",
-        said: |talk| leaves(talk, "consumer poll timeout has expired."),
-        unsaid: |talk| leaves(talk, "the consumer is being closed"),
-        at: "Members[0].Reason",
-        by: Some(1),
-        says: "Consumer worker-2 left group billing: it did not call poll() within max.poll.interval.ms (2.5 s). Process fewer records per poll \
+        triggers: |scenario| leaves(scenario, "consumer poll timeout has expired."),
+        does_not_trigger: |scenario| leaves(scenario, "the consumer is being closed"),
+        field: "Members[0].Reason",
+        evidence_frame: Some(1),
+        text: "Consumer worker-2 left group billing: it did not call poll() within max.poll.interval.ms (2.5 s). Process fewer records per poll \
                (Java: max.poll.records), or raise the limit",
     },
     Pair {
         rule: "rejoin_loop",
-        said: |talk| joins_again(talk, 3, 2500),
-        unsaid: |talk| joins_again(talk, 2, 2500),
-        at: "",
-        by: None,
-        says: "Consumer worker-2 keeps leaving and rejoining group billing: it likely calls poll() too late for \
+        triggers: |scenario| joins_again(scenario, 3, 2500),
+        does_not_trigger: |scenario| joins_again(scenario, 2, 2500),
+        field: "",
+        evidence_frame: None,
+        text: "Consumer worker-2 keeps leaving and rejoining group billing: it likely calls poll() too late for \
                max.poll.interval.ms (2.5 s). Process fewer records per poll (Java: max.poll.records), or raise the limit",
     },
     Pair {
         rule: "rejoin_loop",
-        said: |talk| joins_again(talk, 3, 2500),
-        unsaid: |talk| joins_again(talk, 3, 2499),
-        at: "",
-        by: None,
-        says: "Consumer worker-2 keeps leaving and rejoining group billing: it likely calls poll() too late for \
+        triggers: |scenario| joins_again(scenario, 3, 2500),
+        does_not_trigger: |scenario| joins_again(scenario, 3, 2499),
+        field: "",
+        evidence_frame: None,
+        text: "Consumer worker-2 keeps leaving and rejoining group billing: it likely calls poll() too late for \
                max.poll.interval.ms (2.5 s). Process fewer records per poll (Java: max.poll.records), or raise the limit",
     },
     Pair {
         rule: "member_session_expired",
-        said: |talk| is_removed_after(talk, 10_000),
-        unsaid: |talk| is_removed_after(talk, 9_999),
-        at: "ErrorCode",
-        by: None,
-        says: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Was it stopped \
+        triggers: |scenario| is_removed_after(scenario, 10_000),
+        does_not_trigger: |scenario| is_removed_after(scenario, 9_999),
+        field: "ErrorCode",
+        evidence_frame: None,
+        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Was it stopped \
                or paused, or its machine overloaded? Otherwise raise session.timeout.ms",
     },
     Pair {
         rule: "member_session_expired",
-        said: |talk| lists(talk, &["b"]),
-        unsaid: |talk| lists(talk, &["a", "b"]),
-        at: "",
-        by: None,
-        says: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Was it stopped or \
+        triggers: |scenario| lists(scenario, &["b"]),
+        does_not_trigger: |scenario| lists(scenario, &["a", "b"]),
+        field: "",
+        evidence_frame: None,
+        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Was it stopped or \
                paused, or its machine overloaded? Otherwise raise session.timeout.ms",
     },
 ];
@@ -71,52 +71,52 @@ const LEAVING: &[Pair] = &[
 const COMMITTING: &[Pair] = &[
     Pair {
         rule: "commit_after_leave",
-        said: |talk| commits_after_leave(talk, 2500),
-        unsaid: |talk| commits_after_leave(talk, 2499),
-        at: "Topics[0].Partitions[0].ErrorCode",
-        by: None,
-        says: "Consumer worker-2 has left group billing before its commit: it likely calls poll() too late for max.poll.interval.ms. Process fewer records per poll (Java: max.poll.records), or raise the limit",
+        triggers: |scenario| commits_after_leave(scenario, 2500),
+        does_not_trigger: |scenario| commits_after_leave(scenario, 2499),
+        field: "Topics[0].Partitions[0].ErrorCode",
+        evidence_frame: None,
+        text: "Consumer worker-2 has left group billing before its commit: it likely calls poll() too late for max.poll.interval.ms. Process fewer records per poll (Java: max.poll.records), or raise the limit",
     },
     Pair {
         rule: "commit_by_non_member",
-        said: |talk| {
-            let line = talk.connect(HOST_1);
-            is_unknown_at_commit(talk, line, "")
+        triggers: |scenario| {
+            let line = scenario.connect(HOST_1);
+            is_unknown_at_commit(scenario, line, "")
         },
-        unsaid: |talk| {
-            let line = joins(talk, "a", 0);
-            is_unknown_at_commit(talk, line, "")
+        does_not_trigger: |scenario| {
+            let line = joins(scenario, "a", 0);
+            is_unknown_at_commit(scenario, line, "")
         },
-        at: "Topics[0].Partitions[0].ErrorCode",
-        by: Some(1),
-        says: "Client broker cannot commit offsets of group billing: it is not a member, and the group has active members. Stop the members first. A consumer \
+        field: "Topics[0].Partitions[0].ErrorCode",
+        evidence_frame: Some(1),
+        text: "Client broker cannot commit offsets of group billing: it is not a member, and the group has active members. Stop the members first. A consumer \
                that assigns its partitions itself needs a group id of its own",
     },
     Pair {
         rule: "member_exited",
-        said: |talk| ends(talk, Side::A),
-        unsaid: |talk| ends(talk, Side::B),
-        at: "",
-        by: Some(1),
-        says: "Consumer worker-2 exited without leaving group billing, so its partitions waited for the session timeout (10 s). If it was not \
+        triggers: |scenario| ends(scenario, Side::A),
+        does_not_trigger: |scenario| ends(scenario, Side::B),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Consumer worker-2 exited without leaving group billing, so its partitions waited for the session timeout (10 s). If it was not \
                stopped, see its log",
     },
     Pair {
         rule: "member_session_expired",
-        said: |talk| ends(talk, Side::B),
-        unsaid: |talk| ends(talk, Side::A),
-        at: "",
-        by: None,
-        says: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Was it stopped \
+        triggers: |scenario| ends(scenario, Side::B),
+        does_not_trigger: |scenario| ends(scenario, Side::A),
+        field: "",
+        evidence_frame: None,
+        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Was it stopped \
                or paused, or its machine overloaded? Otherwise raise session.timeout.ms",
     },
     Pair {
         rule: "starts_at_latest",
-        said: |talk| starts_at_end(talk, None),
-        unsaid: |talk| starts_at_end(talk, Some(20)),
-        at: "Responses[0].Partitions[0].HighWatermark",
-        by: None,
-        says: "Group billing has no offset for orders-0, so it starts at the end and skips 20 older records. If it should consume them, let \
+        triggers: |scenario| starts_at_end(scenario, None),
+        does_not_trigger: |scenario| starts_at_end(scenario, Some(20)),
+        field: "Responses[0].Partitions[0].HighWatermark",
+        evidence_frame: None,
+        text: "Group billing has no offset for orders-0, so it starts at the end and skips 20 older records. If it should consume them, let \
                auto.offset.reset choose the earliest offset, and reset the group",
     },
 ];
@@ -124,48 +124,48 @@ const COMMITTING: &[Pair] = &[
 const JOINING: &[Pair] = &[
     Pair {
         rule: "duplicate_instance_id",
-        said: |talk| have_one_instance(talk, 82),
-        unsaid: |talk| have_one_instance(talk, 0),
-        at: "ErrorCode",
-        by: Some(3),
-        says: "pod-1 and pod-2 have the same group.instance.id in group billing: instance-1. Give each its own, or the broker rejects one \
+        triggers: |scenario| have_one_instance(scenario, 82),
+        does_not_trigger: |scenario| have_one_instance(scenario, 0),
+        field: "ErrorCode",
+        evidence_frame: Some(3),
+        text: "pod-1 and pod-2 have the same group.instance.id in group billing: instance-1. Give each its own, or the broker rejects one \
                of them",
     },
     Pair {
         rule: "no_common_assignor",
-        said: |talk| _ = joins(talk, "a", 23),
-        unsaid: |talk| _ = joins(talk, "a", 0),
-        at: "ErrorCode",
-        by: None,
-        says: "Consumer worker-2 cannot join group billing: other members do not support its assignors (range, sticky). Set the same \
+        triggers: |scenario| _ = joins(scenario, "a", 23),
+        does_not_trigger: |scenario| _ = joins(scenario, "a", 0),
+        field: "ErrorCode",
+        evidence_frame: None,
+        text: "Consumer worker-2 cannot join group billing: other members do not support its assignors (range, sticky). Set the same \
                partition.assignment.strategy on all of them",
     },
     Pair {
         rule: "source_topics_missing",
-        said: |talk| streams_get(talk, 1),
-        unsaid: |talk| streams_get(talk, 5),
-        at: "Status[0].StatusDetail",
-        by: None,
-        says: "Streams application words does not start: Source topics a, b are missing. Create the topics, or check their names",
+        triggers: |scenario| streams_get(scenario, 1),
+        does_not_trigger: |scenario| streams_get(scenario, 5),
+        field: "Status[0].StatusDetail",
+        evidence_frame: None,
+        text: "Streams application words does not start: Source topics a, b are missing. Create the topics, or check their names",
     },
 ];
 
 const READING: &[Pair] = &[
     Pair {
         rule: "consumer_lag_growing",
-        said: |talk| reads(talk, 2000, [183, 399]),
-        unsaid: |talk| reads(talk, 1999, [183, 399]),
-        at: "Responses[0].Partitions[0].HighWatermark",
-        by: None,
-        says: "Group billing falls behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
+        triggers: |scenario| reads(scenario, 2000, [183, 399]),
+        does_not_trigger: |scenario| reads(scenario, 1999, [183, 399]),
+        field: "Responses[0].Partitions[0].HighWatermark",
+        evidence_frame: None,
+        text: "Group billing falls behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
     },
     Pair {
         rule: "consumer_lag_growing",
-        said: |talk| reads(talk, 2000, [183, 399]),
-        unsaid: |talk| reads(talk, 2000, [183, 219]),
-        at: "Responses[0].Partitions[0].HighWatermark",
-        by: None,
-        says: "Group billing falls behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
+        triggers: |scenario| reads(scenario, 2000, [183, 399]),
+        does_not_trigger: |scenario| reads(scenario, 2000, [183, 219]),
+        field: "Responses[0].Partitions[0].HighWatermark",
+        evidence_frame: None,
+        text: "Group billing falls behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
     },
 ];
 
@@ -200,20 +200,20 @@ fn joined(member: &'static str, error: i16) -> JoinGroupResponse {
 }
 
 /// Consumer worker-2 joins the group, or is refused: two frames.
-fn joins(talk: &mut Talk, member: &'static str, error: i16) -> Line {
-    talk.client = "worker-2";
-    let line = talk.connect(HOST_1);
-    talk.ask(line, 9, &join());
-    talk.answer(line, &joined(member, error));
+fn joins(scenario: &mut Scenario, member: &'static str, error: i16) -> ConnectionHandle {
+    scenario.client_id = "worker-2";
+    let line = scenario.connect(HOST_1);
+    scenario.request(line, 9, &join());
+    scenario.respond(line, &joined(member, error));
     line
 }
 
-fn leaves(talk: &mut Talk, reason: &'static str) {
-    let line = joins(talk, "a", 0);
+fn leaves(scenario: &mut Scenario, reason: &'static str) {
+    let line = joins(scenario, "a", 0);
     let member = MemberIdentity::default()
         .with_member_id(text("a"))
         .with_reason(Some(text(reason)));
-    talk.ask(
+    scenario.request(
         line,
         5,
         &LeaveGroupRequest::default()
@@ -223,56 +223,59 @@ fn leaves(talk: &mut Talk, reason: &'static str) {
 }
 
 /// A consumer of the new protocol joins some times, and leaves after some time.
-fn joins_again(talk: &mut Talk, times: usize, milliseconds: i64) {
+fn joins_again(scenario: &mut Scenario, times: usize, milliseconds: i64) {
     let beat = ConsumerGroupHeartbeatRequest::default()
         .with_group_id(billing())
         .with_member_id(text("a"));
-    talk.client = "worker-2";
-    let line = talk.connect(HOST_1);
+    scenario.client_id = "worker-2";
+    let line = scenario.connect(HOST_1);
     for time in 0..times {
         if time > 0 {
-            talk.pause(milliseconds);
-            talk.ask(line, 1, &beat.clone().with_member_epoch(-1));
+            scenario.pause(milliseconds);
+            scenario.request(line, 1, &beat.clone().with_member_epoch(-1));
         }
-        talk.ask(line, 1, &beat.clone().with_rebalance_timeout_ms(2500));
+        scenario.request(line, 1, &beat.clone().with_rebalance_timeout_ms(2500));
         if time < times - 1 {
             let joined = ConsumerGroupHeartbeatResponse::default().with_member_id(Some(text("a")));
-            talk.answer(line, &joined.with_member_epoch(5));
+            scenario.respond(line, &joined.with_member_epoch(5));
         }
     }
 }
 
-fn is_unknown_at_commit(talk: &mut Talk, line: Line, member: &'static str) {
-    let (request, response) = commit(member, 5, 25);
-    talk.ask(line, 8, &request);
-    talk.answer(line, &response);
+fn is_unknown_at_commit(scenario: &mut Scenario, line: ConnectionHandle, member: &'static str) {
+    let (request, response) = offset_commit(member, 5, 25);
+    scenario.request(line, 8, &request);
+    scenario.respond(line, &response);
 }
 
 /// A member leaves after some time without a reason, and commits then.
-fn commits_after_leave(talk: &mut Talk, milliseconds: i64) {
-    let line = joins(talk, "a", 0);
-    talk.pause(milliseconds);
-    talk.ask(
+fn commits_after_leave(scenario: &mut Scenario, milliseconds: i64) {
+    let line = joins(scenario, "a", 0);
+    scenario.pause(milliseconds);
+    scenario.request(
         line,
         1,
         &LeaveGroupRequest::default()
             .with_group_id(billing())
             .with_member_id(text("a")),
     );
-    is_unknown_at_commit(talk, line, "a");
+    is_unknown_at_commit(scenario, line, "a");
 }
 
 /// The connection of a member is closed by a side, and the next member finds itself alone.
-fn ends(talk: &mut Talk, by: Side) {
-    let line = joins(talk, "a", 0);
-    talk.close(line, by);
-    talk.pause(10_000);
-    joins(talk, "b", 0);
+fn ends(scenario: &mut Scenario, by: Side) {
+    let line = joins(scenario, "a", 0);
+    scenario.close(line, by);
+    scenario.pause(10_000);
+    joins(scenario, "b", 0);
 }
 
-fn starts_at_end(talk: &mut Talk, committed: Option<i64>) {
-    let mut consumer = Consumer::joins(talk, 1);
-    consumer.resumes(committed).seeks_end().fetches(20, Vec::new(), 20);
+fn starts_at_end(scenario: &mut Scenario, committed: Option<i64>) {
+    let mut consumer = Consumer::join(scenario, 1);
+    consumer
+        .fetch_committed_offset(committed)
+        .seek_to_end()
+        .fetch(20, Vec::new(), 20);
 }
 
 fn beat(member: &'static str) -> HeartbeatRequest {
@@ -283,61 +286,61 @@ fn beat(member: &'static str) -> HeartbeatRequest {
 }
 
 /// A member learns after some time that it is no longer one.
-fn is_removed_after(talk: &mut Talk, milliseconds: i64) {
-    let line = joins(talk, "a", 0);
-    talk.pause(milliseconds);
-    talk.ask(line, 4, &beat("a"));
-    talk.answer(line, &HeartbeatResponse::default().with_error_code(25));
+fn is_removed_after(scenario: &mut Scenario, milliseconds: i64) {
+    let line = joins(scenario, "a", 0);
+    scenario.pause(milliseconds);
+    scenario.request(line, 4, &beat("a"));
+    scenario.respond(line, &HeartbeatResponse::default().with_error_code(25));
 }
 
 /// One of two members is silent for a long time, and the other one gets the list of members then.
-fn lists(talk: &mut Talk, listed: &[&'static str]) {
+fn lists(scenario: &mut Scenario, listed: &[&'static str]) {
     for (host, client, member) in [(HOST_1, "pod-1", "a"), (HOST_2, "pod-2", "b")] {
-        talk.client = client;
-        let line = talk.connect(host);
-        talk.ask(line, 4, &beat(member));
-        talk.answer(line, &HeartbeatResponse::default());
+        scenario.client_id = client;
+        let line = scenario.connect(host);
+        scenario.request(line, 4, &beat(member));
+        scenario.respond(line, &HeartbeatResponse::default());
     }
-    talk.pause(45_000);
-    let line = talk.connect(HOST_2);
-    talk.ask(line, 4, &beat("b"));
-    talk.answer(line, &HeartbeatResponse::default());
-    talk.ask(line, 9, &join().with_member_id(text("b")));
+    scenario.pause(45_000);
+    let line = scenario.connect(HOST_2);
+    scenario.request(line, 4, &beat("b"));
+    scenario.respond(line, &HeartbeatResponse::default());
+    scenario.request(line, 9, &join().with_member_id(text("b")));
     let members = listed
         .iter()
         .map(|member| JoinGroupResponseMember::default().with_member_id(text(member)));
-    talk.answer(line, &joined("b", 0).with_members(members.collect()));
+    scenario.respond(line, &joined("b", 0).with_members(members.collect()));
 }
 
 /// Two members have the same `group.instance.id`. The older one sends a heartbeat.
-fn have_one_instance(talk: &mut Talk, error: i16) {
+fn have_one_instance(scenario: &mut Scenario, error: i16) {
     let instance = Some(text("instance-1"));
     let [old, _] = [(HOST_1, "pod-1", "a"), (HOST_2, "pod-2", "b")].map(|(host, client, member)| {
-        talk.client = client;
-        let line = talk.connect(host);
-        talk.ask(line, 9, &join().with_group_instance_id(instance.clone()));
-        talk.answer(line, &joined(member, 0).with_members(Vec::new()));
+        scenario.client_id = client;
+        let line = scenario.connect(host);
+        scenario.request(line, 9, &join().with_group_instance_id(instance.clone()));
+        scenario.respond(line, &joined(member, 0).with_members(Vec::new()));
         line
     });
-    talk.client = "pod-1";
-    talk.ask(old, 4, &beat("a").with_group_instance_id(instance));
-    talk.answer(old, &HeartbeatResponse::default().with_error_code(error));
+    scenario.client_id = "pod-1";
+    scenario.request(old, 4, &beat("a").with_group_instance_id(instance));
+    scenario.respond(old, &HeartbeatResponse::default().with_error_code(error));
 }
 
 /// A consumer reads 36 records in some time. The partition ends at these offsets before and after.
-pub fn reads(talk: &mut Talk, milliseconds: i64, ends: [i64; 2]) {
-    let line = joins(talk, "a", 0);
+pub fn reads(scenario: &mut Scenario, milliseconds: i64, ends: [i64; 2]) {
+    let line = joins(scenario, "a", 0);
     let orders = || TopicName(text("orders"));
     for (offset, end) in [0, 36].into_iter().zip(ends) {
         let asked = FetchPartition::default().with_fetch_offset(offset);
         let topic = FetchTopic::default().with_topic(orders()).with_partitions(vec![asked]);
-        talk.ask(line, 12, &FetchRequest::default().with_topics(vec![topic]));
+        scenario.request(line, 12, &FetchRequest::default().with_topics(vec![topic]));
         let got = PartitionData::default().with_high_watermark(end);
         let topic = FetchableTopicResponse::default()
             .with_topic(orders())
             .with_partitions(vec![got]);
-        talk.answer(line, &FetchResponse::default().with_responses(vec![topic]));
-        talk.pause(milliseconds);
+        scenario.respond(line, &FetchResponse::default().with_responses(vec![topic]));
+        scenario.pause(milliseconds);
     }
 }
 
@@ -354,14 +357,14 @@ fn with_body(bytes: &[u8], header: usize, body: &[u8]) -> Vec<u8> {
 }
 
 /// A streams application joins its group, and gets this status. The encoder does not know these messages, so they are written by hand.
-fn streams_get(talk: &mut Talk, status: u8) {
+fn streams_get(scenario: &mut Scenario, status: u8) {
     const KEY: u8 = 88;
     const NULL: [u8; 1] = [0xff];
-    let line = talk.connect(HOST_1);
+    let line = scenario.connect(HOST_1);
     let names = [compact("words"), compact("a")].concat();
     // Two epochs, two ids and the limit; no topology; no tasks and no process; no endpoint; no tags or offsets; it goes on.
     let request = [&names[..], &[0; 8 + 2 + 4], &NULL, &[0; 4], &NULL, &[0; 3 + 1 + 1]].concat();
-    talk.ask_with(line, 4, &beat("a"), |bytes| {
+    scenario.request_with(line, 4, &beat("a"), |bytes| {
         // Length, API, ids, client id and tags.
         let mut bytes = with_body(&bytes, 15 + usize::from(bytes[13]), &request);
         (bytes[5], bytes[7]) = (KEY, 0);
@@ -378,7 +381,7 @@ fn streams_get(talk: &mut Talk, status: u8) {
         &[0; 3 + 4 + 2],
     ]
     .concat();
-    talk.answer_with(line, &HeartbeatResponse::default(), |bytes| {
+    scenario.respond_with(line, &HeartbeatResponse::default(), |bytes| {
         with_body(&bytes, 9, &response)
     });
 }

@@ -2,49 +2,51 @@
 
 use kraft::internals::bytes::tape::ByteRange;
 
+use crate::support::expert_items::ExpertItem;
 use crate::support::rows::{Row, rows};
-use crate::support::talk::{Dissected, Talk};
-use crate::support::told::Told;
+use crate::support::scenario::{Scenario, SentMessage};
 
 /// Two conversations. Every text of a rule has a pair of its own.
 pub struct Pair {
     /// Name of the rule.
     pub rule: &'static str,
     /// Its last message is what the rule speaks of.
-    pub said: fn(&mut Talk),
+    pub triggers: fn(&mut Scenario),
     /// The rule speaks of none of its messages.
-    pub unsaid: fn(&mut Talk),
+    pub does_not_trigger: fn(&mut Scenario),
     /// The field it speaks of, or its length or text alone; nothing for the message as a whole.
-    pub at: &'static str,
+    pub field: &'static str,
     /// The frame that proves it.
-    pub by: Option<u32>,
+    pub evidence_frame: Option<u32>,
     /// What it says.
-    pub says: &'static str,
+    pub text: &'static str,
 }
 
 impl Pair {
     /// The conversation in which the rule speaks.
-    pub fn held(&self) -> Talk {
-        held(self.said)
+    pub fn triggering_scenario(&self) -> Scenario {
+        run_scenario(self.triggers)
     }
 
     /// What is not as it should be where the rule should speak: once, of the last message.
-    pub fn fault_of_said(&self) -> Option<String> {
-        let talk = self.held();
-        let last = talk.last();
-        let told: Vec<String> = told(&talk, last, self.rule)
+    pub fn check_triggers(&self) -> Option<String> {
+        let scenario = self.triggering_scenario();
+        let last = scenario.last();
+        let told: Vec<String> = told(&scenario, last, self.rule)
             .iter()
             .map(|told| shown(told, last))
             .collect();
-        let by = self.by.map_or(String::new(), |frame| format!(", frame {frame}"));
-        let want = vec![format!("{:?}{by}: {}", self.at, self.says)];
+        let by = self
+            .evidence_frame
+            .map_or(String::new(), |frame| format!(", frame {frame}"));
+        let want = vec![format!("{:?}{by}: {}", self.field, self.text)];
         (told != want).then(|| format!("{}\n  want {want:?}\n   got {told:?}", self.rule))
     }
 
     /// What is not as it should be where the rule should be silent, before a message of the same kind.
-    pub fn fault_of_unsaid(&self) -> Option<String> {
-        let said = self.held();
-        let unsaid = held(self.unsaid);
+    pub fn check_does_not_trigger(&self) -> Option<String> {
+        let said = self.triggering_scenario();
+        let unsaid = run_scenario(self.does_not_trigger);
         if kind(&said).is_some() && kind(&said) != kind(&unsaid) {
             return Some(format!("{}: another kind of message is no proof of silence", self.rule));
         }
@@ -54,26 +56,27 @@ impl Pair {
                 .map(|told| shown(told, last))
                 .collect::<Vec<_>>()
         };
-        let spoken: Vec<String> = unsaid.said.iter().flat_map(told).collect();
+        let spoken: Vec<String> = unsaid.messages.iter().flat_map(told).collect();
         (!spoken.is_empty()).then(|| format!("{} speaks: {spoken:?}", self.rule))
     }
 }
 
-fn held(conversation: fn(&mut Talk)) -> Talk {
-    let mut talk = Talk::new();
-    conversation(&mut talk);
-    talk
+fn run_scenario(conversation: fn(&mut Scenario)) -> Scenario {
+    let mut scenario = Scenario::new();
+    conversation(&mut scenario);
+    scenario
 }
 
 /// What a rule says of a message.
-fn told(talk: &Talk, said: &Dissected, rule: &str) -> Vec<Told> {
-    talk.told(said)
+fn told(scenario: &Scenario, said: &SentMessage, rule: &str) -> Vec<ExpertItem> {
+    scenario
+        .expert_items(said)
         .into_iter()
         .filter(|told| told.rule.name == rule)
         .collect()
 }
 
-fn shown(told: &Told, said: &Dissected) -> String {
+fn shown(told: &ExpertItem, said: &SentMessage) -> String {
     let by = told
         .evidence
         .map_or(String::new(), |(_, frame)| format!(", frame {frame}"));
@@ -85,8 +88,8 @@ fn shown(told: &Told, said: &Dissected) -> String {
 }
 
 /// The message that is read last, if it can be read.
-fn kind(talk: &Talk) -> Option<u16> {
-    Some(talk.last().summary.body?.id)
+fn kind(scenario: &Scenario) -> Option<u16> {
+    Some(scenario.last().summary.body?.id)
 }
 
 /// The field that stands in this place: `Rack`, `Rack length`, `Rack text`.

@@ -1,9 +1,9 @@
 //! Tests that what the plugin finds does not depend on who looks. In the list of packets, only those records are decoded that rules
 //! read; with a tree, all are; with the table of expert items, those with faults.
 
-use crate::support::captured::as_sent;
-use crate::support::conversation::{pdus_of, remembering_nothing_of};
+use crate::support::captured::as_pdu;
 use crate::support::corpus::{captures, name};
+use crate::support::dissection::{analysis_with_connections_of, pdus_of};
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::decode::message::RecordsWanted;
@@ -13,20 +13,20 @@ use kraft::internals::findings::problem::Finding;
 fn lines_and_findings_are_the_same_whoever_looks() {
     let mut fewer = 0;
     for path in captures() {
-        let pdus = || pdus_of(&path).iter().map(|said| &said.read);
+        let pdus = || pdus_of(&path).iter().map(|said| &said.captured);
         let looks: [fn() -> RecordsWanted; 3] = [
             || RecordsWanted::All,
             || RecordsWanted::Faults,
             || RecordsWanted::Metadata,
         ];
-        let mut memories = looks.map(|_| remembering_nothing_of(pdus()));
+        let mut memories = looks.map(|_| analysis_with_connections_of(pdus()));
         for read in pdus() {
             let mut shown = Vec::new();
             for (records, analysis) in looks.into_iter().zip(&mut memories) {
                 shown.push(look(
                     &Pdu {
                         wanted_records: records,
-                        ..as_sent(read)
+                        ..as_pdu(read)
                     },
                     analysis,
                 ));

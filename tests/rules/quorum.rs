@@ -16,14 +16,14 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::messages::CLUSTER;
 use super::pair::Pair;
-use crate::support::batches::{METADATA, elected};
-use crate::support::talk::{Address, HOST_1, HOST_2, Line, Talk};
+use crate::support::batches::{METADATA_TOPIC, leader_change_batch};
+use crate::support::scenario::{Address, ConnectionHandle, HOST_1, HOST_2, Scenario};
 
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[VOTES, RESIGNATIONS, LEADERS, NOBODY, LAG, VOTERS];
 
 fn topic() -> TopicName {
-    TopicName(StrBytes::from_static_str(METADATA))
+    TopicName(StrBytes::from_static_str(METADATA_TOPIC))
 }
 
 fn cluster() -> Option<StrBytes> {
@@ -63,10 +63,10 @@ pub fn voted(granted: bool, (leader, epoch): Led) -> VoteResponse {
 }
 
 /// A vote and its answer on a connection of its own: two frames.
-fn votes(talk: &mut Talk, request: &VoteRequest, response: &VoteResponse) {
-    let line = talk.connect(HOST_1);
-    talk.ask(line, 2, request);
-    talk.answer(line, response);
+fn votes(scenario: &mut Scenario, request: &VoteRequest, response: &VoteResponse) {
+    let line = scenario.connect(HOST_1);
+    scenario.request(line, 2, request);
+    scenario.respond(line, response);
 }
 
 /// A leader tells voter 3 that it leads.
@@ -84,13 +84,13 @@ pub fn begins((leader, epoch): Led) -> BeginQuorumEpochRequest {
 }
 
 /// The same, as a frame.
-fn leads(talk: &mut Talk, led: Led) {
-    let line = talk.connect(HOST_1);
-    talk.ask(line, 1, &begins(led));
+fn leads(scenario: &mut Scenario, led: Led) {
+    let line = scenario.connect(HOST_1);
+    scenario.request(line, 1, &begins(led));
 }
 
 /// A leader resigns: a frame.
-fn resigns(talk: &mut Talk, (leader, epoch): Led, successors: &[i32]) {
+fn resigns(scenario: &mut Scenario, (leader, epoch): Led, successors: &[i32]) {
     let partition = end_quorum_epoch_request::PartitionData::default()
         .with_leader_id(BrokerId(leader))
         .with_leader_epoch(epoch)
@@ -98,8 +98,8 @@ fn resigns(talk: &mut Talk, (leader, epoch): Led, successors: &[i32]) {
     let topic = end_quorum_epoch_request::TopicData::default()
         .with_topic_name(topic())
         .with_partitions(vec![partition]);
-    let line = talk.connect(HOST_1);
-    talk.ask(
+    let line = scenario.connect(HOST_1);
+    scenario.request(
         line,
         0,
         &EndQuorumEpochRequest::default()
@@ -137,411 +137,414 @@ pub fn fetched(error: i16, (leader, epoch): Led, end: i64, records: Vec<u8>) -> 
 }
 
 /// A replica asks for the log, and the leader of epoch 7, node 1, answers up to an end: two frames.
-fn fetches(talk: &mut Talk, line: Line, replica: i32, offset: i64, end: i64) {
-    talk.ask(line, 12, &fetch(replica, offset));
-    talk.answer(line, &fetched(0, (1, 7), end, Vec::new()));
+fn fetches(scenario: &mut Scenario, line: ConnectionHandle, replica: i32, offset: i64, end: i64) {
+    scenario.request(line, 12, &fetch(replica, offset));
+    scenario.respond(line, &fetched(0, (1, 7), end, Vec::new()));
 }
 
 /// A replica reads the log and shows who leads: two frames.
-pub fn knows_leader(talk: &mut Talk, led: Led) {
-    let line = talk.connect(HOST_1);
-    talk.ask(line, 12, &fetch(9, 40));
-    talk.answer(line, &fetched(0, led, 40, Vec::new()));
+pub fn knows_leader(scenario: &mut Scenario, led: Led) {
+    let line = scenario.connect(HOST_1);
+    scenario.request(line, 12, &fetch(9, 40));
+    scenario.respond(line, &fetched(0, led, 40, Vec::new()));
 }
 
 /// A broker reads in the log that node 1 was elected for epoch 7, by these voters: two frames.
-fn elects(talk: &mut Talk, voters: &[i32]) -> Line {
-    let line = talk.connect(HOST_1);
-    talk.ask(line, 12, &fetch(9, 40));
-    talk.answer(line, &fetched(0, (1, 7), 41, elected(40, 1, voters, voters)));
+fn elects(scenario: &mut Scenario, voters: &[i32]) -> ConnectionHandle {
+    let line = scenario.connect(HOST_1);
+    scenario.request(line, 12, &fetch(9, 40));
+    scenario.respond(
+        line,
+        &fetched(0, (1, 7), 41, leader_change_batch(40, 1, voters, voters)),
+    );
     line
 }
 
 /// A replica is told that it has asked a node that does not lead: two frames.
-fn turns_away(talk: &mut Talk, line: Line, led: Led) {
-    talk.ask(line, 12, &fetch(9, 41));
-    talk.answer(line, &fetched(6, led, -1, Vec::new()));
+fn turns_away(scenario: &mut Scenario, line: ConnectionHandle, led: Led) {
+    scenario.request(line, 12, &fetch(9, 41));
+    scenario.respond(line, &fetched(6, led, -1, Vec::new()));
 }
 
 const VOTES: &[Pair] = &[
     Pair {
         rule: "vote_granted",
-        said: |talk| {
-            elects(talk, &[1, 2, 3]);
-            votes(talk, &vote(2, 8, false), &voted(true, (-1, 8)));
+        triggers: |scenario| {
+            elects(scenario, &[1, 2, 3]);
+            votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8)));
         },
-        unsaid: |talk| {
-            elects(talk, &[1, 2, 3]);
-            votes(talk, &vote(2, 8, false), &voted(false, (-1, 8)));
+        does_not_trigger: |scenario| {
+            elects(scenario, &[1, 2, 3]);
+            votes(scenario, &vote(2, 8, false), &voted(false, (-1, 8)));
         },
-        at: "",
-        by: None,
-        says: "Candidate 2 has 2 of 3 votes, including its own",
+        field: "",
+        evidence_frame: None,
+        text: "Candidate 2 has 2 of 3 votes, including its own",
     },
     Pair {
         rule: "vote_granted",
-        said: |talk| (0..2).for_each(|_| votes(talk, &vote(2, 8, false), &voted(true, (-1, 8)))),
-        unsaid: |talk| votes(talk, &vote(2, 8, false), &voted(true, (-1, 8)).with_error_code(104)),
-        at: "",
-        by: None,
-        says: "Candidate 2 has 3 votes, including its own",
+        triggers: |scenario| (0..2).for_each(|_| votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8)))),
+        does_not_trigger: |scenario| votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8)).with_error_code(104)),
+        field: "",
+        evidence_frame: None,
+        text: "Candidate 2 has 3 votes, including its own",
     },
     Pair {
         rule: "vote_granted",
-        said: |talk| {
-            elects(talk, &[1, 2, 3]);
-            votes(talk, &vote(2, 7, true), &voted(true, (-1, 7)));
+        triggers: |scenario| {
+            elects(scenario, &[1, 2, 3]);
+            votes(scenario, &vote(2, 7, true), &voted(true, (-1, 7)));
         },
-        unsaid: |talk| {
-            elects(talk, &[1, 2, 3]);
-            votes(talk, &vote(2, 7, true), &voted(false, (1, 7)));
+        does_not_trigger: |scenario| {
+            elects(scenario, &[1, 2, 3]);
+            votes(scenario, &vote(2, 7, true), &voted(false, (1, 7)));
         },
-        at: "",
-        by: None,
-        says: "Candidate 2 has 2 of 3 pre-votes, including its own",
+        field: "",
+        evidence_frame: None,
+        text: "Candidate 2 has 2 of 3 pre-votes, including its own",
     },
     Pair {
         rule: "vote_granted",
-        said: |talk| votes(talk, &vote(2, 7, true), &voted(true, (-1, 7))),
-        unsaid: |talk| votes(talk, &vote(2, 7, true), &voted(false, (-1, 7))),
-        at: "",
-        by: None,
-        says: "Candidate 2 has 2 pre-votes, including its own",
+        triggers: |scenario| votes(scenario, &vote(2, 7, true), &voted(true, (-1, 7))),
+        does_not_trigger: |scenario| votes(scenario, &vote(2, 7, true), &voted(false, (-1, 7))),
+        field: "",
+        evidence_frame: None,
+        text: "Candidate 2 has 2 pre-votes, including its own",
     },
     Pair {
         rule: "vote_rejected",
-        said: |talk| votes(talk, &vote(2, 8, false), &voted(false, (-1, 9))),
-        unsaid: |talk| votes(talk, &vote(2, 8, false), &voted(true, (-1, 8))),
-        at: "",
-        by: None,
-        says: "Candidate 2 was rejected: this voter is already in a later epoch",
+        triggers: |scenario| votes(scenario, &vote(2, 8, false), &voted(false, (-1, 9))),
+        does_not_trigger: |scenario| votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8))),
+        field: "",
+        evidence_frame: None,
+        text: "Candidate 2 was rejected: this voter is already in a later epoch",
     },
     Pair {
         rule: "vote_rejected",
-        said: |talk| {
-            leads(talk, (1, 7));
-            votes(talk, &vote(2, 7, true), &voted(false, (1, 7)));
+        triggers: |scenario| {
+            leads(scenario, (1, 7));
+            votes(scenario, &vote(2, 7, true), &voted(false, (1, 7)));
         },
-        unsaid: |talk| {
-            leads(talk, (1, 7));
-            votes(talk, &vote(2, 7, true), &voted(true, (1, 7)));
+        does_not_trigger: |scenario| {
+            leads(scenario, (1, 7));
+            votes(scenario, &vote(2, 7, true), &voted(true, (1, 7)));
         },
-        at: "",
-        by: Some(1),
-        says: "Candidate 2 was rejected: this voter follows node 1, the leader",
+        field: "",
+        evidence_frame: Some(1),
+        text: "Candidate 2 was rejected: this voter follows node 1, the leader",
     },
     Pair {
         rule: "vote_rejected",
-        said: |talk| {
-            let line = talk.connect(HOST_1);
-            talk.ask(line, 2, &vote(3, 8, false).with_voter_id(BrokerId(2)));
-            votes(talk, &vote(2, 8, false), &voted(false, (-1, 8)));
+        triggers: |scenario| {
+            let line = scenario.connect(HOST_1);
+            scenario.request(line, 2, &vote(3, 8, false).with_voter_id(BrokerId(2)));
+            votes(scenario, &vote(2, 8, false), &voted(false, (-1, 8)));
         },
-        unsaid: |talk| votes(talk, &vote(2, 8, false), &voted(true, (-1, 8))),
-        at: "",
-        by: Some(1),
-        says: "Candidate 2 was rejected: this voter is itself a candidate",
+        does_not_trigger: |scenario| votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8))),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Candidate 2 was rejected: this voter is itself a candidate",
     },
     Pair {
         rule: "vote_rejected",
-        said: |talk| {
-            let line = talk.connect(HOST_1);
-            fetches(talk, line, 3, 50, 50);
-            votes(talk, &vote(2, 8, false), &voted(false, (-1, 8)));
+        triggers: |scenario| {
+            let line = scenario.connect(HOST_1);
+            fetches(scenario, line, 3, 50, 50);
+            votes(scenario, &vote(2, 8, false), &voted(false, (-1, 8)));
         },
-        unsaid: |talk| {
-            let line = talk.connect(HOST_1);
-            fetches(talk, line, 3, 50, 50);
-            votes(talk, &vote(2, 8, false), &voted(true, (-1, 8)));
+        does_not_trigger: |scenario| {
+            let line = scenario.connect(HOST_1);
+            fetches(scenario, line, 3, 50, 50);
+            votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8)));
         },
-        at: "",
-        by: Some(1),
-        says: "Candidate 2 was rejected: its log is shorter than this voter's",
+        field: "",
+        evidence_frame: Some(1),
+        text: "Candidate 2 was rejected: its log is shorter than this voter's",
     },
     Pair {
         rule: "vote_rejected",
-        said: |talk| {
-            elects(talk, &[1, 3]);
-            votes(talk, &vote(2, 8, false), &voted(false, (-1, 8)));
+        triggers: |scenario| {
+            elects(scenario, &[1, 3]);
+            votes(scenario, &vote(2, 8, false), &voted(false, (-1, 8)));
         },
-        unsaid: |talk| {
-            elects(talk, &[1, 2, 3]);
-            votes(talk, &vote(2, 8, false), &voted(true, (-1, 8)));
+        does_not_trigger: |scenario| {
+            elects(scenario, &[1, 2, 3]);
+            votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8)));
         },
-        at: "",
-        by: Some(2),
-        says: "Candidate 2 was rejected: it is not a voter. The voters are 1, 3",
+        field: "",
+        evidence_frame: Some(2),
+        text: "Candidate 2 was rejected: it is not a voter. The voters are 1, 3",
     },
     Pair {
         rule: "vote_rejected",
-        said: |talk| votes(talk, &vote(2, 8, false), &voted(false, (-1, 8))),
-        unsaid: |talk| votes(talk, &vote(2, 8, false), &voted(true, (-1, 8))),
-        at: "",
-        by: None,
-        says: "Candidate 2 was rejected: this voter likely voted for another candidate, or its log is longer",
+        triggers: |scenario| votes(scenario, &vote(2, 8, false), &voted(false, (-1, 8))),
+        does_not_trigger: |scenario| votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8))),
+        field: "",
+        evidence_frame: None,
+        text: "Candidate 2 was rejected: this voter likely voted for another candidate, or its log is longer",
     },
     Pair {
         rule: "candidate_isolated",
-        said: |talk| asks_on(talk, 5, 1),
-        unsaid: |talk| {
-            asks_on(talk, 4, 1);
-            let line = talk.connect(HOST_1);
-            fetches(talk, line, 2, 40, 40);
-            asks_on(talk, 4, 1);
+        triggers: |scenario| asks_on(scenario, 5, 1),
+        does_not_trigger: |scenario| {
+            asks_on(scenario, 4, 1);
+            let line = scenario.connect(HOST_1);
+            fetches(scenario, line, 2, 40, 40);
+            asks_on(scenario, 4, 1);
         },
-        at: "",
-        by: Some(1),
-        says: "Node 2 is likely cut off from leader 1: check the network between them. The voters reject its vote requests, \
+        field: "",
+        evidence_frame: Some(1),
+        text: "Node 2 is likely cut off from leader 1: check the network between them. The voters reject its vote requests, \
                because they follow that leader",
     },
 ];
 
 /// A candidate asks for a pre-vote again and again, two seconds after the other, while voter 3 follows leader 1.
-fn asks_on(talk: &mut Talk, times: usize, leader: i32) {
+fn asks_on(scenario: &mut Scenario, times: usize, leader: i32) {
     for _ in 0..times {
-        votes(talk, &vote(2, 7, true), &voted(false, (leader, 7)));
-        talk.pause(2000);
+        votes(scenario, &vote(2, 7, true), &voted(false, (leader, 7)));
+        scenario.pause(2000);
     }
 }
 
 const RESIGNATIONS: &[Pair] = &[
     Pair {
         rule: "leader_resigned",
-        said: |talk| {
-            leads(talk, (1, 7));
-            resigns(talk, (1, 7), &[3, 2]);
+        triggers: |scenario| {
+            leads(scenario, (1, 7));
+            resigns(scenario, (1, 7), &[3, 2]);
         },
-        unsaid: |talk| {
-            leads(talk, (2, 8));
-            resigns(talk, (1, 7), &[3, 2]);
+        does_not_trigger: |scenario| {
+            leads(scenario, (2, 8));
+            resigns(scenario, (1, 7), &[3, 2]);
         },
-        at: "",
-        by: None,
-        says: "Node 1 resigns as leader, as in a shutdown. Its preferred successors are 3, 2",
+        field: "",
+        evidence_frame: None,
+        text: "Node 1 resigns as leader, as in a shutdown. Its preferred successors are 3, 2",
     },
     Pair {
         rule: "leader_resigned",
-        said: |talk| resigns(talk, (1, 7), &[]),
-        unsaid: |talk| {
-            leads(talk, (2, 8));
-            resigns(talk, (1, 7), &[]);
+        triggers: |scenario| resigns(scenario, (1, 7), &[]),
+        does_not_trigger: |scenario| {
+            leads(scenario, (2, 8));
+            resigns(scenario, (1, 7), &[]);
         },
-        at: "",
-        by: None,
-        says: "Node 1 resigns as leader, as in a shutdown, and names no successor",
+        field: "",
+        evidence_frame: None,
+        text: "Node 1 resigns as leader, as in a shutdown, and names no successor",
     },
     Pair {
         rule: "late_resignation",
-        said: |talk| {
-            leads(talk, (2, 8));
-            resigns(talk, (1, 7), &[]);
+        triggers: |scenario| {
+            leads(scenario, (2, 8));
+            resigns(scenario, (1, 7), &[]);
         },
-        unsaid: |talk| {
-            leads(talk, (1, 7));
-            resigns(talk, (1, 7), &[]);
+        does_not_trigger: |scenario| {
+            leads(scenario, (1, 7));
+            resigns(scenario, (1, 7), &[]);
         },
-        at: "",
-        by: Some(1),
-        says: "Node 1 resigns, but node 2 already leads a later epoch. Node 1 was likely paused or cut off",
+        field: "",
+        evidence_frame: Some(1),
+        text: "Node 1 resigns, but node 2 already leads a later epoch. Node 1 was likely paused or cut off",
     },
 ];
 
 /// The nodes that lead one epoch after the other, a second each.
-fn follow_each_other(talk: &mut Talk, nodes: &[i32]) {
+fn follow_each_other(scenario: &mut Scenario, nodes: &[i32]) {
     for (epoch, node) in (1..).zip(nodes) {
-        leads(talk, (*node, epoch));
-        talk.pause(1000);
+        leads(scenario, (*node, epoch));
+        scenario.pause(1000);
     }
 }
 
 const LEADERS: &[Pair] = &[
     Pair {
         rule: "leader_changed",
-        said: |talk| follow_each_other(talk, &[1, 2, 1, 2]),
-        unsaid: |talk| {
-            leads(talk, (1, 7));
-            leads(talk, (1, 7));
+        triggers: |scenario| follow_each_other(scenario, &[1, 2, 1, 2]),
+        does_not_trigger: |scenario| {
+            leads(scenario, (1, 7));
+            leads(scenario, (1, 7));
         },
-        at: "",
-        by: Some(3),
-        says: "Node 2 is the new leader, after node 1",
+        field: "",
+        evidence_frame: Some(3),
+        text: "Node 2 is the new leader, after node 1",
     },
     Pair {
         rule: "leader_changed",
-        said: |talk| follow_each_other(talk, &[1, 1]),
-        unsaid: |talk| leads(talk, (1, 7)),
-        at: "",
-        by: Some(1),
-        says: "Node 1 is leader again, in a new epoch",
+        triggers: |scenario| follow_each_other(scenario, &[1, 1]),
+        does_not_trigger: |scenario| leads(scenario, (1, 7)),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Node 1 is leader again, in a new epoch",
     },
     Pair {
         rule: "leader_flapping",
-        said: |talk| follow_each_other(talk, &[1, 2, 3, 1, 1, 2, 3]),
-        unsaid: |talk| follow_each_other(talk, &[1, 2, 3, 1, 1, 2]),
-        at: "",
-        by: Some(2),
-        says: "The leader changes often. Check the controllers for long pauses, and the network between them for packet \
+        triggers: |scenario| follow_each_other(scenario, &[1, 2, 3, 1, 1, 2, 3]),
+        does_not_trigger: |scenario| follow_each_other(scenario, &[1, 2, 3, 1, 1, 2]),
+        field: "",
+        evidence_frame: Some(2),
+        text: "The leader changes often. Check the controllers for long pauses, and the network between them for packet \
                loss",
     },
     Pair {
         rule: "leader_stepped_down",
-        said: |talk| {
-            let line = elects(talk, &[1, 2, 3]);
-            turns_away(talk, line, (1, 7));
+        triggers: |scenario| {
+            let line = elects(scenario, &[1, 2, 3]);
+            turns_away(scenario, line, (1, 7));
         },
-        unsaid: |talk| {
+        does_not_trigger: |scenario| {
             // Another node knows no better.
-            elects(talk, &[1, 2, 3]);
-            let line = talk.connect(HOST_1);
-            turns_away(talk, line, (1, 7));
+            elects(scenario, &[1, 2, 3]);
+            let line = scenario.connect(HOST_1);
+            turns_away(scenario, line, (1, 7));
         },
-        at: "",
-        by: Some(2),
-        says: "Node 1 has resigned as leader. It is shutting down, or most voters have stopped fetching from it",
+        field: "",
+        evidence_frame: Some(2),
+        text: "Node 1 has resigned as leader. It is shutting down, or most voters have stopped fetching from it",
     },
     Pair {
         rule: "two_leaders",
-        said: |talk| {
-            leads(talk, (1, 7));
-            leads(talk, (2, 7));
+        triggers: |scenario| {
+            leads(scenario, (1, 7));
+            leads(scenario, (2, 7));
         },
-        unsaid: |talk| {
-            leads(talk, (1, 7));
-            leads(talk, (2, 8));
+        does_not_trigger: |scenario| {
+            leads(scenario, (1, 7));
+            leads(scenario, (2, 8));
         },
-        at: "",
-        by: Some(1),
-        says: "Nodes 1 and 2 lead the same epoch. Has a controller lost its metadata log, or do two clusters have the same \
+        field: "",
+        evidence_frame: Some(1),
+        text: "Nodes 1 and 2 lead the same epoch. Has a controller lost its metadata log, or do two clusters have the same \
                id?",
     },
 ];
 
 /// All voters are heard, then the leader resigns, and of the others nothing is heard for a time.
-fn resigns_for_lack_of_voters(talk: &mut Talk, milliseconds: i64) {
-    let line = elects(talk, &[1, 2, 3]);
+fn resigns_for_lack_of_voters(scenario: &mut Scenario, milliseconds: i64) {
+    let line = elects(scenario, &[1, 2, 3]);
     for voter in [2, 3] {
-        let line = talk.connect(HOST_1);
-        fetches(talk, line, voter, 41, 41);
+        let line = scenario.connect(HOST_1);
+        fetches(scenario, line, voter, 41, 41);
     }
-    talk.pause(1000);
-    turns_away(talk, line, (1, 7));
-    talk.pause(milliseconds);
-    turns_away(talk, line, (-1, 7));
+    scenario.pause(1000);
+    turns_away(scenario, line, (1, 7));
+    scenario.pause(milliseconds);
+    turns_away(scenario, line, (-1, 7));
 }
 
 /// Votes are asked for in one epoch after the other, two seconds each, and nobody answers.
-fn asks_in_vain(talk: &mut Talk, epochs: impl Iterator<Item = i32>) {
-    let line = talk.connect(HOST_1);
+fn asks_in_vain(scenario: &mut Scenario, epochs: impl Iterator<Item = i32>) {
+    let line = scenario.connect(HOST_1);
     for epoch in epochs {
-        talk.ask(line, 2, &vote(2, epoch, false));
-        talk.pause(2000);
+        scenario.request(line, 2, &vote(2, epoch, false));
+        scenario.pause(2000);
     }
 }
 
 const NOBODY: &[Pair] = &[
     Pair {
         rule: "no_leader",
-        said: |talk| resigns_for_lack_of_voters(talk, 4000),
-        unsaid: |talk| resigns_for_lack_of_voters(talk, 3999),
-        at: "",
-        by: Some(8),
-        says: "No leader, because voters 2, 3 are silent: are these controllers running, and can they be reached?",
+        triggers: |scenario| resigns_for_lack_of_voters(scenario, 4000),
+        does_not_trigger: |scenario| resigns_for_lack_of_voters(scenario, 3999),
+        field: "",
+        evidence_frame: Some(8),
+        text: "No leader, because voters 2, 3 are silent: are these controllers running, and can they be reached?",
     },
     Pair {
         rule: "no_leader",
-        said: |talk| asks_in_vain(talk, 8..14),
-        unsaid: |talk| {
-            asks_in_vain(talk, 8..11);
-            leads(talk, (2, 10));
-            asks_in_vain(talk, 11..14);
+        triggers: |scenario| asks_in_vain(scenario, 8..14),
+        does_not_trigger: |scenario| {
+            asks_in_vain(scenario, 8..11);
+            leads(scenario, (2, 10));
+            asks_in_vain(scenario, 11..14);
         },
-        at: "",
-        by: Some(1),
-        says: "No leader, because nobody wins the elections. Check that most controllers are running and can be reached",
+        field: "",
+        evidence_frame: Some(1),
+        text: "No leader, because nobody wins the elections. Check that most controllers are running and can be reached",
     },
     Pair {
         rule: "no_leader",
-        said: |talk| {
-            let line = talk.connect(HOST_1);
-            turns_away(talk, line, (-1, 7));
-            talk.pause(10_000);
-            turns_away(talk, line, (-1, 7));
+        triggers: |scenario| {
+            let line = scenario.connect(HOST_1);
+            turns_away(scenario, line, (-1, 7));
+            scenario.pause(10_000);
+            turns_away(scenario, line, (-1, 7));
         },
-        unsaid: |talk| {
+        does_not_trigger: |scenario| {
             // Somebody leads all the same: another replica reads the log.
-            let lines = [talk.connect(HOST_1), talk.connect(HOST_1)];
-            turns_away(talk, lines[0], (-1, 7));
-            talk.pause(5000);
-            fetches(talk, lines[1], 8, 41, 41);
-            talk.pause(5000);
-            turns_away(talk, lines[0], (-1, 7));
+            let lines = [scenario.connect(HOST_1), scenario.connect(HOST_1)];
+            turns_away(scenario, lines[0], (-1, 7));
+            scenario.pause(5000);
+            fetches(scenario, lines[1], 8, 41, 41);
+            scenario.pause(5000);
+            turns_away(scenario, lines[0], (-1, 7));
         },
-        at: "",
-        by: Some(2),
-        says: "No leader. Check that most controllers are running and can be reached",
+        field: "",
+        evidence_frame: Some(2),
+        text: "No leader. Check that most controllers are running and can be reached",
     },
 ];
 
 /// A replica asks for offset 30 again and again, for nine seconds.
-fn asks_again(talk: &mut Talk, end: i64) {
-    let line = talk.connect(HOST_1);
+fn asks_again(scenario: &mut Scenario, end: i64) {
+    let line = scenario.connect(HOST_1);
     for _ in 0..=9 {
-        fetches(talk, line, 9, 30, end);
-        talk.pause(1000);
+        fetches(scenario, line, 9, 30, end);
+        scenario.pause(1000);
     }
     // Only what it asks counts.
-    talk.ask(line, 12, &fetch(9, 30));
+    scenario.request(line, 12, &fetch(9, 30));
 }
 
 /// A replica says nothing for a time, while another one reads on.
-fn is_silent(talk: &mut Talk, milliseconds: i64) {
-    let lines = [talk.connect(HOST_1), talk.connect(HOST_1)];
-    (0..2).for_each(|_| fetches(talk, lines[0], 9, 30, 30));
-    talk.pause(milliseconds);
-    fetches(talk, lines[1], 8, 30, 35);
-    talk.ask(lines[0], 12, &fetch(9, 30));
+fn is_silent(scenario: &mut Scenario, milliseconds: i64) {
+    let lines = [scenario.connect(HOST_1), scenario.connect(HOST_1)];
+    (0..2).for_each(|_| fetches(scenario, lines[0], 9, 30, 30));
+    scenario.pause(milliseconds);
+    fetches(scenario, lines[1], 8, 30, 35);
+    scenario.request(lines[0], 12, &fetch(9, 30));
 }
 
 /// One process has read the log as a node for a while, when another one begins to. Each counts its own requests.
-pub fn read_in_turn(talk: &mut Talk, node: i32, times: usize) {
-    read_in_turn_from(talk, [HOST_1; 2], node, times);
+pub fn read_in_turn(scenario: &mut Scenario, node: i32, times: usize) {
+    read_in_turn_from(scenario, [HOST_1; 2], node, times);
 }
 
 /// The same from these machines.
-fn read_in_turn_from(talk: &mut Talk, hosts: [Address; 2], node: i32, times: usize) {
-    let lines = hosts.map(|host| talk.connect(host));
-    (0..5).for_each(|_| fetches(talk, lines[0], node, 30, 30));
+fn read_in_turn_from(scenario: &mut Scenario, hosts: [Address; 2], node: i32, times: usize) {
+    let lines = hosts.map(|host| scenario.connect(host));
+    (0..5).for_each(|_| fetches(scenario, lines[0], node, 30, 30));
     for _ in 0..times {
         [lines[1], lines[0]]
             .into_iter()
-            .for_each(|line| fetches(talk, line, node, 30, 30));
+            .for_each(|line| fetches(scenario, line, node, 30, 30));
     }
-    talk.ask(lines[1], 12, &fetch(node, 30));
+    scenario.request(lines[1], 12, &fetch(node, 30));
 }
 
 /// A node is removed from the voters and asks for the log some time later.
-fn is_removed(talk: &mut Talk, milliseconds: i64) {
-    let lines = [talk.connect(HOST_1), talk.connect(HOST_1)];
-    fetches(talk, lines[0], 4, 30, 30);
-    talk.ask(lines[1], 0, &RemoveRaftVoterRequest::default().with_voter_id(4));
-    talk.answer(lines[1], &RemoveRaftVoterResponse::default());
-    talk.pause(milliseconds);
-    talk.ask(lines[0], 12, &fetch(4, 31));
+fn is_removed(scenario: &mut Scenario, milliseconds: i64) {
+    let lines = [scenario.connect(HOST_1), scenario.connect(HOST_1)];
+    fetches(scenario, lines[0], 4, 30, 30);
+    scenario.request(lines[1], 0, &RemoveRaftVoterRequest::default().with_voter_id(4));
+    scenario.respond(lines[1], &RemoveRaftVoterResponse::default());
+    scenario.pause(milliseconds);
+    scenario.request(lines[0], 12, &fetch(4, 31));
 }
 
 /// Two voters read the log and stop, while a broker reads on.
-fn stop(talk: &mut Talk, milliseconds: i64, voters: &[i32]) {
-    let line = elects(talk, voters);
+fn stop(scenario: &mut Scenario, milliseconds: i64, voters: &[i32]) {
+    let line = elects(scenario, voters);
     for voter in [2, 3] {
-        let line = talk.connect(HOST_1);
-        fetches(talk, line, voter, 41, 41);
+        let line = scenario.connect(HOST_1);
+        fetches(scenario, line, voter, 41, 41);
     }
-    talk.pause(milliseconds);
-    fetches(talk, line, 9, 41, 41);
+    scenario.pause(milliseconds);
+    fetches(scenario, line, 9, 41, 41);
 }
 
 /// A replica reads a snapshot of which the second half comes late.
-fn loads(talk: &mut Talk, milliseconds: i64) {
+fn loads(scenario: &mut Scenario, milliseconds: i64) {
     let id = SnapshotId::default().with_end_offset(40).with_epoch(7);
     let asked = fetch_snapshot_request::PartitionSnapshot::default().with_snapshot_id(id);
     let asked = fetch_snapshot_request::TopicSnapshot::default()
@@ -550,17 +553,17 @@ fn loads(talk: &mut Talk, milliseconds: i64) {
     let ask = FetchSnapshotRequest::default()
         .with_replica_id(BrokerId(9))
         .with_topics(vec![asked]);
-    let line = talk.connect(HOST_1);
+    let line = scenario.connect(HOST_1);
     for position in [0, 10] {
         let part = PartitionSnapshot::default()
             .with_size(1000)
             .with_position(position)
             .with_unaligned_records(vec![0; 10].into());
         let part = TopicSnapshot::default().with_name(topic()).with_partitions(vec![part]);
-        talk.ask(line, 0, &ask);
-        talk.answer(line, &FetchSnapshotResponse::default().with_topics(vec![part]));
+        scenario.request(line, 0, &ask);
+        scenario.respond(line, &FetchSnapshotResponse::default().with_topics(vec![part]));
         if position == 0 {
-            talk.pause(milliseconds);
+            scenario.pause(milliseconds);
         }
     }
 }
@@ -568,82 +571,82 @@ fn loads(talk: &mut Talk, milliseconds: i64) {
 const LAG: &[Pair] = &[
     Pair {
         rule: "replica_stalled",
-        said: |talk| {
-            let line = talk.connect(HOST_1);
-            (0..3).for_each(|_| fetches(talk, line, 9, 30, 35));
-            talk.pause(8000);
-            talk.ask(line, 12, &fetch(9, 30));
+        triggers: |scenario| {
+            let line = scenario.connect(HOST_1);
+            (0..3).for_each(|_| fetches(scenario, line, 9, 30, 35));
+            scenario.pause(8000);
+            scenario.request(line, 12, &fetch(9, 30));
         },
-        unsaid: |talk| asks_again(talk, 30),
-        at: "",
-        by: Some(3),
-        says: "Node 9 is stuck in the metadata log. Check the node's log and its metadata directory",
+        does_not_trigger: |scenario| asks_again(scenario, 30),
+        field: "",
+        evidence_frame: Some(3),
+        text: "Node 9 is stuck in the metadata log. Check the node's log and its metadata directory",
     },
     Pair {
         rule: "fetch_gap",
-        said: |talk| is_silent(talk, 8000),
-        unsaid: |talk| is_silent(talk, 7999),
-        at: "",
-        by: Some(3),
-        says: "Node 9 did not fetch while the metadata log grew. Was its process paused (garbage collection, SIGSTOP, a \
+        triggers: |scenario| is_silent(scenario, 8000),
+        does_not_trigger: |scenario| is_silent(scenario, 7999),
+        field: "",
+        evidence_frame: Some(3),
+        text: "Node 9 did not fetch while the metadata log grew. Was its process paused (garbage collection, SIGSTOP, a \
                frozen machine)?",
     },
     Pair {
         rule: "duplicate_node_id",
-        said: |talk| read_in_turn(talk, 9, 2),
-        unsaid: |talk| read_in_turn(talk, 9, 1),
-        at: "",
-        by: Some(17),
-        says: "Two processes have node.id 9: change one of them. Both read the metadata log",
+        triggers: |scenario| read_in_turn(scenario, 9, 2),
+        does_not_trigger: |scenario| read_in_turn(scenario, 9, 1),
+        field: "",
+        evidence_frame: Some(17),
+        text: "Two processes have node.id 9: change one of them. Both read the metadata log",
     },
     Pair {
         rule: "duplicate_node_id",
-        said: |talk| read_in_turn_from(talk, [HOST_1, HOST_2], 9, 2),
-        unsaid: |talk| read_in_turn_from(talk, [HOST_1, HOST_2], 9, 1),
-        at: "",
-        by: Some(17),
-        says: "Two processes have node.id 9, change one: ::1 and ::2. Both read the metadata log",
+        triggers: |scenario| read_in_turn_from(scenario, [HOST_1, HOST_2], 9, 2),
+        does_not_trigger: |scenario| read_in_turn_from(scenario, [HOST_1, HOST_2], 9, 1),
+        field: "",
+        evidence_frame: Some(17),
+        text: "Two processes have node.id 9, change one: ::1 and ::2. Both read the metadata log",
     },
     Pair {
         rule: "removed_voter_running",
-        said: |talk| is_removed(talk, 5000),
-        unsaid: |talk| is_removed(talk, 4999),
-        at: "",
-        by: Some(3),
-        says: "Node 4 was removed from the voters but is still running, as an observer. Stop it, or add it again",
+        triggers: |scenario| is_removed(scenario, 5000),
+        does_not_trigger: |scenario| is_removed(scenario, 4999),
+        field: "",
+        evidence_frame: Some(3),
+        text: "Node 4 was removed from the voters but is still running, as an observer. Stop it, or add it again",
     },
     Pair {
         rule: "majority_not_fetching",
-        said: |talk| stop(talk, 8000, &[1, 2, 3]),
-        unsaid: |talk| stop(talk, 8000, &[1, 2, 3, 4, 5]),
-        at: "",
-        by: Some(5),
-        says: "No majority, because voters 2, 3 have stopped fetching. Check these controllers: nothing can be committed",
+        triggers: |scenario| stop(scenario, 8000, &[1, 2, 3]),
+        does_not_trigger: |scenario| stop(scenario, 8000, &[1, 2, 3, 4, 5]),
+        field: "",
+        evidence_frame: Some(5),
+        text: "No majority, because voters 2, 3 have stopped fetching. Check these controllers: nothing can be committed",
     },
     Pair {
         rule: "snapshot_slow",
-        said: |talk| loads(talk, 30_000),
-        unsaid: |talk| loads(talk, 29_999),
-        at: "",
-        by: Some(1),
-        says: "Node 9 fetches the metadata snapshot slowly. Until it has all of it, its metadata is out of date",
+        triggers: |scenario| loads(scenario, 30_000),
+        does_not_trigger: |scenario| loads(scenario, 29_999),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Node 9 fetches the metadata snapshot slowly. Until it has all of it, its metadata is out of date",
     },
 ];
 
 /// A controller asks to be registered as often as there are answers, and once more.
-fn registers(talk: &mut Talk, answers: &[Option<i16>]) {
-    let line = talk.connect(HOST_1);
+fn registers(scenario: &mut Scenario, answers: &[Option<i16>]) {
+    let line = scenario.connect(HOST_1);
     for answer in answers {
-        talk.ask(
+        scenario.request(
             line,
             0,
             &ControllerRegistrationRequest::default().with_controller_id(3001),
         );
         if let Some(code) = answer {
-            talk.answer(line, &ControllerRegistrationResponse::default().with_error_code(*code));
+            scenario.respond(line, &ControllerRegistrationResponse::default().with_error_code(*code));
         }
     }
-    talk.ask(
+    scenario.request(
         line,
         0,
         &ControllerRegistrationRequest::default().with_controller_id(3001),
@@ -653,109 +656,110 @@ fn registers(talk: &mut Talk, answers: &[Option<i16>]) {
 const VOTERS: &[Pair] = &[
     Pair {
         rule: "voter_added",
-        said: |talk| {
-            let line = talk.connect(HOST_1);
-            talk.ask(line, 0, &AddRaftVoterRequest::default().with_voter_id(3001));
-            talk.answer(line, &AddRaftVoterResponse::default());
+        triggers: |scenario| {
+            let line = scenario.connect(HOST_1);
+            scenario.request(line, 0, &AddRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(line, &AddRaftVoterResponse::default());
         },
-        unsaid: |talk| {
-            let line = talk.connect(HOST_1);
-            talk.ask(line, 0, &AddRaftVoterRequest::default().with_voter_id(3001));
-            talk.answer(line, &AddRaftVoterResponse::default().with_error_code(126));
+        does_not_trigger: |scenario| {
+            let line = scenario.connect(HOST_1);
+            scenario.request(line, 0, &AddRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(line, &AddRaftVoterResponse::default().with_error_code(126));
         },
-        at: "",
-        by: Some(1),
-        says: "Controller 3001 was added to the voters",
+        field: "",
+        evidence_frame: Some(1),
+        text: "Controller 3001 was added to the voters",
     },
     Pair {
         rule: "voter_removed",
-        said: |talk| {
-            let line = talk.connect(HOST_1);
-            talk.ask(line, 0, &RemoveRaftVoterRequest::default().with_voter_id(3001));
-            talk.answer(line, &RemoveRaftVoterResponse::default());
+        triggers: |scenario| {
+            let line = scenario.connect(HOST_1);
+            scenario.request(line, 0, &RemoveRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(line, &RemoveRaftVoterResponse::default());
         },
-        unsaid: |talk| {
-            let line = talk.connect(HOST_1);
-            talk.ask(line, 0, &RemoveRaftVoterRequest::default().with_voter_id(3001));
-            talk.answer(line, &RemoveRaftVoterResponse::default().with_error_code(127));
+        does_not_trigger: |scenario| {
+            let line = scenario.connect(HOST_1);
+            scenario.request(line, 0, &RemoveRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(line, &RemoveRaftVoterResponse::default().with_error_code(127));
         },
-        at: "",
-        by: Some(1),
-        says: "Controller 3001 was removed from the voters. Stop it, unless it should stay as an observer",
+        field: "",
+        evidence_frame: Some(1),
+        text: "Controller 3001 was removed from the voters. Stop it, unless it should stay as an observer",
     },
     Pair {
         rule: "voter_updated",
-        said: |talk| {
-            let line = talk.connect(HOST_1);
-            talk.ask(line, 0, &UpdateRaftVoterRequest::default().with_voter_id(3001));
-            talk.answer(line, &UpdateRaftVoterResponse::default());
+        triggers: |scenario| {
+            let line = scenario.connect(HOST_1);
+            scenario.request(line, 0, &UpdateRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(line, &UpdateRaftVoterResponse::default());
         },
-        unsaid: |talk| {
-            let line = talk.connect(HOST_1);
-            talk.ask(line, 0, &UpdateRaftVoterRequest::default().with_voter_id(3001));
-            talk.answer(line, &UpdateRaftVoterResponse::default().with_error_code(6));
+        does_not_trigger: |scenario| {
+            let line = scenario.connect(HOST_1);
+            scenario.request(line, 0, &UpdateRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(line, &UpdateRaftVoterResponse::default().with_error_code(6));
         },
-        at: "",
-        by: Some(1),
-        says: "The leader updated the listeners and versions of voter 3001",
+        field: "",
+        evidence_frame: Some(1),
+        text: "The leader updated the listeners and versions of voter 3001",
     },
     Pair {
         rule: "controller_unregistered",
-        said: |talk| registers(talk, &[None, Some(41), Some(41)]),
-        unsaid: |talk| registers(talk, &[Some(41), Some(41), Some(0), Some(41)]),
-        at: "",
-        by: Some(1),
-        says: "Controller 3001 cannot register. The last response was NOT_CONTROLLER (41)",
+        triggers: |scenario| registers(scenario, &[None, Some(41), Some(41)]),
+        does_not_trigger: |scenario| registers(scenario, &[Some(41), Some(41), Some(0), Some(41)]),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Controller 3001 cannot register. The last response was NOT_CONTROLLER (41)",
     },
     Pair {
         rule: "controller_unregistered",
-        said: |talk| registers(talk, &[None, None, None]),
-        unsaid: |talk| registers(talk, &[None, None]),
-        at: "",
-        by: Some(1),
-        says: "Controller 3001 cannot register, because it gets no response. Does the quorum have a leader?",
+        triggers: |scenario| registers(scenario, &[None, None, None]),
+        does_not_trigger: |scenario| registers(scenario, &[None, None]),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Controller 3001 cannot register, because it gets no response. Does the quorum have a leader?",
     },
 ];
 
 /// How often a rule speaks in a conversation.
-fn spoken(talk: &Talk, rule: &str) -> usize {
-    talk.said
+fn spoken(scenario: &Scenario, rule: &str) -> usize {
+    scenario
+        .messages
         .iter()
-        .flat_map(|said| talk.told(said))
+        .flat_map(|said| scenario.expert_items(said))
         .filter(|told| told.rule.name == rule)
         .count()
 }
 
-fn held(conversation: impl Fn(&mut Talk)) -> Talk {
-    let mut talk = Talk::new();
-    conversation(&mut talk);
-    talk
+fn held(conversation: impl Fn(&mut Scenario)) -> Scenario {
+    let mut scenario = Scenario::new();
+    conversation(&mut scenario);
+    scenario
 }
 
 /// A conversation in which something lasts.
-type Lasting<'a> = &'a dyn Fn(&mut Talk);
+type Lasting<'a> = &'a dyn Fn(&mut Scenario);
 
 #[test]
 fn a_lasting_quorum_problem_is_reported_once() {
     let lasting: [(&str, Lasting); 8] = [
-        ("candidate_isolated", &|talk| asks_on(talk, 50, 1)),
-        ("vote_rejected", &|talk| asks_on(talk, 50, 1)),
-        ("no_leader", &|talk| asks_in_vain(talk, 8..60)),
-        ("leader_resigned", &|talk| {
-            (0..9).for_each(|_| resigns(talk, (1, 7), &[2]))
+        ("candidate_isolated", &|scenario| asks_on(scenario, 50, 1)),
+        ("vote_rejected", &|scenario| asks_on(scenario, 50, 1)),
+        ("no_leader", &|scenario| asks_in_vain(scenario, 8..60)),
+        ("leader_resigned", &|scenario| {
+            (0..9).for_each(|_| resigns(scenario, (1, 7), &[2]))
         }),
-        ("two_leaders", &|talk| {
-            (0..9).for_each(|_| [(1, 7), (2, 7)].into_iter().for_each(|led| leads(talk, led)))
+        ("two_leaders", &|scenario| {
+            (0..9).for_each(|_| [(1, 7), (2, 7)].into_iter().for_each(|led| leads(scenario, led)))
         }),
-        ("replica_stalled", &|talk| asks_again(talk, 35)),
-        ("leader_stepped_down", &|talk| {
-            let line = elects(talk, &[1, 2, 3]);
-            (0..9).for_each(|_| turns_away(talk, line, (1, 7)));
+        ("replica_stalled", &|scenario| asks_again(scenario, 35)),
+        ("leader_stepped_down", &|scenario| {
+            let line = elects(scenario, &[1, 2, 3]);
+            (0..9).for_each(|_| turns_away(scenario, line, (1, 7)));
         }),
-        ("majority_not_fetching", &|talk| {
-            stop(talk, 8000, &[1, 2, 3]);
-            let line = talk.connect(HOST_1);
-            (0..9).for_each(|_| fetches(talk, line, 9, 41, 41));
+        ("majority_not_fetching", &|scenario| {
+            stop(scenario, 8000, &[1, 2, 3]);
+            let line = scenario.connect(HOST_1);
+            (0..9).for_each(|_| fetches(scenario, line, 9, 41, 41));
         }),
     ];
     for (rule, conversation) in lasting {
@@ -765,36 +769,39 @@ fn a_lasting_quorum_problem_is_reported_once() {
 
 #[test]
 fn a_quorum_problem_that_returns_is_reported_again() {
-    let talk = held(|talk| {
-        asks_in_vain(talk, 8..14);
-        leads(talk, (2, 14));
-        asks_in_vain(talk, 15..21);
+    let scenario = held(|scenario| {
+        asks_in_vain(scenario, 8..14);
+        leads(scenario, (2, 14));
+        asks_in_vain(scenario, 15..21);
     });
-    assert_eq!(spoken(&talk, "no_leader"), 2);
-    let talk = held(|talk| {
-        stop(talk, 8000, &[1, 2, 3]);
-        let line = talk.connect(HOST_1);
-        (0..2).for_each(|_| fetches(talk, line, 2, 41, 41));
-        talk.pause(9000);
-        fetches(talk, line, 9, 41, 41);
+    assert_eq!(spoken(&scenario, "no_leader"), 2);
+    let scenario = held(|scenario| {
+        stop(scenario, 8000, &[1, 2, 3]);
+        let line = scenario.connect(HOST_1);
+        (0..2).for_each(|_| fetches(scenario, line, 2, 41, 41));
+        scenario.pause(9000);
+        fetches(scenario, line, 9, 41, 41);
     });
-    assert_eq!(spoken(&talk, "majority_not_fetching"), 2);
+    assert_eq!(spoken(&scenario, "majority_not_fetching"), 2);
 }
 
 #[test]
 fn voters_may_have_a_leader_that_was_not_captured() {
-    let talk = held(|talk| {
-        stop(talk, 1000, &[1, 2, 3]);
+    let scenario = held(|scenario| {
+        stop(scenario, 1000, &[1, 2, 3]);
         // On the machine of node 1, which follows now.
-        let line = talk.connect(HOST_1);
+        let line = scenario.connect(HOST_1);
         for _ in 0..9 {
-            talk.ask(line, 12, &fetch(1, 41));
-            talk.answer(line, &fetched(0, (2, 8), 41, Vec::new()));
-            talk.pause(2000);
+            scenario.request(line, 12, &fetch(1, 41));
+            scenario.respond(line, &fetched(0, (2, 8), 41, Vec::new()));
+            scenario.pause(2000);
         }
     });
     assert_eq!(
-        [spoken(&talk, "majority_not_fetching"), spoken(&talk, "leader_changed")],
+        [
+            spoken(&scenario, "majority_not_fetching"),
+            spoken(&scenario, "leader_changed")
+        ],
         [0, 1]
     );
 }
@@ -802,26 +809,29 @@ fn voters_may_have_a_leader_that_was_not_captured() {
 #[test]
 fn clusters_do_not_mix() {
     // Two clusters have the same nodes, and the same epochs of other leaders.
-    let talk = held(|talk| {
+    let scenario = held(|scenario| {
         let other = || Some(StrBytes::from_static_str("another-cluster-000000"));
-        leads(talk, (1, 7));
-        let line = talk.connect(HOST_1);
-        talk.ask(line, 1, &begins((2, 7)).with_cluster_id(other()));
-        talk.ask(line, 1, &begins((2, 8)).with_cluster_id(other()));
-        leads(talk, (1, 7));
+        leads(scenario, (1, 7));
+        let line = scenario.connect(HOST_1);
+        scenario.request(line, 1, &begins((2, 7)).with_cluster_id(other()));
+        scenario.request(line, 1, &begins((2, 8)).with_cluster_id(other()));
+        leads(scenario, (1, 7));
     });
-    assert_eq!([spoken(&talk, "two_leaders"), spoken(&talk, "leader_changed")], [0, 1]);
+    assert_eq!(
+        [spoken(&scenario, "two_leaders"), spoken(&scenario, "leader_changed")],
+        [0, 1]
+    );
 }
 
 #[test]
 fn old_leaders_are_not_new_leaders() {
     // Whoever starts reads the log from its beginning.
-    let talk = held(|talk| {
-        leads(talk, (2, 9));
-        elects(talk, &[1, 2, 3]);
+    let scenario = held(|scenario| {
+        leads(scenario, (2, 9));
+        elects(scenario, &[1, 2, 3]);
     });
-    assert_eq!(spoken(&talk, "leader_changed"), 0);
-    let quorums = &talk.analysis.state.quorums;
+    assert_eq!(spoken(&scenario, "leader_changed"), 0);
+    let quorums = &scenario.analysis.state.quorums;
     let quorum = quorums
         .get(quorums.only_cluster().expect("one cluster"))
         .expect("it is known");

@@ -9,9 +9,10 @@ use super::pair::Pair;
 use super::quorum::{fetch, fetched as led};
 use super::scenes::joins;
 use crate::support::batches::{
-    METADATA, batch, counted, fence, fetched, level, metadata, record, register, unregister, written,
+    METADATA_TOPIC, batch, batch_at_time, batch_with_payload, feature_level, fence, fetch_response, metadata_record,
+    record, register, unregister,
 };
-use crate::support::talk::{HOST_1, Line, Talk};
+use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[BATCHES, LOG];
@@ -20,28 +21,28 @@ pub const PAIRS: &[&[Pair]] = &[BATCHES, LOG];
 const VERSION: i16 = 12;
 
 /// A follower gets these bytes of a topic.
-fn fetches(talk: &mut Talk, topic: &'static str, records: Vec<u8>) {
-    let line = talk.connect(HOST_1);
-    fetches_on(talk, line, topic, records);
+fn fetches(scenario: &mut Scenario, topic: &'static str, records: Vec<u8>) {
+    let line = scenario.connect(HOST_1);
+    fetches_on(scenario, line, topic, records);
 }
 
-fn fetches_on(talk: &mut Talk, line: Line, topic: &'static str, records: Vec<u8>) {
-    talk.ask(line, VERSION, &FetchRequest::default());
-    talk.answer(line, &fetched(topic, records));
+fn fetches_on(scenario: &mut Scenario, line: ConnectionHandle, topic: &'static str, records: Vec<u8>) {
+    scenario.request(line, VERSION, &FetchRequest::default());
+    scenario.respond(line, &fetch_response(topic, records));
 }
 
 /// A replica gets these bytes of a snapshot that is as long as a batch.
-fn fetches_chunk(talk: &mut Talk, position: i64, bytes: &[u8]) {
+fn fetches_chunk(scenario: &mut Scenario, position: i64, bytes: &[u8]) {
     let partition = PartitionSnapshot::default()
         .with_size(plain().len() as i64)
         .with_position(position)
         .with_unaligned_records(bytes.to_vec().into());
     let topic = TopicSnapshot::default()
-        .with_name(StrBytes::from_static_str(METADATA).into())
+        .with_name(StrBytes::from_static_str(METADATA_TOPIC).into())
         .with_partitions(vec![partition]);
-    let line = talk.connect(HOST_1);
-    talk.ask(line, 0, &FetchSnapshotRequest::default());
-    talk.answer(line, &FetchSnapshotResponse::default().with_topics(vec![topic]));
+    let line = scenario.connect(HOST_1);
+    scenario.request(line, 0, &FetchSnapshotRequest::default());
+    scenario.respond(line, &FetchSnapshotResponse::default().with_topics(vec![topic]));
 }
 
 /// A batch of one record of an ordinary topic.
@@ -66,204 +67,225 @@ fn zipped(payload: &[u8]) -> Vec<u8> {
 const BATCHES: &[Pair] = &[
     Pair {
         rule: "cut_batch",
-        said: |talk| fetches(talk, "orders", [plain(), plain()[..70].to_vec()].concat()),
-        unsaid: |talk| fetches(talk, "orders", [plain(), plain()].concat()),
-        at: "Responses[0].Partitions[0].Records.RecordBatch",
-        by: None,
-        says: "cut by the broker, which is normal at the end of a response",
+        triggers: |scenario| fetches(scenario, "orders", [plain(), plain()[..70].to_vec()].concat()),
+        does_not_trigger: |scenario| fetches(scenario, "orders", [plain(), plain()].concat()),
+        field: "Responses[0].Partitions[0].Records.RecordBatch",
+        evidence_frame: None,
+        text: "cut by the broker, which is normal at the end of a response",
     },
     Pair {
         rule: "wrong_crc",
-        said: |talk| fetches(talk, "orders", changed(17, &[1, 2, 3, 4])),
-        unsaid: |talk| fetches(talk, "orders", plain()),
-        at: "Responses[0].Partitions[0].Records.RecordBatch.Crc",
-        by: None,
-        says: "the correct checksum is 0x5543e71a: the batch is damaged, or was not written by Kafka",
+        triggers: |scenario| fetches(scenario, "orders", changed(17, &[1, 2, 3, 4])),
+        does_not_trigger: |scenario| fetches(scenario, "orders", plain()),
+        field: "Responses[0].Partitions[0].Records.RecordBatch.Crc",
+        evidence_frame: None,
+        text: "the correct checksum is 0x5543e71a: the batch is damaged, or was not written by Kafka",
     },
     Pair {
         rule: "batch_length",
-        said: |talk| fetches(talk, "orders", [plain(), changed(8, &48i32.to_be_bytes())].concat()),
-        unsaid: |talk| fetches(talk, "orders", plain()),
-        at: "ByteRange { at: 146, len: 4 }",
-        by: None,
-        says: "a length of 48 bytes is not possible",
+        triggers: |scenario| fetches(scenario, "orders", [plain(), changed(8, &48i32.to_be_bytes())].concat()),
+        does_not_trigger: |scenario| fetches(scenario, "orders", plain()),
+        field: "ByteRange { at: 146, len: 4 }",
+        evidence_frame: None,
+        text: "a length of 48 bytes is not possible",
     },
     Pair {
         rule: "unknown_magic",
-        said: |talk| fetches(talk, "orders", [plain(), changed(16, &[3])].concat()),
-        unsaid: |talk| fetches(talk, "orders", plain()),
-        at: "Responses[0].Partitions[0].Records.RecordBatch.Magic",
-        by: None,
-        says: "format 3 is unknown; Kafka uses 0 to 2",
+        triggers: |scenario| fetches(scenario, "orders", [plain(), changed(16, &[3])].concat()),
+        does_not_trigger: |scenario| fetches(scenario, "orders", plain()),
+        field: "Responses[0].Partitions[0].Records.RecordBatch.Magic",
+        evidence_frame: None,
+        text: "format 3 is unknown; Kafka uses 0 to 2",
     },
     Pair {
         rule: "not_decompressed",
-        said: |talk| fetches(talk, "orders", counted(5, 1, 1, b"no gzip")),
-        unsaid: |talk| fetches(talk, "orders", counted(5, 1, 1, &zipped(&record(0, b"value")))),
-        at: "Responses[0].Partitions[0].Records.RecordBatch.Records[0]",
-        by: None,
-        says: "the compressed data is damaged or uses an unknown codec",
+        triggers: |scenario| fetches(scenario, "orders", batch_with_payload(5, 1, 1, b"no gzip")),
+        does_not_trigger: |scenario| {
+            fetches(
+                scenario,
+                "orders",
+                batch_with_payload(5, 1, 1, &zipped(&record(0, b"value"))),
+            )
+        },
+        field: "Responses[0].Partitions[0].Records.RecordBatch.Records[0]",
+        evidence_frame: None,
+        text: "the compressed data is damaged or uses an unknown codec",
     },
     Pair {
         rule: "decompression_bound",
-        said: |talk| {
+        triggers: |scenario| {
             fetches(
-                talk,
+                scenario,
                 "orders",
-                counted(5, 1, 1, &zipped(&record(0, &vec![0; 20 << 20]))),
+                batch_with_payload(5, 1, 1, &zipped(&record(0, &vec![0; 20 << 20]))),
             )
         },
-        unsaid: |talk| fetches(talk, "orders", counted(5, 1, 1, &zipped(&record(0, &vec![0; 1 << 19])))),
-        at: "Responses[0].Partitions[0].Records.RecordBatch.Records[1]",
-        by: None,
-        says: "only the first 16777216 decompressed bytes are shown",
+        does_not_trigger: |scenario| {
+            fetches(
+                scenario,
+                "orders",
+                batch_with_payload(5, 1, 1, &zipped(&record(0, &vec![0; 1 << 19]))),
+            )
+        },
+        field: "Responses[0].Partitions[0].Records.RecordBatch.Records[1]",
+        evidence_frame: None,
+        text: "only the first 16777216 decompressed bytes are shown",
     },
     Pair {
         rule: "unknown_record",
-        said: |talk| fetches(talk, METADATA, batch(5, 0, &[record(0, &metadata(99, 0, &[&[0]]))])),
-        unsaid: |talk| fetches(talk, METADATA, batch(5, 0, &[record(0, &fence(1, 7))])),
-        at: "Responses[0].Partitions[0].Records.RecordBatch.Records[0].Value.MetadataRecord.Rest",
-        by: None,
-        says: "type 99 in version 0 is unknown: the record is not decoded",
+        triggers: |scenario| {
+            fetches(
+                scenario,
+                METADATA_TOPIC,
+                batch(5, 0, &[record(0, &metadata_record(99, 0, &[&[0]]))]),
+            )
+        },
+        does_not_trigger: |scenario| fetches(scenario, METADATA_TOPIC, batch(5, 0, &[record(0, &fence(1, 7))])),
+        field: "Responses[0].Partitions[0].Records.RecordBatch.Records[0].Value.MetadataRecord.Rest",
+        evidence_frame: None,
+        text: "type 99 in version 0 is unknown: the record is not decoded",
     },
     Pair {
         rule: "unknown_record",
-        said: |talk| fetches(talk, METADATA, batch(5, 0, &[record(0, b"\x02\x0c\x00")])),
-        unsaid: |talk| fetches(talk, METADATA, batch(5, 0, &[record(0, &fence(1, 7))])),
-        at: "Responses[0].Partitions[0].Records.RecordBatch.Records[0].Value",
-        by: None,
-        says: "does not begin with 1 like a metadata record: the record is not decoded",
+        triggers: |scenario| fetches(scenario, METADATA_TOPIC, batch(5, 0, &[record(0, b"\x02\x0c\x00")])),
+        does_not_trigger: |scenario| fetches(scenario, METADATA_TOPIC, batch(5, 0, &[record(0, &fence(1, 7))])),
+        field: "Responses[0].Partitions[0].Records.RecordBatch.Records[0].Value",
+        evidence_frame: None,
+        text: "does not begin with 1 like a metadata record: the record is not decoded",
     },
     Pair {
         rule: "part_of_batch",
-        said: |talk| fetches_chunk(talk, 0, &plain()[..40]),
-        unsaid: |talk| fetches_chunk(talk, 0, &plain()),
-        at: "Topics[0].Partitions[0].UnalignedRecords.Rest",
-        by: None,
-        says: "the beginning of a batch that a later response completes",
+        triggers: |scenario| fetches_chunk(scenario, 0, &plain()[..40]),
+        does_not_trigger: |scenario| fetches_chunk(scenario, 0, &plain()),
+        field: "Topics[0].Partitions[0].UnalignedRecords.Rest",
+        evidence_frame: None,
+        text: "the beginning of a batch that a later response completes",
     },
 ];
 
 const LOG: &[Pair] = &[
     Pair {
         rule: "broker_fenced",
-        said: |talk| {
-            let line = joins(talk, &registration(1), 7);
-            talk.ask(line, 1, &heartbeat(1, 7));
-            talk.pause(9_000);
+        triggers: |scenario| {
+            let line = joins(scenario, &registration(1), 7);
+            scenario.request(line, 1, &heartbeat(1, 7));
+            scenario.pause(9_000);
             // The replica reads it later.
-            let fenced = written(talk.time_ms(), 40, 0, 1, &record(0, &fence(1, 7)));
-            talk.pause(500);
-            fetches(talk, METADATA, fenced);
+            let fenced = batch_at_time(scenario.time_ms(), 40, 0, 1, &record(0, &fence(1, 7)));
+            scenario.pause(500);
+            fetches(scenario, METADATA_TOPIC, fenced);
         },
-        unsaid: |talk| {
-            joins(talk, &registration(1), 7);
-            fetches(talk, METADATA, batch(40, 0, &[record(0, &unregister(1, 7))]));
+        does_not_trigger: |scenario| {
+            joins(scenario, &registration(1), 7);
+            fetches(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &unregister(1, 7))]));
         },
-        at: "",
-        by: Some(3),
-        says: "Broker 1 was fenced",
+        field: "",
+        evidence_frame: Some(3),
+        text: "Broker 1 was fenced",
     },
     Pair {
         rule: "broker_fenced",
-        said: |talk| fetches(talk, METADATA, batch(40, 0, &[record(0, &fence(1, 7))])),
-        unsaid: |talk| fetches(talk, METADATA, batch(40, 0, &[record(0, &unregister(1, 7))])),
-        at: "",
-        by: None,
-        says: "Broker 1 was fenced",
+        triggers: |scenario| fetches(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &fence(1, 7))])),
+        does_not_trigger: |scenario| fetches(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &unregister(1, 7))])),
+        field: "",
+        evidence_frame: None,
+        text: "Broker 1 was fenced",
     },
     Pair {
         // Its heartbeats name no cluster, and began before the capture.
         rule: "broker_fenced",
-        said: |talk| {
-            let [of_broker, of_reader] = [HOST_1; 2].map(|host| talk.connect(host));
-            talk.ask(of_broker, 1, &heartbeat(1, 7));
-            talk.pause(9_500);
-            talk.ask(of_reader, VERSION, &fetch(2, 40));
-            talk.answer(of_reader, &fetched(METADATA, batch(40, 0, &[record(0, &fence(1, 7))])));
+        triggers: |scenario| {
+            let [of_broker, of_reader] = [HOST_1; 2].map(|host| scenario.connect(host));
+            scenario.request(of_broker, 1, &heartbeat(1, 7));
+            scenario.pause(9_500);
+            scenario.request(of_reader, VERSION, &fetch(2, 40));
+            scenario.respond(
+                of_reader,
+                &fetch_response(METADATA_TOPIC, batch(40, 0, &[record(0, &fence(1, 7))])),
+            );
         },
-        unsaid: |talk| fetches(talk, METADATA, batch(40, 0, &[record(0, &unregister(1, 7))])),
-        at: "",
-        by: Some(1),
-        says: "Broker 1 was fenced",
+        does_not_trigger: |scenario| fetches(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &unregister(1, 7))])),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Broker 1 was fenced",
     },
     Pair {
         rule: "broker_fenced",
-        said: |talk| fetches_after_election(talk, &[heartbeat(1, 7)], fence(1, 7)),
-        unsaid: |talk| fetches_after_election(talk, &[heartbeat(1, 7)], unregister(1, 7)),
-        at: "",
-        by: Some(1),
-        says: "Controller 3000 fenced broker 1",
+        triggers: |scenario| fetches_after_election(scenario, &[heartbeat(1, 7)], fence(1, 7)),
+        does_not_trigger: |scenario| fetches_after_election(scenario, &[heartbeat(1, 7)], unregister(1, 7)),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Controller 3000 fenced broker 1",
     },
     Pair {
         rule: "broker_fenced",
-        said: |talk| fetches_after_election(talk, &[], fence(1, 7)),
-        unsaid: |talk| fetches_after_election(talk, &[], unregister(1, 7)),
-        at: "",
-        by: None,
-        says: "Controller 3000 fenced broker 1",
+        triggers: |scenario| fetches_after_election(scenario, &[], fence(1, 7)),
+        does_not_trigger: |scenario| fetches_after_election(scenario, &[], unregister(1, 7)),
+        field: "",
+        evidence_frame: None,
+        text: "Controller 3000 fenced broker 1",
     },
     Pair {
         rule: "broker_fenced",
-        said: |talk| {
-            let line = joins(talk, &registration(1), 7);
-            talk.ask(line, 1, &leaving());
-            fetches(talk, METADATA, batch(40, 0, &[record(0, &fence(1, 7))]));
+        triggers: |scenario| {
+            let line = joins(scenario, &registration(1), 7);
+            scenario.request(line, 1, &leaving());
+            fetches(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &fence(1, 7))]));
         },
-        unsaid: |talk| {
-            let line = joins(talk, &registration(1), 7);
-            talk.ask(line, 1, &leaving());
-            fetches(talk, METADATA, batch(40, 0, &[record(0, &unregister(1, 7))]));
+        does_not_trigger: |scenario| {
+            let line = joins(scenario, &registration(1), 7);
+            scenario.request(line, 1, &leaving());
+            fetches(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &unregister(1, 7))]));
         },
-        at: "",
-        by: Some(3),
-        says: "Broker 1 was fenced, after it had asked to be fenced or to shut down",
+        field: "",
+        evidence_frame: Some(3),
+        text: "Broker 1 was fenced, after it had asked to be fenced or to shut down",
     },
     Pair {
         rule: "broker_fenced",
-        said: |talk| fetches_after_election(talk, &[leaving()], fence(1, 7)),
-        unsaid: |talk| fetches_after_election(talk, &[leaving()], unregister(1, 7)),
-        at: "",
-        by: Some(1),
-        says: "Controller 3000 fenced broker 1, which had asked to be fenced or to shut down",
+        triggers: |scenario| fetches_after_election(scenario, &[leaving()], fence(1, 7)),
+        does_not_trigger: |scenario| fetches_after_election(scenario, &[leaving()], unregister(1, 7)),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Controller 3000 fenced broker 1, which had asked to be fenced or to shut down",
     },
     Pair {
         rule: "broker_unregistered",
-        said: |talk| fetches_after_election(talk, &[], unregister(1, 7)),
-        unsaid: |talk| fetches_after_election(talk, &[], fence(1, 7)),
-        at: "",
-        by: None,
-        says: "Controller 3000 unregistered broker 1",
+        triggers: |scenario| fetches_after_election(scenario, &[], unregister(1, 7)),
+        does_not_trigger: |scenario| fetches_after_election(scenario, &[], fence(1, 7)),
+        field: "",
+        evidence_frame: None,
+        text: "Controller 3000 unregistered broker 1",
     },
     Pair {
         rule: "broker_unregistered",
-        said: |talk| fetches(talk, METADATA, batch(40, 0, &[record(0, &unregister(1, 7))])),
-        unsaid: |talk| fetches(talk, METADATA, batch(40, 0, &[record(0, &fence(1, 7))])),
-        at: "",
-        by: None,
-        says: "Broker 1 was unregistered",
+        triggers: |scenario| fetches(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &unregister(1, 7))])),
+        does_not_trigger: |scenario| fetches(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &fence(1, 7))])),
+        field: "",
+        evidence_frame: None,
+        text: "Broker 1 was unregistered",
     },
     Pair {
         rule: "level_finalized",
-        said: |talk| {
+        triggers: |scenario| {
             fetches(
-                talk,
-                METADATA,
-                batch(40, 0, &[record(0, &level("metadata.version", 25))]),
+                scenario,
+                METADATA_TOPIC,
+                batch(40, 0, &[record(0, &feature_level("metadata.version", 25))]),
             )
         },
-        unsaid: |talk| fetches(talk, METADATA, batch(40, 0, &[record(0, &fence(1, 7))])),
-        at: "",
-        by: None,
-        says: "metadata.version was finalized at level 25",
+        does_not_trigger: |scenario| fetches(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &fence(1, 7))])),
+        field: "",
+        evidence_frame: None,
+        text: "metadata.version was finalized at level 25",
     },
     Pair {
         rule: "registered_elsewhere",
-        said: |talk| registers_then_logs(talk, 2),
-        unsaid: |talk| registers_then_logs(talk, 1),
-        at: "",
-        by: Some(1),
-        says: "In the metadata log, broker 1 is another process than the one that registered",
+        triggers: |scenario| registers_then_logs(scenario, 2),
+        does_not_trigger: |scenario| registers_then_logs(scenario, 1),
+        field: "",
+        evidence_frame: Some(1),
+        text: "In the metadata log, broker 1 is another process than the one that registered",
     },
 ];
 
@@ -273,37 +295,38 @@ fn leaving() -> BrokerHeartbeatRequest {
 }
 
 /// A replica knows the leader of the epoch in which this record was written.
-fn fetches_after_election(talk: &mut Talk, heartbeats: &[BrokerHeartbeatRequest], told: Vec<u8>) {
-    let [of_broker, of_reader] = [HOST_1; 2].map(|host| talk.connect(host));
-    heartbeats.iter().for_each(|beat| talk.ask(of_broker, 1, beat));
-    talk.ask(of_reader, VERSION, &fetch(2, 40));
-    talk.answer(of_reader, &led(0, (3000, 7), 40, Vec::new()));
-    talk.ask(of_reader, VERSION, &fetch(2, 40));
-    talk.answer(of_reader, &led(0, (3000, 7), 41, batch(40, 0, &[record(0, &told)])));
+fn fetches_after_election(scenario: &mut Scenario, heartbeats: &[BrokerHeartbeatRequest], told: Vec<u8>) {
+    let [of_broker, of_reader] = [HOST_1; 2].map(|host| scenario.connect(host));
+    heartbeats.iter().for_each(|beat| scenario.request(of_broker, 1, beat));
+    scenario.request(of_reader, VERSION, &fetch(2, 40));
+    scenario.respond(of_reader, &led(0, (3000, 7), 40, Vec::new()));
+    scenario.request(of_reader, VERSION, &fetch(2, 40));
+    scenario.respond(of_reader, &led(0, (3000, 7), 41, batch(40, 0, &[record(0, &told)])));
 }
 
 /// A broker registers, and the log says that this process did.
-fn registers_then_logs(talk: &mut Talk, process: u8) {
-    joins(talk, &registration(1), 7);
+fn registers_then_logs(scenario: &mut Scenario, process: u8) {
+    joins(scenario, &registration(1), 7);
     let logged = register(1, incarnation(process).into_bytes(), 7);
-    fetches(talk, METADATA, batch(7, 0, &[record(0, &logged)]));
+    fetches(scenario, METADATA_TOPIC, batch(7, 0, &[record(0, &logged)]));
 }
 
 #[test]
 fn a_record_that_is_fetched_again_is_not_reported_again() {
-    let mut talk = Talk::new();
+    let mut scenario = Scenario::new();
     for _ in 0..2 {
         fetches(
-            &mut talk,
-            METADATA,
+            &mut scenario,
+            METADATA_TOPIC,
             batch(40, 0, &[record(0, &fence(1, 7)), record(1, &unregister(1, 7))]),
         );
     }
     let told = |said| {
-        talk.told(said)
+        scenario
+            .expert_items(said)
             .iter()
             .filter(|told| told.rule.name.starts_with("broker_"))
             .count()
     };
-    assert_eq!([told(&talk.said[1]), told(&talk.said[3])], [2, 0]);
+    assert_eq!([told(&scenario.messages[1]), told(&scenario.messages[3])], [2, 0]);
 }

@@ -10,7 +10,7 @@ use super::messages::{
 };
 use super::pair::Pair;
 use super::scenes::{NEWEST, asking, asks, asks_knowing, beats, gets, joins, learns};
-use crate::support::talk::{CONTROLLER, HOST_1, HOST_2, Line, Talk};
+use crate::support::scenario::{CONTROLLER, ConnectionHandle, HOST_1, HOST_2, Scenario};
 
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[LOG_DIRS, FEATURES, NAMES, SEQUENCE];
@@ -18,243 +18,253 @@ pub const PAIRS: &[&[Pair]] = &[LOG_DIRS, FEATURES, NAMES, SEQUENCE];
 const LOG_DIRS: &[Pair] = &[
     Pair {
         rule: "no_log_dirs",
-        said: |talk| asks(talk, &registration(1).with_log_dirs(vec![])),
-        unsaid: |talk| asks(talk, &registration(1)),
-        at: "LogDirs",
-        by: None,
-        says: "No log directories: check the broker's log for failed directories. Rejected with INVALID_REGISTRATION (119) \
+        triggers: |scenario| asks(scenario, &registration(1).with_log_dirs(vec![])),
+        does_not_trigger: |scenario| asks(scenario, &registration(1)),
+        field: "LogDirs",
+        evidence_frame: None,
+        text: "No log directories: check the broker's log for failed directories. Rejected with INVALID_REGISTRATION (119) \
                from metadata.version 3.7-IV2 on",
     },
     Pair {
         rule: "no_log_dirs",
-        said: |talk| asks_in(talk, 1, 17),
-        unsaid: |talk| asks_in(talk, 1, 16),
-        at: "",
-        by: Some(2),
-        says: "The broker is too old, upgrade it: metadata.version 17 (3.7-IV2) requires log directories, which \
+        triggers: |scenario| asks_in(scenario, 1, 17),
+        does_not_trigger: |scenario| asks_in(scenario, 1, 16),
+        field: "",
+        evidence_frame: Some(2),
+        text: "The broker is too old, upgrade it: metadata.version 17 (3.7-IV2) requires log directories, which \
                registration v1 cannot name. Likely rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "no_log_dirs",
-        said: |talk| asks_in(talk, 0, 17),
-        unsaid: |talk| asks_in(talk, 2, 17),
-        at: "",
-        by: Some(2),
-        says: "The broker is too old, upgrade it: metadata.version 17 (3.7-IV2) requires log directories, which \
+        triggers: |scenario| asks_in(scenario, 0, 17),
+        does_not_trigger: |scenario| asks_in(scenario, 2, 17),
+        field: "",
+        evidence_frame: Some(2),
+        text: "The broker is too old, upgrade it: metadata.version 17 (3.7-IV2) requires log directories, which \
                registration v0 cannot name. Likely rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "reserved_log_dir",
-        said: |talk| {
+        triggers: |scenario| {
             asks(
-                talk,
+                scenario,
                 &registration(1).with_log_dirs(vec![directory(1), Uuid::from_u128(99)]),
             )
         },
-        unsaid: |talk| {
+        does_not_trigger: |scenario| {
             asks(
-                talk,
+                scenario,
                 &registration(1).with_log_dirs(vec![directory(1), Uuid::from_u128(100)]),
             )
         },
-        at: "LogDirs[1]",
-        by: None,
-        says: "Directory id AAAAAAAAAAAAAAAAAAAAYw is reserved: check directory.id in meta.properties. Rejected with \
+        field: "LogDirs[1]",
+        evidence_frame: None,
+        text: "Directory id AAAAAAAAAAAAAAAAAAAAYw is reserved: check directory.id in meta.properties. Rejected with \
                INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
     },
     Pair {
         // The lower half is negative as Kafka reads it.
         rule: "reserved_log_dir",
-        said: |talk| asks(talk, &registration(1).with_log_dirs(vec![Uuid::from_u128(1 << 63)])),
-        unsaid: |talk| asks(talk, &registration(1).with_log_dirs(vec![Uuid::from_u128(1 << 64)])),
-        at: "LogDirs[0]",
-        by: None,
-        says: "Directory id AAAAAAAAAACAAAAAAAAAAA is reserved: check directory.id in meta.properties. Rejected with \
+        triggers: |scenario| asks(scenario, &registration(1).with_log_dirs(vec![Uuid::from_u128(1 << 63)])),
+        does_not_trigger: |scenario| asks(scenario, &registration(1).with_log_dirs(vec![Uuid::from_u128(1 << 64)])),
+        field: "LogDirs[0]",
+        evidence_frame: None,
+        text: "Directory id AAAAAAAAAACAAAAAAAAAAA is reserved: check directory.id in meta.properties. Rejected with \
                INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
     },
     Pair {
         rule: "duplicate_log_dir",
-        said: |talk| asks(talk, &registration(1).with_log_dirs([1, 2, 1].map(directory).to_vec())),
-        unsaid: |talk| asks(talk, &registration(1).with_log_dirs([1, 2, 3].map(directory).to_vec())),
-        at: "LogDirs[2]",
-        by: None,
-        says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ is listed twice. Was it copied with its meta.properties? Rejected with \
+        triggers: |scenario| {
+            asks(
+                scenario,
+                &registration(1).with_log_dirs([1, 2, 1].map(directory).to_vec()),
+            )
+        },
+        does_not_trigger: |scenario| {
+            asks(
+                scenario,
+                &registration(1).with_log_dirs([1, 2, 3].map(directory).to_vec()),
+            )
+        },
+        field: "LogDirs[2]",
+        evidence_frame: None,
+        text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ is listed twice. Was it copied with its meta.properties? Rejected with \
                INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
     },
     Pair {
         rule: "foreign_log_dir",
-        said: |talk| copied_directory(talk, 2, 0),
-        unsaid: |talk| copied_directory(talk, 2, 104),
-        at: "LogDirs[1]",
-        by: Some(1),
-        says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? Likely \
+        triggers: |scenario| copied_directory(scenario, 2, 0),
+        does_not_trigger: |scenario| copied_directory(scenario, 2, 104),
+        field: "LogDirs[1]",
+        evidence_frame: Some(1),
+        text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? Likely \
                rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "foreign_log_dir",
-        said: |talk| copied_directory(talk, 2, 0),
-        unsaid: |talk| copied_directory(talk, 1, 0),
-        at: "LogDirs[1]",
-        by: Some(1),
-        says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? Likely \
+        triggers: |scenario| copied_directory(scenario, 2, 0),
+        does_not_trigger: |scenario| copied_directory(scenario, 1, 0),
+        field: "LogDirs[1]",
+        evidence_frame: Some(1),
+        text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? Likely \
                rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "many_log_dirs",
-        said: |talk| two_directories_at(talk, 16),
-        unsaid: |talk| two_directories_at(talk, 17),
-        at: "LogDirs",
-        by: Some(2),
-        says: "Several log directories need metadata.version 3.7-IV2 (17), but the finalized level is 16 (3.7-IV1)",
+        triggers: |scenario| two_directories_at(scenario, 16),
+        does_not_trigger: |scenario| two_directories_at(scenario, 17),
+        field: "LogDirs",
+        evidence_frame: Some(2),
+        text: "Several log directories need metadata.version 3.7-IV2 (17), but the finalized level is 16 (3.7-IV1)",
     },
 ];
 
 /// Broker 1 gets this answer, then a broker of this id comes with a directory of broker 1.
-fn copied_directory(talk: &mut Talk, broker: i32, code: i16) {
+fn copied_directory(scenario: &mut Scenario, broker: i32, code: i16) {
     let answer = if code == 0 { accepted(7) } else { refused(code) };
-    gets(talk, &registration(1), &answer);
+    gets(scenario, &registration(1), &answer);
     asks(
-        talk,
+        scenario,
         &registration(broker).with_log_dirs([2, 1].map(directory).to_vec()),
     );
 }
 
 /// A registration in some version, where a level is finalized.
-fn asks_in(talk: &mut Talk, version: i16, level: i16) {
+fn asks_in(scenario: &mut Scenario, version: i16, level: i16) {
     asks_knowing(
-        talk,
+        scenario,
         &finalized(&[("metadata.version", level)]),
         version,
         &registration(1),
     );
 }
 
-fn two_directories_at(talk: &mut Talk, level: i16) {
+fn two_directories_at(scenario: &mut Scenario, level: i16) {
     let request = registration(1).with_log_dirs([1, 2].map(directory).to_vec());
-    asks_knowing(talk, &finalized(&[("metadata.version", level)]), NEWEST, &request);
+    asks_knowing(scenario, &finalized(&[("metadata.version", level)]), NEWEST, &request);
 }
 
 const FEATURES: &[Pair] = &[
     Pair {
         rule: "feature_range_inverted",
-        said: |talk| offers(talk, ("kraft.version", 1, 0)),
-        unsaid: |talk| offers(talk, ("kraft.version", 1, 1)),
-        at: "Features[1]",
-        by: None,
-        says: "kraft.version 1-0 has its minimum above its maximum, so no level is supported. Rejected with \
+        triggers: |scenario| offers(scenario, ("kraft.version", 1, 0)),
+        does_not_trigger: |scenario| offers(scenario, ("kraft.version", 1, 1)),
+        field: "Features[1]",
+        evidence_frame: None,
+        text: "kraft.version 1-0 has its minimum above its maximum, so no level is supported. Rejected with \
                UNSUPPORTED_VERSION (35)",
     },
     Pair {
         rule: "duplicate_feature",
-        said: |talk| offers(talk, ("metadata.version", 1, 25)),
-        unsaid: |talk| offers(talk, ("metadata.versions", 1, 25)),
-        at: "Features[1]",
-        by: None,
-        says: "Feature metadata.version is listed twice; Kafka's own brokers list each feature once",
+        triggers: |scenario| offers(scenario, ("metadata.version", 1, 25)),
+        does_not_trigger: |scenario| offers(scenario, ("metadata.versions", 1, 25)),
+        field: "Features[1]",
+        evidence_frame: None,
+        text: "Feature metadata.version is listed twice; Kafka's own brokers list each feature once",
     },
     Pair {
         rule: "no_metadata_version",
-        said: |talk| {
+        triggers: |scenario| {
             asks(
-                talk,
+                scenario,
                 &registration(1).with_features(vec![feature("kraft.version", 0, 1)]),
             )
         },
-        unsaid: |talk| asks(talk, &registration(1)),
-        at: "Features",
-        by: None,
-        says: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x). Is \
+        does_not_trigger: |scenario| asks(scenario, &registration(1)),
+        field: "Features",
+        evidence_frame: None,
+        text: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x). Is \
                this a broker of 3.2 or older?",
     },
     Pair {
         // The rest of the list is not captured.
         rule: "no_metadata_version",
-        said: |talk| asks(talk, &registration(1).with_features(vec![])),
-        unsaid: |talk| cut_at(talk, "Features[0].Name"),
-        at: "Features",
-        by: None,
-        says: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x). Is \
+        triggers: |scenario| asks(scenario, &registration(1).with_features(vec![])),
+        does_not_trigger: |scenario| cut_at(scenario, "Features[0].Name"),
+        field: "Features",
+        evidence_frame: None,
+        text: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x). Is \
                this a broker of 3.2 or older?",
     },
     Pair {
         rule: "level_not_supported",
-        said: |talk| offers_where(talk, ("kraft.version", 0, 1), ("kraft.version", 2)),
-        unsaid: |talk| offers_where(talk, ("kraft.version", 0, 1), ("kraft.version", 1)),
-        at: "Features[1]",
-        by: Some(2),
-        says: "The broker supports kraft.version 0-1, but the finalized level is 2. Upgrade this broker: likely rejected \
+        triggers: |scenario| offers_where(scenario, ("kraft.version", 0, 1), ("kraft.version", 2)),
+        does_not_trigger: |scenario| offers_where(scenario, ("kraft.version", 0, 1), ("kraft.version", 1)),
+        field: "Features[1]",
+        evidence_frame: Some(2),
+        text: "The broker supports kraft.version 0-1, but the finalized level is 2. Upgrade this broker: likely rejected \
                with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         rule: "level_not_supported",
-        said: |talk| offers_where(talk, ("kraft.version", 0, 1), ("metadata.version", 26)),
-        unsaid: |talk| offers_where(talk, ("kraft.version", 0, 1), ("metadata.version", 25)),
-        at: "Features[0]",
-        by: Some(2),
-        says: "The broker supports metadata.version 1-25, but the finalized level is 26 (4.1-IV0). Upgrade this broker: \
+        triggers: |scenario| offers_where(scenario, ("kraft.version", 0, 1), ("metadata.version", 26)),
+        does_not_trigger: |scenario| offers_where(scenario, ("kraft.version", 0, 1), ("metadata.version", 25)),
+        field: "Features[0]",
+        evidence_frame: Some(2),
+        text: "The broker supports metadata.version 1-25, but the finalized level is 26 (4.1-IV0). Upgrade this broker: \
                likely rejected with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         rule: "level_not_supported",
-        said: |talk| offers_where(talk, ("kraft.version", 0, 1), ("group.version", 1)),
-        unsaid: |talk| offers_where(talk, ("kraft.version", 0, 1), ("group.version", 0)),
-        at: "Features",
-        by: Some(2),
-        says: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker: likely rejected \
+        triggers: |scenario| offers_where(scenario, ("kraft.version", 0, 1), ("group.version", 1)),
+        does_not_trigger: |scenario| offers_where(scenario, ("kraft.version", 0, 1), ("group.version", 0)),
+        field: "Features",
+        evidence_frame: Some(2),
+        text: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker: likely rejected \
                with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         // All features that a broker lacks are one finding.
         rule: "level_not_supported",
-        said: |talk| {
+        triggers: |scenario| {
             let levels = [("group.version", 1), ("share.version", 0), ("transaction.version", 2)];
-            asks_knowing(talk, &finalized(&levels), NEWEST, &registration(1));
+            asks_knowing(scenario, &finalized(&levels), NEWEST, &registration(1));
         },
-        unsaid: |talk| {
+        does_not_trigger: |scenario| {
             asks_knowing(
-                talk,
+                scenario,
                 &finalized(&[("group.version", 0), ("transaction.version", 0)]),
                 NEWEST,
                 &registration(1),
             );
         },
-        at: "Features",
-        by: Some(2),
-        says: "The broker does not support group.version, but level 1 is finalized. It lacks 2 finalized features in all. \
+        field: "Features",
+        evidence_frame: Some(2),
+        text: "The broker does not support group.version, but level 1 is finalized. It lacks 2 finalized features in all. \
                Upgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         // Without log directories the controller refuses with another code first.
         rule: "level_not_supported",
-        said: |talk| asks_in(talk, 1, 26),
-        unsaid: |talk| asks_in(talk, 1, 25),
-        at: "Features[0]",
-        by: Some(2),
-        says: "The broker supports metadata.version 1-25, but the finalized level is 26 (4.1-IV0). Upgrade this broker",
+        triggers: |scenario| asks_in(scenario, 1, 26),
+        does_not_trigger: |scenario| asks_in(scenario, 1, 25),
+        field: "Features[0]",
+        evidence_frame: Some(2),
+        text: "The broker supports metadata.version 1-25, but the finalized level is 26 (4.1-IV0). Upgrade this broker",
     },
     Pair {
         // Features of minimum 0 are left out up to v3, and counted as 0-0 all the same (ClusterControlManager).
         rule: "level_not_supported",
-        said: |talk| asks_knowing(talk, &finalized(&[("group.version", 1)]), 3, &registration(1)),
-        unsaid: |talk| asks_knowing(talk, &finalized(&[("group.version", 0)]), 3, &registration(1)),
-        at: "Features",
-        by: Some(2),
-        says: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker: likely rejected \
+        triggers: |scenario| asks_knowing(scenario, &finalized(&[("group.version", 1)]), 3, &registration(1)),
+        does_not_trigger: |scenario| asks_knowing(scenario, &finalized(&[("group.version", 0)]), 3, &registration(1)),
+        field: "Features",
+        evidence_frame: Some(2),
+        text: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker: likely rejected \
                with UNSUPPORTED_VERSION (35)",
     },
 ];
 
 /// A broker of metadata.version 1-25 offers another feature.
-fn offers(talk: &mut Talk, (name, min, max): (&'static str, i16, i16)) {
+fn offers(scenario: &mut Scenario, (name, min, max): (&'static str, i16, i16)) {
     let features = vec![feature("metadata.version", 1, 25), feature(name, min, max)];
-    asks(talk, &registration(1).with_features(features));
+    asks(scenario, &registration(1).with_features(features));
 }
 
 /// The same, where a level is finalized.
-fn offers_where(talk: &mut Talk, (name, min, max): (&'static str, i16, i16), level: (&'static str, i16)) {
+fn offers_where(scenario: &mut Scenario, (name, min, max): (&'static str, i16, i16), level: (&'static str, i16)) {
     let features = vec![feature("metadata.version", 1, 25), feature(name, min, max)];
     asks_knowing(
-        talk,
+        scenario,
         &finalized(&[level]),
         NEWEST,
         &registration(1).with_features(features),
@@ -262,381 +272,401 @@ fn offers_where(talk: &mut Talk, (name, min, max): (&'static str, i16, i16), lev
 }
 
 /// The capture ends before a field.
-fn cut_at(talk: &mut Talk, path: &str) {
-    let line = talk.connect(HOST_1);
-    talk.ask_cut(line, NEWEST, &registration(1), |bytes| up_to(bytes, path));
+fn cut_at(scenario: &mut Scenario, path: &str) {
+    let line = scenario.connect(HOST_1);
+    scenario.truncated_request(line, NEWEST, &registration(1), |bytes| up_to(bytes, path));
 }
 
 const NAMES: &[Pair] = &[
     Pair {
         rule: "nonstandard_cluster_id",
-        said: |talk| asks(talk, &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s_3qB".into())),
-        unsaid: |talk| asks(talk, &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s_3qA".into())),
-        at: "ClusterId",
-        by: None,
-        says: "Cluster id was likely mistyped or cut off: no 22-character UUID ends like that. It must match the \
+        triggers: |scenario| {
+            asks(
+                scenario,
+                &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s_3qB".into()),
+            )
+        },
+        does_not_trigger: |scenario| {
+            asks(
+                scenario,
+                &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s_3qA".into()),
+            )
+        },
+        field: "ClusterId",
+        evidence_frame: None,
+        text: "Cluster id was likely mistyped or cut off: no 22-character UUID ends like that. It must match the \
                controller's exactly",
     },
     Pair {
         rule: "nonstandard_cluster_id",
-        said: |talk| asks(talk, &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s+3qA".into())),
-        unsaid: |talk| asks(talk, &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s-3qA".into())),
-        at: "ClusterId",
-        by: None,
-        says: "Cluster id is not 22 characters of URL-safe base64, as Kafka's tools generate it; it must match the \
+        triggers: |scenario| {
+            asks(
+                scenario,
+                &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s+3qA".into()),
+            )
+        },
+        does_not_trigger: |scenario| {
+            asks(
+                scenario,
+                &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s-3qA".into()),
+            )
+        },
+        field: "ClusterId",
+        evidence_frame: None,
+        text: "Cluster id is not 22 characters of URL-safe base64, as Kafka's tools generate it; it must match the \
                controller's exactly",
     },
     Pair {
         rule: "nonstandard_cluster_id",
-        said: |talk| asks(talk, &registration(1).with_cluster_id("".into())),
-        unsaid: |talk| asks(talk, &registration(1)),
-        at: "ClusterId",
-        by: None,
-        says: "Cluster id is empty",
+        triggers: |scenario| asks(scenario, &registration(1).with_cluster_id("".into())),
+        does_not_trigger: |scenario| asks(scenario, &registration(1)),
+        field: "ClusterId",
+        evidence_frame: None,
+        text: "Cluster id is empty",
     },
     Pair {
         rule: "unusable_host",
-        said: |talk| listens_on(talk, HOST_1, "localhost"),
-        unsaid: |talk| listens_on(talk, CONTROLLER, "localhost"),
-        at: "Listeners[0].Host",
-        by: None,
-        says: "Clients on other machines cannot reach localhost: check advertised.listeners",
+        triggers: |scenario| listens_on(scenario, HOST_1, "localhost"),
+        does_not_trigger: |scenario| listens_on(scenario, CONTROLLER, "localhost"),
+        field: "Listeners[0].Host",
+        evidence_frame: None,
+        text: "Clients on other machines cannot reach localhost: check advertised.listeners",
     },
     Pair {
         rule: "unusable_host",
-        said: |talk| listens_on(talk, HOST_1, ""),
-        unsaid: |talk| listens_on(talk, HOST_1, "b"),
-        at: "Listeners[0].Host",
-        by: None,
-        says: "Listener has no host: check advertised.listeners",
+        triggers: |scenario| listens_on(scenario, HOST_1, ""),
+        does_not_trigger: |scenario| listens_on(scenario, HOST_1, "b"),
+        field: "Listeners[0].Host",
+        evidence_frame: None,
+        text: "Listener has no host: check advertised.listeners",
     },
     Pair {
         rule: "unusable_host",
-        said: |talk| listens_on(talk, CONTROLLER, "0.0.0.0"),
-        unsaid: |talk| listens_on(talk, CONTROLLER, "10.0.0.0"),
-        at: "Listeners[0].Host",
-        by: None,
-        says: "0.0.0.0 is a wildcard, which clients cannot connect to: check advertised.listeners",
+        triggers: |scenario| listens_on(scenario, CONTROLLER, "0.0.0.0"),
+        does_not_trigger: |scenario| listens_on(scenario, CONTROLLER, "10.0.0.0"),
+        field: "Listeners[0].Host",
+        evidence_frame: None,
+        text: "0.0.0.0 is a wildcard, which clients cannot connect to: check advertised.listeners",
     },
     Pair {
         rule: "local_listener",
-        said: |talk| advertises(talk, ["10.0.0.1", "localhost"]),
-        unsaid: |talk| advertises(talk, ["127.0.0.1", "localhost"]),
-        at: "Listeners[1].Host",
-        by: None,
-        says: "Only clients on the broker's own machine can use the listener at localhost; others have another listener",
+        triggers: |scenario| advertises(scenario, ["10.0.0.1", "localhost"]),
+        does_not_trigger: |scenario| advertises(scenario, ["127.0.0.1", "localhost"]),
+        field: "Listeners[1].Host",
+        evidence_frame: None,
+        text: "Only clients on the broker's own machine can use the listener at localhost; others have another listener",
     },
     Pair {
         rule: "port_zero",
-        said: |talk| has_port(talk, 0),
-        unsaid: |talk| has_port(talk, 1),
-        at: "Listeners[0].Port",
-        by: None,
-        says: "Clients cannot connect to port 0: check advertised.listeners",
+        triggers: |scenario| has_port(scenario, 0),
+        does_not_trigger: |scenario| has_port(scenario, 1),
+        field: "Listeners[0].Port",
+        evidence_frame: None,
+        text: "Clients cannot connect to port 0: check advertised.listeners",
     },
     Pair {
         rule: "duplicate_listener",
-        said: |talk| has_listeners(talk, ["PLAINTEXT", "PLAINTEXT"]),
-        unsaid: |talk| has_listeners(talk, ["PLAINTEXT", "EXTERNAL"]),
-        at: "Listeners[1]",
-        by: None,
-        says: "Listener name PLAINTEXT is used twice",
+        triggers: |scenario| has_listeners(scenario, ["PLAINTEXT", "PLAINTEXT"]),
+        does_not_trigger: |scenario| has_listeners(scenario, ["PLAINTEXT", "EXTERNAL"]),
+        field: "Listeners[1]",
+        evidence_frame: None,
+        text: "Listener name PLAINTEXT is used twice",
     },
     Pair {
         rule: "unknown_security_protocol",
-        said: |talk| speaks(talk, 4),
-        unsaid: |talk| speaks(talk, 3),
-        at: "Listeners[0].SecurityProtocol",
-        by: None,
-        says: "Security protocol 4 does not exist: the controller responds with UNKNOWN_SERVER_ERROR (-1) and resigns",
+        triggers: |scenario| speaks(scenario, 4),
+        does_not_trigger: |scenario| speaks(scenario, 3),
+        field: "Listeners[0].SecurityProtocol",
+        evidence_frame: None,
+        text: "Security protocol 4 does not exist: the controller responds with UNKNOWN_SERVER_ERROR (-1) and resigns",
     },
     Pair {
         rule: "zk_migration",
-        said: |talk| asks(talk, &registration(1).with_is_migrating_zk_broker(true)),
-        unsaid: |talk| asks(talk, &registration(1).with_is_migrating_zk_broker(false)),
-        at: "IsMigratingZkBroker",
-        by: None,
-        says: "The broker is migrating from ZooKeeper: only a controller in migration accepts it. Others respond with BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it",
+        triggers: |scenario| asks(scenario, &registration(1).with_is_migrating_zk_broker(true)),
+        does_not_trigger: |scenario| asks(scenario, &registration(1).with_is_migrating_zk_broker(false)),
+        field: "IsMigratingZkBroker",
+        evidence_frame: None,
+        text: "The broker is migrating from ZooKeeper: only a controller in migration accepts it. Others respond with BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it",
     },
     Pair {
         rule: "rack_missing",
-        said: |talk| has_rack_beside_another(talk, None),
-        unsaid: |talk| has_rack_beside_another(talk, Some("b")),
-        at: "Rack",
-        by: Some(1),
-        says: "No rack, but broker 1 has one: check broker.rack",
+        triggers: |scenario| has_rack_beside_another(scenario, None),
+        does_not_trigger: |scenario| has_rack_beside_another(scenario, Some("b")),
+        field: "Rack",
+        evidence_frame: Some(1),
+        text: "No rack, but broker 1 has one: check broker.rack",
     },
     Pair {
         // The rack is not captured.
         rule: "rack_missing",
-        said: |talk| has_rack_beside_another(talk, Some("")),
-        unsaid: |talk| {
-            joins(talk, &registration(1).with_rack(Some("a".into())), 7);
-            let line = talk.connect(HOST_1);
-            talk.ask_cut(line, NEWEST, &registration(2), |bytes| up_to(bytes, "Rack"));
+        triggers: |scenario| has_rack_beside_another(scenario, Some("")),
+        does_not_trigger: |scenario| {
+            joins(scenario, &registration(1).with_rack(Some("a".into())), 7);
+            let line = scenario.connect(HOST_1);
+            scenario.truncated_request(line, NEWEST, &registration(2), |bytes| up_to(bytes, "Rack"));
         },
-        at: "Rack",
-        by: Some(1),
-        says: "No rack, but broker 1 has one: check broker.rack",
+        field: "Rack",
+        evidence_frame: Some(1),
+        text: "No rack, but broker 1 has one: check broker.rack",
     },
 ];
 
-fn listens_on(talk: &mut Talk, client: u64, host: &'static str) {
-    let line = talk.connect(client);
-    talk.ask(
+fn listens_on(scenario: &mut Scenario, client: u64, host: &'static str) {
+    let line = scenario.connect(client);
+    scenario.request(
         line,
         NEWEST,
         &registration(1).with_listeners(vec![listener("PLAINTEXT", host)]),
     );
 }
 
-fn advertises(talk: &mut Talk, hosts: [&'static str; 2]) {
+fn advertises(scenario: &mut Scenario, hosts: [&'static str; 2]) {
     asks(
-        talk,
+        scenario,
         &registration(1).with_listeners(hosts.map(|host| listener(host, host)).to_vec()),
     );
 }
 
-fn has_port(talk: &mut Talk, port: u16) {
+fn has_port(scenario: &mut Scenario, port: u16) {
     asks(
-        talk,
+        scenario,
         &registration(1).with_listeners(vec![listener("PLAINTEXT", "broker-1").with_port(port)]),
     );
 }
 
-fn has_listeners(talk: &mut Talk, names: [&'static str; 2]) {
+fn has_listeners(scenario: &mut Scenario, names: [&'static str; 2]) {
     asks(
-        talk,
+        scenario,
         &registration(1).with_listeners(names.map(|name| listener(name, "broker-1")).to_vec()),
     );
 }
 
-fn speaks(talk: &mut Talk, protocol: i16) {
+fn speaks(scenario: &mut Scenario, protocol: i16) {
     let listener = listener("PLAINTEXT", "broker-1").with_security_protocol(protocol);
-    asks(talk, &registration(1).with_listeners(vec![listener]));
+    asks(scenario, &registration(1).with_listeners(vec![listener]));
 }
 
-fn has_rack_beside_another(talk: &mut Talk, rack: Option<&'static str>) {
-    joins(talk, &registration(1).with_rack(Some("a".into())), 7);
-    asks(talk, &registration(2).with_rack(rack.map(Into::into)));
+fn has_rack_beside_another(scenario: &mut Scenario, rack: Option<&'static str>) {
+    joins(scenario, &registration(1).with_rack(Some("a".into())), 7);
+    asks(scenario, &registration(2).with_rack(rack.map(Into::into)));
 }
 
 const SEQUENCE: &[Pair] = &[
     Pair {
         rule: "retry",
-        said: |talk| tries_twice(talk, [1, 1], Some(101)),
-        unsaid: |talk| tries_twice(talk, [1, 1], Some(0)),
-        at: "",
-        by: Some(1),
-        says: "Broker 1 tries to register again after DUPLICATE_BROKER_REGISTRATION (101)",
+        triggers: |scenario| tries_twice(scenario, [1, 1], Some(101)),
+        does_not_trigger: |scenario| tries_twice(scenario, [1, 1], Some(0)),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Broker 1 tries to register again after DUPLICATE_BROKER_REGISTRATION (101)",
     },
     Pair {
         rule: "retry",
-        said: |talk| tries_twice(talk, [1, 1], Some(7)),
-        unsaid: |talk| tries_twice(talk, [1, 2], Some(7)),
-        at: "",
-        by: Some(1),
-        says: "Broker 1 tries to register again after REQUEST_TIMED_OUT (7)",
+        triggers: |scenario| tries_twice(scenario, [1, 1], Some(7)),
+        does_not_trigger: |scenario| tries_twice(scenario, [1, 2], Some(7)),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Broker 1 tries to register again after REQUEST_TIMED_OUT (7)",
     },
     Pair {
         rule: "retry",
-        said: |talk| tries_twice(talk, [1, 1], None),
-        unsaid: |talk| tries_twice(talk, [1, 2], None),
-        at: "",
-        by: Some(1),
-        says: "Broker 1 tries to register again: nothing from the controller was captured on the last connection",
+        triggers: |scenario| tries_twice(scenario, [1, 1], None),
+        does_not_trigger: |scenario| tries_twice(scenario, [1, 2], None),
+        field: "",
+        evidence_frame: Some(1),
+        text: "Broker 1 tries to register again: nothing from the controller was captured on the last connection",
     },
     Pair {
         rule: "retry",
-        said: |talk| tries_again(talk, 1, |talk, line| talk.close(line, Side::B)),
-        unsaid: |talk| tries_again(talk, 2, |talk, line| talk.close(line, Side::B)),
-        at: "",
-        by: Some(3),
-        says: "Broker 1 got no response: the server closed the last connection. Does the listener require SASL or TLS?",
+        triggers: |scenario| tries_again(scenario, 1, |scenario, line| scenario.close(line, Side::B)),
+        does_not_trigger: |scenario| tries_again(scenario, 2, |scenario, line| scenario.close(line, Side::B)),
+        field: "",
+        evidence_frame: Some(3),
+        text: "Broker 1 got no response: the server closed the last connection. Does the listener require SASL or TLS?",
     },
     Pair {
         rule: "retry",
-        said: |talk| tries_again(talk, 1, |talk, line| talk.close(line, Side::A)),
-        unsaid: |talk| tries_again(talk, 2, |talk, line| talk.close(line, Side::A)),
-        at: "",
-        by: Some(3),
-        says: "Broker 1 got no response and closed the last connection. Is the controller overloaded?",
+        triggers: |scenario| tries_again(scenario, 1, |scenario, line| scenario.close(line, Side::A)),
+        does_not_trigger: |scenario| tries_again(scenario, 2, |scenario, line| scenario.close(line, Side::A)),
+        field: "",
+        evidence_frame: Some(3),
+        text: "Broker 1 got no response and closed the last connection. Is the controller overloaded?",
     },
     Pair {
         rule: "retry",
-        said: |talk| tries_again(talk, 1, |_, _| ()),
-        unsaid: |talk| tries_again(talk, 2, |_, _| ()),
-        at: "",
-        by: Some(3),
-        says: "Broker 1 tries to register again: its last attempt has had no response yet",
+        triggers: |scenario| tries_again(scenario, 1, |_, _| ()),
+        does_not_trigger: |scenario| tries_again(scenario, 2, |_, _| ()),
+        field: "",
+        evidence_frame: Some(3),
+        text: "Broker 1 tries to register again: its last attempt has had no response yet",
     },
     Pair {
         rule: "restart",
-        said: |talk| tries_twice(talk, [1, 2], Some(0)),
-        unsaid: |talk| tries_twice(talk, [1, 2], Some(101)),
-        at: "IncarnationId",
-        by: Some(1),
-        says: "Broker 1 has restarted",
+        triggers: |scenario| tries_twice(scenario, [1, 2], Some(0)),
+        does_not_trigger: |scenario| tries_twice(scenario, [1, 2], Some(101)),
+        field: "IncarnationId",
+        evidence_frame: Some(1),
+        text: "Broker 1 has restarted",
     },
     Pair {
         rule: "another_process",
-        said: |talk| restarts_after(talk, false, 8999),
-        unsaid: |talk| restarts_after(talk, false, 9000),
-        at: "IncarnationId",
-        by: Some(1),
-        says: "Broker 1 is still registered: is this a restart after a crash, or a second broker?",
+        triggers: |scenario| restarts_after(scenario, false, 8999),
+        does_not_trigger: |scenario| restarts_after(scenario, false, 9000),
+        field: "IncarnationId",
+        evidence_frame: Some(1),
+        text: "Broker 1 is still registered: is this a restart after a crash, or a second broker?",
     },
     Pair {
         rule: "another_process",
-        said: |talk| comes_from(talk, "broker-2"),
-        unsaid: |talk| {
+        triggers: |scenario| comes_from(scenario, "broker-2"),
+        does_not_trigger: |scenario| {
             // The session is over.
-            let line = joins(talk, &registration(1), 7);
-            beats(talk, line, &heartbeat(1, 7), &alive());
-            talk.pause(9000);
-            asks(talk, &elsewhere("broker-2"));
+            let line = joins(scenario, &registration(1), 7);
+            beats(scenario, line, &heartbeat(1, 7), &alive());
+            scenario.pause(9000);
+            asks(scenario, &elsewhere("broker-2"));
         },
-        at: "IncarnationId",
-        by: Some(1),
-        says: "Broker 1 is still registered at broker-1:9092: is this a second broker, or a restart after a crash?",
+        field: "IncarnationId",
+        evidence_frame: Some(1),
+        text: "Broker 1 is still registered at broker-1:9092: is this a second broker, or a restart after a crash?",
     },
     Pair {
         // Who was let go is gone.
         rule: "restart",
-        said: |talk| restarts_after(talk, true, 1000),
-        unsaid: |talk| restarts_after(talk, false, 1000),
-        at: "IncarnationId",
-        by: Some(1),
-        says: "Broker 1 has restarted",
+        triggers: |scenario| restarts_after(scenario, true, 1000),
+        does_not_trigger: |scenario| restarts_after(scenario, false, 1000),
+        field: "IncarnationId",
+        evidence_frame: Some(1),
+        text: "Broker 1 has restarted",
     },
     Pair {
         rule: "second_process",
-        said: |talk| holder_beats(talk, 2),
-        unsaid: |talk| holder_beats(talk, 1),
-        at: "IncarnationId",
-        by: Some(1),
-        says: "Two brokers have node.id 1: change one of them",
+        triggers: |scenario| holder_beats(scenario, 2),
+        does_not_trigger: |scenario| holder_beats(scenario, 1),
+        field: "IncarnationId",
+        evidence_frame: Some(1),
+        text: "Two brokers have node.id 1: change one of them",
     },
     Pair {
         rule: "second_process",
-        said: |talk| both_live(talk, &elsewhere("broker-2")),
-        unsaid: |talk| comes_from(talk, "broker-2"),
-        at: "IncarnationId",
-        by: Some(1),
-        says: "Two brokers have node.id 1, change one: broker-1:9092 and broker-2:9092",
+        triggers: |scenario| both_live(scenario, &elsewhere("broker-2")),
+        does_not_trigger: |scenario| comes_from(scenario, "broker-2"),
+        field: "IncarnationId",
+        evidence_frame: Some(1),
+        text: "Two brokers have node.id 1, change one: broker-1:9092 and broker-2:9092",
     },
     Pair {
         rule: "amended",
-        said: |talk| tries_twice(talk, [1, 1], Some(0)),
-        unsaid: |talk| tries_twice(talk, [1, 2], Some(0)),
-        at: "IncarnationId",
-        by: Some(1),
-        says: "Broker 1 updates its registration, without a restart",
+        triggers: |scenario| tries_twice(scenario, [1, 1], Some(0)),
+        does_not_trigger: |scenario| tries_twice(scenario, [1, 2], Some(0)),
+        field: "IncarnationId",
+        evidence_frame: Some(1),
+        text: "Broker 1 updates its registration, without a restart",
     },
     Pair {
         rule: "unclean_shutdown",
-        said: |talk| comes_back(talk, NEWEST, -1),
-        unsaid: |talk| comes_back(talk, NEWEST, 7),
-        at: "PreviousBrokerEpoch",
-        by: Some(1),
-        says: "Broker 1 was not shut down cleanly: Previous Broker Epoch is not its last epoch",
+        triggers: |scenario| comes_back(scenario, NEWEST, -1),
+        does_not_trigger: |scenario| comes_back(scenario, NEWEST, 7),
+        field: "PreviousBrokerEpoch",
+        evidence_frame: Some(1),
+        text: "Broker 1 was not shut down cleanly: Previous Broker Epoch is not its last epoch",
     },
     Pair {
         // Up to v2 a registration has no place for the epoch.
         rule: "unclean_shutdown",
-        said: |talk| comes_back(talk, 3, 5),
-        unsaid: |talk| comes_back(talk, 2, 5),
-        at: "PreviousBrokerEpoch",
-        by: Some(1),
-        says: "Broker 1 was not shut down cleanly: Previous Broker Epoch is not its last epoch",
+        triggers: |scenario| comes_back(scenario, 3, 5),
+        does_not_trigger: |scenario| comes_back(scenario, 2, 5),
+        field: "PreviousBrokerEpoch",
+        evidence_frame: Some(1),
+        text: "Broker 1 was not shut down cleanly: Previous Broker Epoch is not its last epoch",
     },
     Pair {
         rule: "unclean_shutdown",
-        said: |talk| comes_back(talk, NEWEST, -1),
+        triggers: |scenario| comes_back(scenario, NEWEST, -1),
         // Two processes are alive: nobody was shut down.
-        unsaid: second_process_asks_again,
-        at: "PreviousBrokerEpoch",
-        by: Some(1),
-        says: "Broker 1 was not shut down cleanly: Previous Broker Epoch is not its last epoch",
+        does_not_trigger: second_process_asks_again,
+        field: "PreviousBrokerEpoch",
+        evidence_frame: Some(1),
+        text: "Broker 1 was not shut down cleanly: Previous Broker Epoch is not its last epoch",
     },
     Pair {
         rule: "two_processes",
-        said: |talk| take_turns(talk, [1, 2, 1]),
-        unsaid: |talk| take_turns(talk, [1, 2, 2]),
-        at: "IncarnationId",
-        by: Some(2),
-        says: "Two brokers have node.id 1: change one of them",
+        triggers: |scenario| take_turns(scenario, [1, 2, 1]),
+        does_not_trigger: |scenario| take_turns(scenario, [1, 2, 2]),
+        field: "IncarnationId",
+        evidence_frame: Some(2),
+        text: "Two brokers have node.id 1: change one of them",
     },
     Pair {
         rule: "two_processes",
-        said: |talk| {
+        triggers: |scenario| {
             [registration(1), elsewhere("broker-2"), registration(1)]
                 .iter()
-                .for_each(|each| asks(talk, each))
+                .for_each(|each| asks(scenario, each))
         },
-        unsaid: |talk| {
+        does_not_trigger: |scenario| {
             [registration(1), elsewhere("broker-2")]
                 .iter()
-                .for_each(|each| asks(talk, each))
+                .for_each(|each| asks(scenario, each))
         },
-        at: "IncarnationId",
-        by: Some(2),
-        says: "Two brokers have node.id 1, change one: broker-1:9092 and broker-2:9092",
+        field: "IncarnationId",
+        evidence_frame: Some(2),
+        text: "Two brokers have node.id 1, change one: broker-1:9092 and broker-2:9092",
     },
     Pair {
         rule: "two_addresses",
-        said: |talk| moves(talk, HOST_2, 8999),
-        unsaid: |talk| moves(talk, HOST_2, 9000),
-        at: "BrokerId",
-        by: Some(1),
-        says: "Broker 1 registered from ::1 and ::2: do two brokers have this node.id, or has it moved?",
+        triggers: |scenario| moves(scenario, HOST_2, 8999),
+        does_not_trigger: |scenario| moves(scenario, HOST_2, 9000),
+        field: "BrokerId",
+        evidence_frame: Some(1),
+        text: "Broker 1 registered from ::1 and ::2: do two brokers have this node.id, or has it moved?",
     },
     Pair {
         rule: "two_addresses",
-        said: |talk| moves(talk, HOST_2, 1000),
-        unsaid: |talk| moves(talk, HOST_1, 1000),
-        at: "BrokerId",
-        by: Some(1),
-        says: "Broker 1 registered from ::1 and ::2: do two brokers have this node.id, or has it moved?",
+        triggers: |scenario| moves(scenario, HOST_2, 1000),
+        does_not_trigger: |scenario| moves(scenario, HOST_1, 1000),
+        field: "BrokerId",
+        evidence_frame: Some(1),
+        text: "Broker 1 registered from ::1 and ::2: do two brokers have this node.id, or has it moved?",
     },
 ];
 
 /// Two attempts of these processes, of which the first gets this answer.
-fn tries_twice(talk: &mut Talk, processes: [u8; 2], answer: Option<i16>) {
+fn tries_twice(scenario: &mut Scenario, processes: [u8; 2], answer: Option<i16>) {
     let [first, second] = processes.map(|process| registration(1).with_incarnation_id(incarnation(process)));
-    let line = asking(talk, &first);
+    let line = asking(scenario, &first);
     match answer {
-        Some(0) => talk.answer(line, &accepted(7)),
-        Some(code) => talk.answer(line, &refused(code)),
+        Some(0) => scenario.respond(line, &accepted(7)),
+        Some(code) => scenario.respond(line, &refused(code)),
         None => {}
     }
-    talk.pause(2000);
-    talk.ask(line, NEWEST, &second);
+    scenario.pause(2000);
+    scenario.request(line, NEWEST, &second);
 }
 
 /// Process 1 tries on a connection on which the controller has spoken, then this process on another one; what happens on the
 /// first one in between.
-fn tries_again(talk: &mut Talk, process: u8, between: fn(&mut Talk, Line)) {
-    let line = learns(talk, &finalized(&[]));
-    talk.ask(line, NEWEST, &registration(1));
-    talk.pause(2000);
-    between(talk, line);
-    asks(talk, &registration(1).with_incarnation_id(incarnation(process)));
+fn tries_again(scenario: &mut Scenario, process: u8, between: fn(&mut Scenario, ConnectionHandle)) {
+    let line = learns(scenario, &finalized(&[]));
+    scenario.request(line, NEWEST, &registration(1));
+    scenario.pause(2000);
+    between(scenario, line);
+    asks(scenario, &registration(1).with_incarnation_id(incarnation(process)));
 }
 
 /// Process 1 registers and sends a heartbeat between two requests of this process.
-fn holder_beats(talk: &mut Talk, process: u8) {
-    both_live(talk, &registration(1).with_incarnation_id(incarnation(process)));
+fn holder_beats(scenario: &mut Scenario, process: u8) {
+    both_live(scenario, &registration(1).with_incarnation_id(incarnation(process)));
 }
 
 /// The same between two such requests.
-fn both_live(talk: &mut Talk, request: &BrokerRegistrationRequest) {
-    let line = joins(talk, &registration(1), 7);
-    asks(talk, request);
-    talk.pause(1000);
-    beats(talk, line, &heartbeat(1, 7), &alive());
-    talk.pause(1000);
-    asks(talk, request);
+fn both_live(scenario: &mut Scenario, request: &BrokerRegistrationRequest) {
+    let line = joins(scenario, &registration(1), 7);
+    asks(scenario, request);
+    scenario.pause(1000);
+    beats(scenario, line, &heartbeat(1, 7), &alive());
+    scenario.pause(1000);
+    asks(scenario, request);
 }
 
 /// What another process sends that has the same id and this listener.
@@ -647,53 +677,58 @@ pub fn elsewhere(host: &'static str) -> BrokerRegistrationRequest {
 }
 
 /// Process 1 is at work when another one with this listener comes.
-fn comes_from(talk: &mut Talk, host: &'static str) {
-    let line = joins(talk, &registration(1), 7);
-    beats(talk, line, &heartbeat(1, 7), &alive());
-    asks(talk, &elsewhere(host));
+fn comes_from(scenario: &mut Scenario, host: &'static str) {
+    let line = joins(scenario, &registration(1), 7);
+    beats(scenario, line, &heartbeat(1, 7), &alive());
+    asks(scenario, &elsewhere(host));
 }
 
 /// The last heartbeat of the process that is registered gets its answer, which may let it shut down. After some milliseconds
 /// another process asks.
-fn restarts_after(talk: &mut Talk, shuts_down: bool, milliseconds: i64) {
-    let line = joins(talk, &registration(1), 7);
-    beats(talk, line, &heartbeat(1, 7), &alive().with_should_shut_down(shuts_down));
-    talk.pause(milliseconds);
-    asks(talk, &registration(1).with_incarnation_id(incarnation(2)));
+fn restarts_after(scenario: &mut Scenario, shuts_down: bool, milliseconds: i64) {
+    let line = joins(scenario, &registration(1), 7);
+    beats(
+        scenario,
+        line,
+        &heartbeat(1, 7),
+        &alive().with_should_shut_down(shuts_down),
+    );
+    scenario.pause(milliseconds);
+    asks(scenario, &registration(1).with_incarnation_id(incarnation(2)));
 }
 
-fn comes_back(talk: &mut Talk, version: i16, previous_epoch: i64) {
-    let line = joins(talk, &registration(1), 7);
+fn comes_back(scenario: &mut Scenario, version: i16, previous_epoch: i64) {
+    let line = joins(scenario, &registration(1), 7);
     let second = registration(1)
         .with_incarnation_id(incarnation(2))
         .with_previous_broker_epoch(previous_epoch);
-    talk.ask(line, version, &second);
+    scenario.request(line, version, &second);
 }
 
 /// As long as nothing else shows that the holder lives, a second process looks like a restart; so that one names an epoch.
-fn second_process_asks_again(talk: &mut Talk) {
-    let line = joins(talk, &registration(1), 7);
+fn second_process_asks_again(scenario: &mut Scenario) {
+    let line = joins(scenario, &registration(1), 7);
     let second = registration(1).with_incarnation_id(incarnation(2));
-    gets(talk, &second.clone().with_previous_broker_epoch(7), &refused(101));
-    talk.pause(1000);
-    beats(talk, line, &heartbeat(1, 7), &alive());
-    talk.pause(1000);
-    asks(talk, &second);
+    gets(scenario, &second.clone().with_previous_broker_epoch(7), &refused(101));
+    scenario.pause(1000);
+    beats(scenario, line, &heartbeat(1, 7), &alive());
+    scenario.pause(1000);
+    asks(scenario, &second);
 }
 
-fn take_turns(talk: &mut Talk, processes: [u8; 3]) {
+fn take_turns(scenario: &mut Scenario, processes: [u8; 3]) {
     for process in processes {
-        asks(talk, &registration(1).with_incarnation_id(incarnation(process)));
+        asks(scenario, &registration(1).with_incarnation_id(incarnation(process)));
     }
 }
 
 /// A broker registers, is silent for a time after its heartbeat, and comes back as another process from this machine.
-fn moves(talk: &mut Talk, client: u64, silence_ms: i64) {
-    let line = joins(talk, &registration(1), 7);
-    beats(talk, line, &heartbeat(1, 7), &alive());
-    talk.pause(silence_ms);
-    let line = talk.connect(client);
-    talk.ask(
+fn moves(scenario: &mut Scenario, client: u64, silence_ms: i64) {
+    let line = joins(scenario, &registration(1), 7);
+    beats(scenario, line, &heartbeat(1, 7), &alive());
+    scenario.pause(silence_ms);
+    let line = scenario.connect(client);
+    scenario.request(
         line,
         NEWEST,
         &registration(1)
@@ -704,8 +739,12 @@ fn moves(talk: &mut Talk, client: u64, silence_ms: i64) {
 
 #[test]
 fn after_a_hundred_findings_of_a_message_each_rule_only_gets_its_first() {
-    let mut talk = Talk::new();
-    asks(&mut talk, &registration(1).with_log_dirs(vec![Uuid::nil(); 200]));
-    let rules: Vec<&str> = talk.told(talk.last()).iter().map(|told| told.rule.name).collect();
+    let mut scenario = Scenario::new();
+    asks(&mut scenario, &registration(1).with_log_dirs(vec![Uuid::nil(); 200]));
+    let rules: Vec<&str> = scenario
+        .expert_items(scenario.last())
+        .iter()
+        .map(|told| told.rule.name)
+        .collect();
     assert_eq!(rules, [&["reserved_log_dir"; 100][..], &["duplicate_log_dir"]].concat());
 }

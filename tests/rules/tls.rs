@@ -18,12 +18,12 @@ use kraft::internals::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
 use kraft::internals::rules::EVENT_RULES;
 
 use super::SHOWN;
-use crate::support::told::{Told, of_connections};
+use crate::support::expert_items::{ExpertItem, connection_expert_items};
 
 const DAY_S: i64 = 86_400;
 
 /// The findings if the handshakes of a client fail on three days.
-fn findings(failure: &TlsFailure) -> Vec<Told> {
+fn findings(failure: &TlsFailure) -> Vec<ExpertItem> {
     let mut analysis = Analysis::new();
     let Analysis { state, journal, .. } = &mut analysis;
     let server = state.names.endpoint(([10, 0, 0, 1], 9093).into());
@@ -64,7 +64,10 @@ fn findings(failure: &TlsFailure) -> Vec<Told> {
         };
         EventCheck::run_all(EVENT_RULES, &case, &mut Reporter::new(journal, occasion));
     }
-    of_connections(&analysis).into_iter().map(|(_, told)| told).collect()
+    connection_expert_items(&analysis)
+        .into_iter()
+        .map(|(_, told)| told)
+        .collect()
 }
 
 /// The text of the warning.
@@ -172,7 +175,7 @@ fn only_a_working_handshake_of_the_same_host_ends_a_row_of_failures() {
                 });
             }
         }
-        of_connections(&analysis)
+        connection_expert_items(&analysis)
             .iter()
             .any(|(_, told)| told.rule.severity == Severity::Warn)
     };

@@ -5,20 +5,20 @@ use kafka_protocol::messages::{FetchResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
 /// The topic that is the metadata log.
-pub const METADATA: &str = "__cluster_metadata";
+pub const METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// A batch of records with these values, from this offset on.
 pub fn batch(base_offset: i64, attributes: i16, records: &[Vec<u8>]) -> Vec<u8> {
-    counted(base_offset, attributes, records.len() as i32, &records.concat())
+    batch_with_payload(base_offset, attributes, records.len() as i32, &records.concat())
 }
 
 /// A batch whose payload, compressed or not, is given. It was written long before any conversation.
-pub fn counted(base_offset: i64, attributes: i16, count: i32, payload: &[u8]) -> Vec<u8> {
-    written(1_600_000_000_000, base_offset, attributes, count, payload)
+pub fn batch_with_payload(base_offset: i64, attributes: i16, count: i32, payload: &[u8]) -> Vec<u8> {
+    batch_at_time(1_600_000_000_000, base_offset, attributes, count, payload)
 }
 
 /// A batch that was written at this time, in milliseconds since the epoch.
-pub fn written(time_ms: i64, base_offset: i64, attributes: i16, count: i32, payload: &[u8]) -> Vec<u8> {
+pub fn batch_at_time(time_ms: i64, base_offset: i64, attributes: i16, count: i32, payload: &[u8]) -> Vec<u8> {
     let after_crc = [
         &attributes.to_be_bytes()[..],
         &(count - 1).to_be_bytes(),
@@ -61,7 +61,7 @@ pub fn record(offset_delta: i32, value: &[u8]) -> Vec<u8> {
 }
 
 /// The first record of a batch, with a key.
-pub fn keyed(key: &[u8], value: &[u8]) -> Vec<u8> {
+pub fn keyed_record(key: &[u8], value: &[u8]) -> Vec<u8> {
     let body = [
         &[0, 0, 0][..],
         &varint(key.len() as i32),
@@ -87,28 +87,28 @@ pub fn varint(value: i32) -> Vec<u8> {
 }
 
 /// A record of the metadata log: frame version 1, its type, its version, its fields.
-pub fn metadata(kind: u8, version: u8, fields: &[&[u8]]) -> Vec<u8> {
+pub fn metadata_record(kind: u8, version: u8, fields: &[&[u8]]) -> Vec<u8> {
     [&[1, kind, version][..], &fields.concat()].concat()
 }
 
 /// FenceBrokerRecord v0.
 pub fn fence(broker: i32, epoch: i64) -> Vec<u8> {
-    metadata(7, 0, &[&broker.to_be_bytes(), &epoch.to_be_bytes(), &[0]])
+    metadata_record(7, 0, &[&broker.to_be_bytes(), &epoch.to_be_bytes(), &[0]])
 }
 
 /// UnfenceBrokerRecord v0.
 pub fn unfence(broker: i32, epoch: i64) -> Vec<u8> {
-    metadata(8, 0, &[&broker.to_be_bytes(), &epoch.to_be_bytes(), &[0]])
+    metadata_record(8, 0, &[&broker.to_be_bytes(), &epoch.to_be_bytes(), &[0]])
 }
 
 /// UnregisterBrokerRecord v0.
 pub fn unregister(broker: i32, epoch: i64) -> Vec<u8> {
-    metadata(1, 0, &[&broker.to_be_bytes(), &epoch.to_be_bytes(), &[0]])
+    metadata_record(1, 0, &[&broker.to_be_bytes(), &epoch.to_be_bytes(), &[0]])
 }
 
 /// FeatureLevelRecord v0.
-pub fn level(feature: &str, level: i16) -> Vec<u8> {
-    metadata(
+pub fn feature_level(feature: &str, level: i16) -> Vec<u8> {
+    metadata_record(
         12,
         0,
         &[
@@ -122,7 +122,7 @@ pub fn level(feature: &str, level: i16) -> Vec<u8> {
 
 /// RegisterBrokerRecord v0, without listeners and features.
 pub fn register(broker: i32, incarnation: [u8; 16], epoch: i64) -> Vec<u8> {
-    metadata(
+    metadata_record(
         0,
         0,
         &[
@@ -143,7 +143,7 @@ pub fn register_at(host: &str, broker: i32, incarnation: [u8; 16], epoch: i64) -
         &[0, 0, 0],
     ]
     .concat();
-    metadata(
+    metadata_record(
         0,
         0,
         &[
@@ -158,7 +158,7 @@ pub fn register_at(host: &str, broker: i32, incarnation: [u8; 16], epoch: i64) -
 }
 
 /// A Fetch response that brings these bytes of a topic's partition 0.
-pub fn fetched(topic: &'static str, records: Vec<u8>) -> FetchResponse {
+pub fn fetch_response(topic: &'static str, records: Vec<u8>) -> FetchResponse {
     let partition = PartitionData::default().with_records(Some(records.into()));
     let topic = FetchableTopicResponse::default()
         .with_topic(TopicName(StrBytes::from_static_str(topic)))
@@ -167,7 +167,7 @@ pub fn fetched(topic: &'static str, records: Vec<u8>) -> FetchResponse {
 }
 
 /// A batch of one control record of this type.
-pub fn control(base_offset: i64, kind: i16, value: &[u8]) -> Vec<u8> {
+pub fn control_batch(base_offset: i64, kind: i16, value: &[u8]) -> Vec<u8> {
     let key = [&[0, 0][..], &kind.to_be_bytes()].concat();
     let body = [
         &[0, 0, 0][..],
@@ -182,11 +182,11 @@ pub fn control(base_offset: i64, kind: i16, value: &[u8]) -> Vec<u8> {
 }
 
 /// A batch with a LeaderChangeMessage v0: who leads epoch 7, by the votes of whom.
-pub fn elected(base_offset: i64, leader: i32, voters: &[i32], granting: &[i32]) -> Vec<u8> {
+pub fn leader_change_batch(base_offset: i64, leader: i32, voters: &[i32], granting: &[i32]) -> Vec<u8> {
     let list = |nodes: &[i32]| {
         let each = nodes.iter().flat_map(|node| [&node.to_be_bytes()[..], &[0]].concat());
         [nodes.len() as u8 + 1].into_iter().chain(each).collect::<Vec<u8>>()
     };
     let value = [&[0, 0][..], &leader.to_be_bytes(), &list(voters), &list(granting), &[0]].concat();
-    control(base_offset, 2, &value)
+    control_batch(base_offset, 2, &value)
 }

@@ -6,7 +6,7 @@ use kraft::internals::decode::compression::Codec;
 
 /// A codec, and how its blocks stand in a payload.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Form {
+pub enum Framing {
     /// One member.
     Gzip,
     /// One block.
@@ -22,17 +22,17 @@ pub enum Form {
 }
 
 /// All of them.
-pub const FORMS: [Form; 6] = [
-    Form::Gzip,
-    Form::SnappyRaw,
-    Form::SnappyJava,
-    Form::Lz4,
-    Form::OldLz4,
-    Form::Zstd,
+pub const FRAMINGS: [Framing; 6] = [
+    Framing::Gzip,
+    Framing::SnappyRaw,
+    Framing::SnappyJava,
+    Framing::Lz4,
+    Framing::OldLz4,
+    Framing::Zstd,
 ];
 
 /// Bytes of a block, where the form has blocks.
-pub const BLOCK: usize = 64 << 10;
+pub const BLOCK_SIZE: usize = 64 << 10;
 /// The largest block of zstd.
 const ZSTD_BLOCK: usize = 128 << 10;
 /// Magic, no checksum, a window of 8 MiB.
@@ -40,19 +40,19 @@ pub const ZSTD_HEADER: [u8; 6] = [0x28, 0xb5, 0x2f, 0xfd, 0, 0x68];
 /// What Java's framing of snappy begins with.
 pub const JAVA_HEADER: [u8; 16] = *b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
 
-impl Form {
+impl Framing {
     /// The codec.
     pub fn codec(self) -> Codec {
         match self {
-            Form::Gzip => Codec::Gzip,
-            Form::SnappyRaw | Form::SnappyJava => Codec::Snappy,
-            Form::Lz4 | Form::OldLz4 => Codec::Lz4,
-            Form::Zstd => Codec::Zstd,
+            Framing::Gzip => Codec::Gzip,
+            Framing::SnappyRaw | Framing::SnappyJava => Codec::Snappy,
+            Framing::Lz4 | Framing::OldLz4 => Codec::Lz4,
+            Framing::Zstd => Codec::Zstd,
         }
     }
 
     /// Its number in the attributes of a batch.
-    pub fn number(self) -> u8 {
+    pub fn codec_id(self) -> u8 {
         (1..=4)
             .find(|number| Codec::from_attributes(u16::from(*number)) == Some(self.codec()))
             .expect("a codec has a number")
@@ -61,25 +61,25 @@ impl Form {
     /// So many zeros, in bytes that are not so few that it is suspicious: no less than one of 255.
     pub fn zeros(self, count: usize) -> Vec<u8> {
         match self {
-            Form::Gzip => gzip(&vec![0; count], flate2::Compression::none()),
-            Form::Zstd => [skipped(count / 200), zstd(count)].concat(),
-            _ => self.packed(&vec![0; count]),
+            Framing::Gzip => gzip(&vec![0; count], flate2::Compression::none()),
+            Framing::Zstd => [zstd_skippable_frame(count / 200), zstd_zeros(count)].concat(),
+            _ => self.compress(&vec![0; count]),
         }
     }
 
     /// These bytes.
-    pub fn packed(self, plain: &[u8]) -> Vec<u8> {
+    pub fn compress(self, plain: &[u8]) -> Vec<u8> {
         match self {
-            Form::Gzip => gzip(plain, flate2::Compression::default()),
-            Form::SnappyRaw => snappy(plain),
-            Form::SnappyJava => {
-                let blocks = plain.chunks(BLOCK).map(snappy);
+            Framing::Gzip => gzip(plain, flate2::Compression::default()),
+            Framing::SnappyRaw => snappy(plain),
+            Framing::SnappyJava => {
+                let blocks = plain.chunks(BLOCK_SIZE).map(snappy);
                 let framed = blocks.map(|block| [&(block.len() as u32).to_be_bytes()[..], &block].concat());
                 [JAVA_HEADER.to_vec(), framed.collect::<Vec<_>>().concat()].concat()
             }
-            Form::Lz4 => lz4(plain, 4),
-            Form::OldLz4 => lz4(plain, 0),
-            Form::Zstd => ruzstd::encoding::compress_to_vec(plain, ruzstd::encoding::CompressionLevel::Fastest),
+            Framing::Lz4 => lz4(plain, 4),
+            Framing::OldLz4 => lz4(plain, 0),
+            Framing::Zstd => ruzstd::encoding::compress_to_vec(plain, ruzstd::encoding::CompressionLevel::Fastest),
         }
     }
 }
@@ -101,7 +101,7 @@ fn snappy(plain: &[u8]) -> Vec<u8> {
 fn lz4(plain: &[u8], covered_from: usize) -> Vec<u8> {
     let mut frame = vec![4, 0x22, 0x4d, 0x18, 0x60, 0x40];
     frame.push((twox_hash::XxHash32::oneshot(0, &frame[covered_from..]) >> 8) as u8);
-    for block in plain.chunks(BLOCK) {
+    for block in plain.chunks(BLOCK_SIZE) {
         let block = lz4_flex::block::compress(block);
         frame.extend((block.len() as u32).to_le_bytes());
         frame.extend(block);
@@ -111,7 +111,7 @@ fn lz4(plain: &[u8], covered_from: usize) -> Vec<u8> {
 }
 
 /// So many zeros in a frame, four bytes for a block of them.
-pub fn zstd(zeros: usize) -> Vec<u8> {
+pub fn zstd_zeros(zeros: usize) -> Vec<u8> {
     let mut frame = ZSTD_HEADER.to_vec();
     let full = zeros / ZSTD_BLOCK;
     let rest = zeros % ZSTD_BLOCK;
@@ -125,7 +125,7 @@ pub fn zstd(zeros: usize) -> Vec<u8> {
 }
 
 /// A frame of zstd that is skipped, with so many bytes in it.
-pub fn skipped(len: usize) -> Vec<u8> {
+pub fn zstd_skippable_frame(len: usize) -> Vec<u8> {
     [
         &0x184d_2a50_u32.to_le_bytes()[..],
         &(len as u32).to_le_bytes(),

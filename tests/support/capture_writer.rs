@@ -39,7 +39,7 @@ pub struct CaptureWriter {
     frames: u32,
     time: Duration,
     /// Whether its first bytes were taken.
-    is_begun: bool,
+    is_header_taken: bool,
 }
 
 /// One connection of it.
@@ -47,7 +47,7 @@ pub struct Connection {
     /// By end.
     ports: [u16; 2],
     /// By end, the sequence number of the byte that it sends next.
-    next: [u32; 2],
+    next_seq: [u32; 2],
 }
 
 impl CaptureWriter {
@@ -63,55 +63,55 @@ impl CaptureWriter {
             file,
             frames: 0,
             time: Duration::from_secs(1_700_000_000),
-            is_begun: false,
+            is_header_taken: false,
         }
     }
 
     /// A connection from its first packet on.
     pub fn open(&mut self, client: u16, server: u16) -> Connection {
-        let mut connection = Connection::midway(client, server);
-        connection.next = [0, 0];
-        self.packet(&connection, End::Client, 0, &[], Flag::Syn);
-        self.packet(&connection, End::Server, 0, &[], Flag::Syn);
-        connection.next = [1, 1];
-        self.packet(&connection, End::Client, 1, &[], Flag::None);
+        let mut connection = Connection::midstream(client, server);
+        connection.next_seq = [0, 0];
+        self.write_packet(&connection, End::Client, 0, &[], Flag::Syn);
+        self.write_packet(&connection, End::Server, 0, &[], Flag::Syn);
+        connection.next_seq = [1, 1];
+        self.write_packet(&connection, End::Client, 1, &[], Flag::None);
         connection
     }
 
     /// A segment that one end sends; gives the number of its frame.
     pub fn send(&mut self, connection: &mut Connection, from: End, bytes: &[u8]) -> u32 {
-        let sequence = connection.next[from as usize];
+        let sequence = connection.next_seq[from as usize];
         connection.lose(from, bytes.len());
-        self.packet(connection, from, sequence, bytes, Flag::None)
+        self.write_packet(connection, from, sequence, bytes, Flag::None)
     }
 
     /// Sends once more what was sent before, from `back` bytes before its end on, and perhaps new bytes behind it.
-    pub fn send_again(&mut self, connection: &mut Connection, from: End, back: u32, bytes: &[u8]) -> u32 {
-        let next = &mut connection.next[from as usize];
+    pub fn retransmit(&mut self, connection: &mut Connection, from: End, back: u32, bytes: &[u8]) -> u32 {
+        let next = &mut connection.next_seq[from as usize];
         let sequence = next.wrapping_sub(back);
         *next = sequence.wrapping_add(bytes.len() as u32);
-        self.packet(connection, from, sequence, bytes, Flag::None)
+        self.write_packet(connection, from, sequence, bytes, Flag::None)
     }
 
     /// One end ends a connection; gives the number of the frame.
     pub fn close(&mut self, connection: &Connection, from: End) -> u32 {
-        self.packet(connection, from, connection.next[from as usize], &[], Flag::Fin)
+        self.write_packet(connection, from, connection.next_seq[from as usize], &[], Flag::Fin)
     }
 
     /// One end breaks a connection off.
     pub fn reset(&mut self, connection: &Connection, from: End) {
-        self.packet(connection, from, connection.next[from as usize], &[], Flag::Rst);
+        self.write_packet(connection, from, connection.next_seq[from as usize], &[], Flag::Rst);
     }
 
     /// Somebody tries to connect, and the server refuses it.
     pub fn refuse(&mut self, client: u16, server: u16) {
         let mut connection = Connection {
             ports: [client, server],
-            next: [0, 0],
+            next_seq: [0, 0],
         };
-        self.packet(&connection, End::Client, 0, &[], Flag::Syn);
-        connection.next[End::Client as usize] = 1;
-        self.packet(&connection, End::Server, 0, &[], Flag::Rst);
+        self.write_packet(&connection, End::Client, 0, &[], Flag::Syn);
+        connection.next_seq[End::Client as usize] = 1;
+        self.write_packet(&connection, End::Server, 0, &[], Flag::Rst);
     }
 
     /// Nothing happens for so long.
@@ -122,7 +122,7 @@ impl CaptureWriter {
     /// The bytes that were written since the last call. Only the first ones have a header.
     pub fn take(&mut self) -> Vec<u8> {
         let bytes = std::mem::replace(&mut self.file, CaptureWriter::new().file).into_writer();
-        bytes[if std::mem::replace(&mut self.is_begun, true) {
+        bytes[if std::mem::replace(&mut self.is_header_taken, true) {
             PCAP_HEADER
         } else {
             0
@@ -135,7 +135,7 @@ impl CaptureWriter {
         self.file.into_writer()
     }
 
-    fn packet(&mut self, connection: &Connection, from: End, sequence: u32, payload: &[u8], flag: Flag) -> u32 {
+    fn write_packet(&mut self, connection: &Connection, from: End, sequence: u32, payload: &[u8], flag: Flag) -> u32 {
         let address = |end: usize| [10, 20, 0, 1 + end as u8];
         let (from, to) = (from as usize, 1 - from as usize);
         let builder = PacketBuilder::ethernet2([2, 0, 0, 0, 0, from as u8], [2, 0, 0, 0, 0, to as u8]);
@@ -152,7 +152,7 @@ impl CaptureWriter {
             builder = builder.rst();
         }
         if !syn || from == End::Server as usize {
-            builder = builder.ack(connection.next[to].wrapping_add(u32::from(syn)));
+            builder = builder.ack(connection.next_seq[to].wrapping_add(u32::from(syn)));
         }
         let mut packet = Vec::new();
         builder.write(&mut packet, payload).expect("a vector takes all");
@@ -166,22 +166,22 @@ impl CaptureWriter {
 
 impl Connection {
     /// A connection that began before the capture.
-    pub fn midway(client: u16, server: u16) -> Connection {
+    pub fn midstream(client: u16, server: u16) -> Connection {
         Connection {
             ports: [client, server],
-            next: [5000, 9000],
+            next_seq: [5000, 9000],
         }
     }
 
     /// Bytes that were sent, but not captured.
     pub fn lose(&mut self, from: End, count: usize) {
-        let next = &mut self.next[from as usize];
+        let next = &mut self.next_seq[from as usize];
         *next = next.wrapping_add(count as u32);
     }
 }
 
 /// Several pcap files of the same kind as one, one after the other.
-pub fn joined(captures: &[Vec<u8>]) -> Vec<u8> {
+pub fn concat_captures(captures: &[Vec<u8>]) -> Vec<u8> {
     let mut joined = Vec::new();
     for capture in captures {
         let (header, packets) = capture.split_at(PCAP_HEADER);
@@ -200,7 +200,7 @@ pub fn joined(captures: &[Vec<u8>]) -> Vec<u8> {
 
 /// A copy of a capture, pcap or pcapng, in which every TCP port is what `renamed` makes of it. All else stays, secrets and
 /// comments too, and the checksums: nobody looks at them.
-pub fn on_other_ports(capture: &[u8], renamed: impl Fn(u16) -> u16) -> Vec<u8> {
+pub fn with_ports_mapped(capture: &[u8], renamed: impl Fn(u16) -> u16) -> Vec<u8> {
     let mut copy = capture.to_vec();
     for (link, packet) in packets(capture) {
         let Some(tcp) = tcp(link, packet) else { continue };
@@ -213,7 +213,7 @@ pub fn on_other_ports(capture: &[u8], renamed: impl Fn(u16) -> u16) -> Vec<u8> {
 
 /// A capture in which a broker has another port: in the headers of TCP, and in the messages that advertise it.
 pub fn with_broker_on_port(capture: &[u8], old: u16, new: u16) -> Vec<u8> {
-    let mut copy = on_other_ports(capture, |port| if port == old { new } else { port });
+    let mut copy = with_ports_mapped(capture, |port| if port == old { new } else { port });
     let [old, new] = [old, new].map(|port| i32::from(port).to_be_bytes());
     for payload in packets(capture)
         .into_iter()
@@ -228,7 +228,7 @@ pub fn with_broker_on_port(capture: &[u8], old: u16, new: u16) -> Vec<u8> {
 }
 
 /// The ports that clients try to connect to, in the order of the packets.
-pub fn ports_asked_for(capture: &[u8]) -> impl Iterator<Item = u16> {
+pub fn syn_destination_ports(capture: &[u8]) -> impl Iterator<Item = u16> {
     let segments = packets(capture)
         .into_iter()
         .filter_map(|(link, packet)| tcp(link, packet));

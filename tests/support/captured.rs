@@ -14,7 +14,7 @@ use kraft::{ReadStep, Reader};
 
 /// A PDU that owns its bytes.
 #[derive(Clone, Debug)]
-pub struct Captured {
+pub struct CapturedPdu {
     /// The frame that completes it.
     pub frame: u32,
     /// The time of that frame.
@@ -31,7 +31,7 @@ pub struct Captured {
 }
 
 /// The PDUs of the first pass, with their ids. Bytes that belong to no PDU are left out.
-struct Collector(Vec<(Captured, Option<PduId>)>);
+struct Collector(Vec<(CapturedPdu, Option<PduId>)>);
 
 impl PduObserver for Collector {
     const RECORDS: RecordsWanted = RecordsWanted::All;
@@ -51,7 +51,7 @@ impl PduObserver for Collector {
             [sender, sender.other()].map(|side| address(known.endpoints[side as usize], analysis));
         let server = pdu.server.or(known.client.map(Side::other));
         let bytes = captured.to_vec();
-        let read = Captured {
+        let read = CapturedPdu {
             frame,
             time,
             connection,
@@ -66,7 +66,7 @@ impl PduObserver for Collector {
 }
 
 /// Reads captures. Returns their PDUs with the ids for a later look, and the analysis at the end.
-pub fn first_pass(captures: Reader) -> (Vec<(Captured, Option<PduId>)>, Analysis) {
+pub fn first_pass(captures: Reader) -> (Vec<(CapturedPdu, Option<PduId>)>, Analysis) {
     let mut run = captures
         .observe(Collector(Vec::new()))
         .unwrap_or_else(|error| panic!("{error}"));
@@ -75,12 +75,12 @@ pub fn first_pass(captures: Reader) -> (Vec<(Captured, Option<PduId>)>, Analysis
 }
 
 /// Only the PDUs.
-pub fn captured(captures: Reader) -> Vec<Captured> {
+pub fn captured_pdus(captures: Reader) -> Vec<CapturedPdu> {
     first_pass(captures).0.into_iter().map(|(read, _)| read).collect()
 }
 
 /// A PDU as `dissect` takes it.
-pub fn as_sent(read: &Captured) -> Pdu<'_> {
+pub fn as_pdu(read: &CapturedPdu) -> Pdu<'_> {
     Pdu {
         captured: &read.bytes,
         length: read.length,
@@ -89,7 +89,7 @@ pub fn as_sent(read: &Captured) -> Pdu<'_> {
             time: read.time,
         },
         connection: read.connection,
-        sender: side(read.source, read.destination),
+        sender: side_of(read.source, read.destination),
         server: read.server,
         is_stray: false,
         wanted_records: || RecordsWanted::All,
@@ -97,7 +97,7 @@ pub fn as_sent(read: &Captured) -> Pdu<'_> {
 }
 
 /// Side A is the end with the lower port, or with the lower address if both have the same.
-pub fn side(of: SocketAddr, other: SocketAddr) -> Side {
+pub fn side_of(of: SocketAddr, other: SocketAddr) -> Side {
     let rank = |end: SocketAddr| (end.port(), end.ip());
     if rank(of) < rank(other) { Side::A } else { Side::B }
 }

@@ -14,8 +14,8 @@ use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
 
 use kraft::internals::net::recognize::Side;
 
-use super::batches::fetched;
-use super::talk::{HOST_1, Line, Talk};
+use super::batches::fetch_response;
+use super::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 /// The topic.
 pub fn orders() -> TopicName {
@@ -34,7 +34,7 @@ fn versioned(message: &impl Encodable) -> bytes::Bytes {
 }
 
 /// A member commits an offset, and gets this error.
-pub fn commit(member: &'static str, offset: i64, error: i16) -> (OffsetCommitRequest, OffsetCommitResponse) {
+pub fn offset_commit(member: &'static str, offset: i64, error: i16) -> (OffsetCommitRequest, OffsetCommitResponse) {
     let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset);
     let topic = OffsetCommitRequestTopic::default()
         .with_name(orders())
@@ -55,45 +55,45 @@ pub fn commit(member: &'static str, offset: i64, error: i16) -> (OffsetCommitReq
 /// The consumer `worker`, with one connection.
 pub struct Consumer<'t> {
     /// The conversation.
-    pub talk: &'t mut Talk,
-    line: Line,
+    pub scenario: &'t mut Scenario,
+    connection: ConnectionHandle,
     generation: i32,
     /// Whether it has `isolation.level=read_committed`.
-    pub reads_committed: bool,
+    pub is_read_committed: bool,
     /// The last stable offset that it is told, if a transaction is open.
-    pub unstable: Option<i64>,
+    pub last_stable_offset: Option<i64>,
 }
 
 impl<'t> Consumer<'t> {
     /// It joins as the only member, and gets so many partitions of the topic.
-    pub fn joins(talk: &'t mut Talk, partitions: i32) -> Consumer<'t> {
-        talk.client = "worker";
-        let line = talk.connect(HOST_1);
+    pub fn join(scenario: &'t mut Scenario, partitions: i32) -> Consumer<'t> {
+        scenario.client_id = "worker";
+        let line = scenario.connect(HOST_1);
         let mut consumer = Consumer {
-            talk,
-            line,
+            scenario: scenario,
+            connection: line,
             generation: 0,
-            reads_committed: false,
-            unstable: None,
+            is_read_committed: false,
+            last_stable_offset: None,
         };
-        consumer.rejoins(partitions);
+        consumer.rejoin(partitions);
         consumer
     }
 
-    fn calls<R: Request>(
+    fn exchange<R: Request>(
         &mut self,
         version: i16,
         request: &R,
         response: &(impl Encodable + HeaderVersion),
     ) -> &mut Self {
-        self.talk.client = "worker";
-        self.talk.ask(self.line, version, request);
-        self.talk.answer(self.line, response);
+        self.scenario.client_id = "worker";
+        self.scenario.request(self.connection, version, request);
+        self.scenario.respond(self.connection, response);
         self
     }
 
     /// It asks to join.
-    pub fn asks_to_join(&mut self) -> &mut Self {
+    pub fn send_join_request(&mut self) -> &mut Self {
         let subscription = versioned(&ConsumerProtocolSubscription::default().with_topics(vec![orders().0]));
         let protocol = JoinGroupRequestProtocol::default()
             .with_name("range".into())
@@ -104,16 +104,17 @@ impl<'t> Consumer<'t> {
         let request = request
             .with_session_timeout_ms(45_000)
             .with_protocol_type("consumer".into());
-        self.talk.ask(self.line, 5, &request.with_protocols(vec![protocol]));
+        self.scenario
+            .request(self.connection, 5, &request.with_protocols(vec![protocol]));
         self
     }
 
     /// It goes through a rebalance.
-    pub fn rejoins(&mut self, partitions: i32) -> &mut Self {
+    pub fn rejoin(&mut self, partitions: i32) -> &mut Self {
         self.generation += 1;
-        self.asks_to_join();
-        self.talk.answer(
-            self.line,
+        self.send_join_request();
+        self.scenario.respond(
+            self.connection,
             &JoinGroupResponse::default()
                 .with_member_id("a".into())
                 .with_generation_id(self.generation),
@@ -128,7 +129,7 @@ impl<'t> Consumer<'t> {
         let request = SyncGroupRequest::default()
             .with_group_id(billing())
             .with_member_id("a".into());
-        self.calls(
+        self.exchange(
             3,
             &request.with_assignments(vec![own]),
             &SyncGroupResponse::default().with_assignment(bytes),
@@ -136,14 +137,14 @@ impl<'t> Consumer<'t> {
     }
 
     /// It learns that the cluster has so many brokers.
-    pub fn learns_of(&mut self, brokers: i32) -> &mut Self {
+    pub fn discover_brokers(&mut self, brokers: i32) -> &mut Self {
         let broker = |id| {
             MetadataResponseBroker::default()
                 .with_node_id(BrokerId(id))
                 .with_host("kafka".into())
                 .with_port(id)
         };
-        self.calls(
+        self.exchange(
             9,
             &MetadataRequest::default(),
             &MetadataResponse::default().with_brokers((1..=brokers).map(broker).collect()),
@@ -151,12 +152,12 @@ impl<'t> Consumer<'t> {
     }
 
     /// It asks for the offset of its group.
-    pub fn resumes(&mut self, committed: Option<i64>) -> &mut Self {
+    pub fn fetch_committed_offset(&mut self, committed: Option<i64>) -> &mut Self {
         let partition = OffsetFetchResponsePartition::default().with_committed_offset(committed.unwrap_or(-1));
         let topic = OffsetFetchResponseTopic::default()
             .with_name(orders())
             .with_partitions(vec![partition]);
-        self.calls(
+        self.exchange(
             7,
             &OffsetFetchRequest::default().with_group_id(billing()),
             &OffsetFetchResponse::default().with_topics(vec![topic]),
@@ -164,12 +165,12 @@ impl<'t> Consumer<'t> {
     }
 
     /// It asks for the end of the partition.
-    pub fn seeks_end(&mut self) -> &mut Self {
+    pub fn seek_to_end(&mut self) -> &mut Self {
         let partition = ListOffsetsPartition::default().with_timestamp(-1);
         let topic = ListOffsetsTopic::default()
             .with_name(orders())
             .with_partitions(vec![partition]);
-        self.calls(
+        self.exchange(
             7,
             &ListOffsetsRequest::default().with_topics(vec![topic]),
             &ListOffsetsResponse::default(),
@@ -177,49 +178,49 @@ impl<'t> Consumer<'t> {
     }
 
     /// It fetches at an offset, and gets these batches of a partition with this high watermark.
-    pub fn fetches(&mut self, offset: i64, batches: Vec<u8>, end: i64) -> &mut Self {
-        self.fetches_from(0, offset, batches, end)
+    pub fn fetch(&mut self, offset: i64, batches: Vec<u8>, end: i64) -> &mut Self {
+        self.fetch_with_log_start(0, offset, batches, end)
     }
 
     /// The same in a partition that has this first offset.
-    pub fn fetches_from(&mut self, start: i64, offset: i64, batches: Vec<u8>, end: i64) -> &mut Self {
+    pub fn fetch_with_log_start(&mut self, start: i64, offset: i64, batches: Vec<u8>, end: i64) -> &mut Self {
         let topic = FetchTopic::default()
             .with_topic(orders())
             .with_partitions(vec![FetchPartition::default().with_fetch_offset(offset)]);
         let request = FetchRequest::default()
-            .with_isolation_level(self.reads_committed.into())
+            .with_isolation_level(self.is_read_committed.into())
             .with_topics(vec![topic]);
-        let mut response = fetched("orders", batches);
+        let mut response = fetch_response("orders", batches);
         let partition = &mut response.responses[0].partitions[0];
         partition.log_start_offset = start;
         partition.high_watermark = end;
-        partition.last_stable_offset = self.unstable.unwrap_or(end);
-        self.calls(12, &request, &response)
+        partition.last_stable_offset = self.last_stable_offset.unwrap_or(end);
+        self.exchange(12, &request, &response)
     }
 
     /// It commits an offset.
-    pub fn commits(&mut self, offset: i64) -> &mut Self {
-        let (request, response) = commit("a", offset, 0);
-        self.calls(8, &request, &response)
+    pub fn commit(&mut self, offset: i64) -> &mut Self {
+        let (request, response) = offset_commit("a", offset, 0);
+        self.exchange(8, &request, &response)
     }
 
     /// A side closes its connection.
-    pub fn is_closed_by(&mut self, side: Side) -> &mut Self {
-        self.talk.close(self.line, side);
+    pub fn close(&mut self, side: Side) -> &mut Self {
+        self.scenario.close(self.connection, side);
         self
     }
 
     /// It sends a heartbeat after some seconds.
-    pub fn waits(&mut self, seconds: i64) -> &mut Self {
-        self.talk.pause(seconds * 1000);
+    pub fn heartbeat_after(&mut self, seconds: i64) -> &mut Self {
+        self.scenario.pause(seconds * 1000);
         let beat = HeartbeatRequest::default()
             .with_group_id(billing())
             .with_member_id("a".into());
-        self.calls(4, &beat, &HeartbeatResponse::default())
+        self.exchange(4, &beat, &HeartbeatResponse::default())
     }
 
     /// It does something so many times, each after a pause of some seconds.
-    pub fn repeats(&mut self, times: i64, seconds: i64, does: impl Fn(&mut Self, i64) -> &mut Self) -> &mut Self {
-        (0..times).fold(self, |consumer, time| does(consumer.waits(seconds), time))
+    pub fn repeat(&mut self, times: i64, seconds: i64, does: impl Fn(&mut Self, i64) -> &mut Self) -> &mut Self {
+        (0..times).fold(self, |consumer, time| does(consumer.heartbeat_after(seconds), time))
     }
 }

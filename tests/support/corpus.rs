@@ -13,7 +13,7 @@ pub fn files() -> Vec<PathBuf> {
     let captures = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
     let mut files: Vec<PathBuf> = ["ok", "bad"]
         .iter()
-        .flat_map(|folder| listing(&captures.join(folder)))
+        .flat_map(|folder| list_folder(&captures.join(folder)))
         .collect();
     files.sort();
     files
@@ -31,8 +31,8 @@ pub fn all_captures() -> Vec<PathBuf> {
 }
 
 /// Captures on which the plugin was once wrong. They have no golden text.
-pub fn cases() -> Vec<PathBuf> {
-    listing(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases"))
+pub fn regression_captures() -> Vec<PathBuf> {
+    list_folder(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases"))
         .into_iter()
         .filter(|it| is_capture(it))
         .collect()
@@ -60,7 +60,7 @@ impl<T> PerCapture<T> {
     }
 
     /// The value of a capture. While it is made, only tests that need the same capture wait.
-    pub fn of(&self, capture: &Path, make: impl FnOnce() -> T) -> &'static T {
+    pub fn get_or_init(&self, capture: &Path, make: impl FnOnce() -> T) -> &'static T {
         let all = || self.0.lock().expect("nothing panics while it is locked");
         let value = *all()
             .entry(capture.to_owned())
@@ -110,7 +110,7 @@ fn is_encrypted(path: &Path) -> bool {
     !is_plain && (name(path).contains("tls") || name(path).contains("ssl"))
 }
 
-fn listing(folder: &Path) -> Vec<PathBuf> {
+fn list_folder(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     entries
         .map(|entry| entry.expect("a folder can be listed to its end").path())
@@ -126,7 +126,9 @@ pub fn recordings() -> Vec<PathBuf> {
             .any(|start| name(path).starts_with(start))
     };
     let has_ethernet = |path: &PathBuf| fs::read(path).is_ok_and(|file| file.get(20..24) == Some(&[1, 0, 0, 0]));
-    let all = ["ok", "cases"].into_iter().flat_map(|name| listing(&folder.join(name)));
+    let all = ["ok", "cases"]
+        .into_iter()
+        .flat_map(|name| list_folder(&folder.join(name)));
     all.filter(|path| is_capture(path) && !is_encrypted(path) && is_recorded(path) && has_ethernet(path))
         .collect()
 }

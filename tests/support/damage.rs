@@ -65,12 +65,12 @@ fn damage(bytes: &mut Vec<u8>, tape: &Tape, random: &mut Random) {
                     .collect::<Vec<_>>(),
             ),
         ),
-        _ => blow_up(bytes, tape, random),
+        _ => inflate_length(bytes, tape, random),
     }
 }
 
 /// Puts a huge number in the place of a count or a length.
-fn blow_up(bytes: &mut Vec<u8>, tape: &Tape, random: &mut Random) {
+fn inflate_length(bytes: &mut Vec<u8>, tape: &Tape, random: &mut Random) {
     let prefixes: Vec<(u32, u8)> = tape.events().iter().filter_map(prefix).collect();
     if let Some(&(at, len)) = prefixes.get(random.below(prefixes.len())) {
         let (at, end) = (at as usize, at as usize + usize::from(len));

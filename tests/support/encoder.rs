@@ -4,11 +4,11 @@ use kraft::internals::schema::{FieldSpec, FieldType, MessageSpec};
 
 /// Chooses the value of a field: its bytes, for text and bytes without their length. `None` stands for zeros, an empty text,
 /// or an empty list of bytes.
-pub type Choose<'c> = dyn Fn(&'static FieldSpec) -> Option<Vec<u8>> + 'c;
+pub type ValueChooser<'c> = dyn Fn(&'static FieldSpec) -> Option<Vec<u8>> + 'c;
 
 /// The bytes of a message. Every array has one element, nothing is null, and all tagged fields are there. `unknown` is the value
 /// of an unknown tagged field in each section.
-pub fn encoded(message: &'static MessageSpec, version: i16, choose: &Choose, unknown: &[u8]) -> Vec<u8> {
+pub fn encode_message(message: &'static MessageSpec, version: i16, choose: &ValueChooser, unknown: &[u8]) -> Vec<u8> {
     let flexible = message.flexible.contains(version);
     let mut encoder = Encoder {
         version,
@@ -38,7 +38,7 @@ const UNKNOWN: u32 = 9999;
 struct Encoder<'e> {
     version: i16,
     flexible: bool,
-    choose: &'e Choose<'e>,
+    choose: &'e ValueChooser<'e>,
     unknown: &'e [u8],
     out: Vec<u8>,
 }

@@ -10,7 +10,7 @@ pub fn record(kind: u8, body: &[u8]) -> Vec<u8> {
 }
 
 /// A hello of this type, with what follows the id of its session.
-fn any_hello(kind: u8, rest: &[u8]) -> Vec<u8> {
+fn hello_record(kind: u8, rest: &[u8]) -> Vec<u8> {
     record(
         22,
         &[&[kind, 0, 0, 35 + rest.len() as u8][..], &[3; 34], &[0], rest].concat(),
@@ -18,12 +18,12 @@ fn any_hello(kind: u8, rest: &[u8]) -> Vec<u8> {
 }
 
 /// The hello of a client that may offer an application protocol (ALPN).
-pub fn hello(protocol: Option<&str>) -> Vec<u8> {
+pub fn client_hello(protocol: Option<&str>) -> Vec<u8> {
     let extensions = protocol.map_or(Vec::new(), |name| {
         let length = name.len() as u8;
         [&[0, 16, 0, length + 3, 0, length + 1, length], name.as_bytes()].concat()
     });
-    any_hello(
+    hello_record(
         1,
         &[&[0, 2, 0xc0, 0x2b, 1, 0, 0, extensions.len() as u8][..], &extensions].concat(),
     )
@@ -32,8 +32,8 @@ pub fn hello(protocol: Option<&str>) -> Vec<u8> {
 /// A connection between these ports whose handshake has worked.
 pub fn handshake(writer: &mut CaptureWriter, (client, server): (u16, u16), protocol: Option<&str>) -> Connection {
     let mut connection = writer.open(client, server);
-    writer.send(&mut connection, End::Client, &hello(protocol));
-    writer.send(&mut connection, End::Server, &any_hello(2, &[0xc0, 0x2b, 0, 0, 0]));
+    writer.send(&mut connection, End::Client, &client_hello(protocol));
+    writer.send(&mut connection, End::Server, &hello_record(2, &[0xc0, 0x2b, 0, 0, 0]));
     for end in [End::Client, End::Server] {
         writer.send(&mut connection, end, &[record(20, &[1]), record(22, &[7; 40])].concat());
     }
@@ -41,17 +41,17 @@ pub fn handshake(writer: &mut CaptureWriter, (client, server): (u16, u16), proto
 }
 
 /// A request and its answer, both of this length.
-pub fn call(writer: &mut CaptureWriter, connection: &mut Connection, length: usize, takes: Duration) {
+pub fn exchange(writer: &mut CaptureWriter, connection: &mut Connection, length: usize, takes: Duration) {
     writer.send(connection, End::Client, &record(23, &vec![0; length]));
     writer.pause(takes);
     writer.send(connection, End::Server, &record(23, &vec![0; length]));
 }
 
 /// A connection that ends as a broker ends it after a wrong password.
-pub fn refused_login(writer: &mut CaptureWriter, port: u16, protocol: Option<&str>, length: usize) {
+pub fn failed_authentication(writer: &mut CaptureWriter, port: u16, protocol: Option<&str>, length: usize) {
     let mut connection = handshake(writer, (40_000, port), protocol);
     for millis in [0, 0, 300] {
-        call(writer, &mut connection, length, Duration::from_millis(millis));
+        exchange(writer, &mut connection, length, Duration::from_millis(millis));
     }
     writer.close(&connection, End::Server);
 }

@@ -7,11 +7,11 @@ pub const SIZE: usize = 100 << 20;
 /// A message of 100 MiB.
 pub struct Flood {
     /// What is special about it.
-    pub what: &'static str,
+    pub description: &'static str,
     /// Of an answer: key and version of what was asked.
-    pub answers: Option<[u8; 2]>,
+    pub response_to: Option<[u8; 2]>,
     /// How it begins behind its size prefix, and what it goes on with, again and again. In hex.
-    pub beginning: &'static str,
+    pub prefix: &'static str,
     pub pattern: &'static str,
 }
 
@@ -22,12 +22,12 @@ impl Flood {
         let mut writer = CaptureWriter::new();
         let mut connection = writer.open(50_000, 9093);
         let mut sender = End::Client;
-        if let Some([key, version]) = self.answers {
-            let request = sized(vec![0, key, 0, version, 0, 0, 0, 1, 0, 0]);
+        if let Some([key, version]) = self.response_to {
+            let request = with_size_prefix(vec![0, key, 0, version, 0, 0, 0, 1, 0, 0]);
             writer.send(&mut connection, End::Client, &request);
             sender = End::Server;
         }
-        for segment in flood(self.beginning, self.pattern, size).chunks(SEGMENT_SIZE) {
+        for segment in flood(self.prefix, self.pattern, size).chunks(SEGMENT_SIZE) {
             writer.send(&mut connection, sender, segment);
         }
         writer.finish()
@@ -36,18 +36,18 @@ impl Flood {
 
 const fn request(what: &'static str, beginning: &'static str, pattern: &'static str) -> Flood {
     Flood {
-        what,
-        answers: None,
-        beginning,
+        description: what,
+        response_to: None,
+        prefix: beginning,
         pattern,
     }
 }
 
-const fn answer(what: &'static str, key: u8, version: u8, beginning: &'static str, pattern: &'static str) -> Flood {
+const fn response(what: &'static str, key: u8, version: u8, beginning: &'static str, pattern: &'static str) -> Flood {
     Flood {
-        what,
-        answers: Some([key, version]),
-        beginning,
+        description: what,
+        response_to: Some([key, version]),
+        prefix: beginning,
         pattern,
     }
 }
@@ -148,54 +148,54 @@ pub const FLOODS: &[Flood] = &[
         "00",
     ),
     request("a client id that is shorter than null", "003e0004 00000001 8000", "00"),
-    answer("tags of the header of an answer", 62, 4, "00000001 ffffffff0f", "0000"),
-    answer(
+    response("tags of the header of an answer", 62, 4, "00000001 ffffffff0f", "0000"),
+    response(
         "tags of an answer to a registration",
         62,
         4,
         "00000001 00 00000000 0000 0000000000000001 ffffffff0f",
         "0000",
     ),
-    answer(
+    response(
         "tags of an answer to a heartbeat",
         63,
         2,
         "00000001 00 00000000 0000 00 01 00 ffffffff0f",
         "0001ff",
     ),
-    answer(
+    response(
         "17 million supported APIs",
         18,
         0,
         "00000001 0000 01000000",
         "0012 0000 0005",
     ),
-    answer(
+    response(
         "as many, of a count in a varint",
         18,
         3,
         "00000001 0000 8080800 7",
         "0012 0000 0005 00",
     ),
-    answer("a count of 2^31 - 1 APIs", 18, 0, "00000001 0000 7fffffff", "00"),
-    answer("a count of -2^31 APIs", 18, 0, "00000001 0000 80000000", "00"),
-    answer("a count of -2^31 APIs, in v1", 18, 1, "00000001 0000 80000000", "00"),
-    answer(
+    response("a count of 2^31 - 1 APIs", 18, 0, "00000001 0000 7fffffff", "00"),
+    response("a count of -2^31 APIs", 18, 0, "00000001 0000 80000000", "00"),
+    response("a count of -2^31 APIs, in v1", 18, 1, "00000001 0000 80000000", "00"),
+    response(
         "features in tags, again and again",
         18,
         3,
         BEFORE_FEATURE_TAGS_V3,
         "00 01 01",
     ),
-    answer("features of one tag", 18, 3, SUPPORTED_FEATURES_V3, "0241 0001 0002 00"),
-    answer(
+    response("features of one tag", 18, 3, SUPPORTED_FEATURES_V3, "0241 0001 0002 00"),
+    response(
         "finalized features that are all null",
         18,
         4,
         FINALIZED_FEATURES_V3,
         "00 0001 0002 00",
     ),
-    answer("an answer to what is not known", 99, 0, "00000001", "00"),
+    response("an answer to what is not known", 99, 0, "00000001", "00"),
 ];
 
 /// A heartbeat up to its tagged field of directories, of which there are 6 million.
@@ -240,8 +240,8 @@ pub fn flood(beginning: &str, pattern: &str, size: usize) -> Vec<u8> {
 
 /// The same in a used buffer: to get new memory takes longer than to decode it.
 pub fn write_flood(beginning: &str, pattern: &str, size: usize, message: &mut Vec<u8>) {
-    let beginning = bytes_of(beginning);
-    let pattern = bytes_of(pattern);
+    let beginning = from_hex(beginning);
+    let pattern = from_hex(pattern);
     let size = size - (size - beginning.len()) % pattern.len();
     let start = 4 + beginning.len();
     let end = 4 + size;
@@ -252,12 +252,12 @@ pub fn write_flood(beginning: &str, pattern: &str, size: usize, message: &mut Ve
     }
 }
 
-pub fn bytes_of(hex: &str) -> Vec<u8> {
+pub fn from_hex(hex: &str) -> Vec<u8> {
     data_encoding::HEXLOWER
         .decode(hex.replace(' ', "").as_bytes())
         .expect("bytes in hex")
 }
 
-pub fn sized(body: Vec<u8>) -> Vec<u8> {
+pub fn with_size_prefix(body: Vec<u8>) -> Vec<u8> {
     [&(body.len() as u32).to_be_bytes()[..], &body].concat()
 }

@@ -11,7 +11,7 @@ use pcap_file::pcap::{PcapHeader, PcapPacket, PcapReader, PcapWriter};
 pub type Frame = (Duration, Vec<u8>);
 
 /// The length of the header of Ethernet.
-pub const ETHERNET: usize = 14;
+pub const ETHERNET_HEADER_LEN: usize = 14;
 
 /// The frames of a pcap file of Ethernet.
 pub fn frames(path: impl AsRef<Path>) -> Vec<Frame> {
@@ -30,11 +30,11 @@ pub fn frames(path: impl AsRef<Path>) -> Vec<Frame> {
 
 /// A pcap file of Ethernet.
 pub fn pcap(frames: &[Frame]) -> Vec<u8> {
-    pcap_of(DataLink::ETHERNET, frames, <[u8]>::to_vec)
+    pcap_with_link_type(DataLink::ETHERNET, frames, <[u8]>::to_vec)
 }
 
 /// A pcap file of any link type, with each frame changed.
-pub fn pcap_of(datalink: DataLink, frames: &[Frame], change: impl Fn(&[u8]) -> Vec<u8>) -> Vec<u8> {
+pub fn pcap_with_link_type(datalink: DataLink, frames: &[Frame], change: impl Fn(&[u8]) -> Vec<u8>) -> Vec<u8> {
     let header = PcapHeader {
         datalink,
         snaplen: 1 << 18,

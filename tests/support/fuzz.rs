@@ -9,11 +9,11 @@ pub mod capture;
 pub mod codecs;
 #[path = "../../fuzz/src/connection.rs"]
 pub mod connection;
+#[path = "../../fuzz/src/invariants.rs"]
+pub mod invariants;
 #[path = "../../fuzz/src/opening.rs"]
 pub mod opening;
 #[path = "../../fuzz/src/pdu.rs"]
 pub mod pdu;
-#[path = "../../fuzz/src/sound.rs"]
-pub mod sound;
 
-use super::{dump, tiling, told};
+use super::{dump, expert_items, tiling};

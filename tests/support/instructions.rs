@@ -16,8 +16,8 @@ use std::{env, fs, thread};
 /// More than this many times the instructions in the file are a regression. Fewer than one divided by it: the line is out of date.
 const TOLERANCE: f64 = 1.2;
 /// The file with the numbers.
-const COUNTS: &str = "tests/instructions.txt";
-const ABOUT: &str = "\
+const COUNTS_FILE: &str = "tests/instructions.txt";
+const FILE_HEADER: &str = "\
 # Instructions per message, as the tests named `cost` count them: where, what, how many.
 # UPDATE_EXPECT=1 cargo test cost updates them. Lines of other compilers and other versions of Wireshark stay.
 ";
@@ -28,14 +28,14 @@ pub fn compare(place: &str, counts: &[(&str, u64)]) {
     let is_ci = env::var_os("CI").is_some();
     if env::var_os("UPDATE_EXPECT").is_some() {
         assert!(!is_ci, "counts are blessed by people, not by CI");
-        return bless(&place, counts);
+        return update_counts(&place, counts);
     }
-    let known = read();
+    let known = read_counts();
     let judged = counts.iter().map(|&(what, count)| {
-        let (verdict, why) = judge(count, known.get(&(place.clone(), what.to_owned())).copied());
+        let (verdict, why) = classify_count(count, known.get(&(place.clone(), what.to_owned())).copied());
         (verdict, format!("{place} {what} {count}: {why}\n"))
     });
-    let judged: Vec<(Verdict, String)> = judged.collect();
+    let judged: Vec<(CountChange, String)> = judged.collect();
     let all = |wanted| {
         judged
             .iter()
@@ -43,8 +43,8 @@ pub fn compare(place: &str, counts: &[(&str, u64)]) {
             .map(|(_, line)| &**line)
             .collect::<String>()
     };
-    let [grown, fallen, unknown] = [Verdict::Grown, Verdict::Fallen, Verdict::Unknown].map(all);
-    say(&format!("{fallen}{unknown}"));
+    let [grown, fallen, unknown] = [CountChange::Grown, CountChange::Fallen, CountChange::Unknown].map(all);
+    print_uncaptured(&format!("{fallen}{unknown}"));
     assert!(
         grown.is_empty(),
         "\n{grown}Find out why; if it must be so, UPDATE_EXPECT=1 cargo test cost"
@@ -57,69 +57,69 @@ pub fn compare(place: &str, counts: &[(&str, u64)]) {
 
 /// What a count is beside the one taken down.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Verdict {
+pub enum CountChange {
     Same,
     Grown,
     Fallen,
     Unknown,
 }
 
-pub fn judge(count: u64, before: Option<u64>) -> (Verdict, String) {
+pub fn classify_count(count: u64, before: Option<u64>) -> (CountChange, String) {
     let Some(before) = before else {
         return (
-            Verdict::Unknown,
-            format!("NOT COMPARED, because {COUNTS} has no such line"),
+            CountChange::Unknown,
+            format!("NOT COMPARED, because {COUNTS_FILE} has no such line"),
         );
     };
     let ratio = count as f64 / before as f64;
-    let why = format!("{ratio:.2} times the {before} instructions of {COUNTS}");
+    let why = format!("{ratio:.2} times the {before} instructions of {COUNTS_FILE}");
     if ratio > TOLERANCE {
-        (Verdict::Grown, why)
+        (CountChange::Grown, why)
     } else if ratio < 1.0 / TOLERANCE {
         (
-            Verdict::Fallen,
+            CountChange::Fallen,
             format!("{why}; well done, UPDATE_EXPECT=1 cargo test cost updates the file"),
         )
     } else {
-        (Verdict::Same, why)
+        (CountChange::Same, why)
     }
 }
 
 /// The file has one writer at a time.
 static WRITING: Mutex<()> = Mutex::new(());
 
-fn bless(place: &str, counts: &[(&str, u64)]) {
+fn update_counts(place: &str, counts: &[(&str, u64)]) {
     let _writing = WRITING.lock();
-    let mut all = read();
+    let mut all = read_counts();
     all.extend(
         counts
             .iter()
             .map(|(what, count)| ((place.to_owned(), (*what).to_owned()), *count)),
     );
-    let lines = all.iter().fold(ABOUT.to_owned(), |text, ((place, what), count)| {
+    let lines = all.iter().fold(FILE_HEADER.to_owned(), |text, ((place, what), count)| {
         format!("{text}{place} {what} {count}\n")
     });
-    fs::write(COUNTS, lines).unwrap_or_else(|error| panic!("{COUNTS}: {error}"));
+    fs::write(COUNTS_FILE, lines).unwrap_or_else(|error| panic!("{COUNTS_FILE}: {error}"));
 }
 
 /// What was taken down: by place and work.
-fn read() -> BTreeMap<(String, String), u64> {
-    let text = fs::read_to_string(COUNTS).unwrap_or_default();
+fn read_counts() -> BTreeMap<(String, String), u64> {
+    let text = fs::read_to_string(COUNTS_FILE).unwrap_or_default();
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     let parse = |line: &str| {
         let [place, what, count] = line.split(' ').collect::<Vec<_>>()[..] else {
-            panic!("{COUNTS}: {line}")
+            panic!("{COUNTS_FILE}: {line}")
         };
         (
             (place.to_owned(), what.to_owned()),
-            count.parse().unwrap_or_else(|_| panic!("{COUNTS}: {line}")),
+            count.parse().unwrap_or_else(|_| panic!("{COUNTS_FILE}: {line}")),
         )
     };
     lines.map(parse).collect()
 }
 
 /// Says something of a test that passes, which the harness would keep to itself.
-fn say(text: &str) {
+fn print_uncaptured(text: &str) {
     let _ = std::io::stderr().write_all(text.as_bytes());
 }
 
@@ -154,14 +154,16 @@ pub fn instructions_in(stderr: &str) -> u64 {
 
 /// A valgrind that counts instructions, and the folder for its files.
 pub struct Valgrind {
-    folder: Folder,
+    folder: TempFolder,
 }
 
 impl Valgrind {
     /// Fails the test if valgrind is not installed.
     pub fn require() -> Valgrind {
         require_valgrind();
-        Valgrind { folder: Folder::new() }
+        Valgrind {
+            folder: TempFolder::new(),
+        }
     }
 
     /// The words before a program whose instructions are counted.
@@ -178,7 +180,7 @@ impl Valgrind {
     }
 
     /// The number of instructions in one function of a program, including the functions that it calls.
-    pub fn within(&self, function: &str, program: &Command) -> u64 {
+    pub fn instructions_in_function(&self, function: &str, program: &Command) -> u64 {
         let [valgrind, options @ ..] = self.callgrind();
         let mut under = Command::new(valgrind);
         under.args(options).arg(format!("--toggle-collect={function}"));
@@ -199,7 +201,7 @@ impl Valgrind {
 
     /// The number of instructions of each function in the process that has ended last, including the functions that it calls.
     #[cfg(feature = "plugin")]
-    pub fn functions(&self) -> impl Fn(&str) -> u64 {
+    pub fn instructions_by_function(&self) -> impl Fn(&str) -> u64 {
         let listed = Command::new("callgrind_annotate")
             .args(["--auto=no", "--inclusive=yes", "--threshold=100"])
             .arg(self.file())
@@ -223,18 +225,18 @@ impl Valgrind {
 }
 
 /// A folder that anyone can write to: tshark may run as another user.
-pub struct Folder(pub PathBuf);
+pub struct TempFolder(pub PathBuf);
 
-impl Folder {
-    pub fn new() -> Folder {
+impl TempFolder {
+    pub fn new() -> TempFolder {
         let path = env::temp_dir().join(format!("kraft-cost-{}-{:?}", process::id(), thread::current().id()));
         fs::create_dir_all(&path).expect("there is room for temporary files");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o777)).expect("a folder of ours");
-        Folder(path)
+        TempFolder(path)
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempFolder {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.0);
     }

@@ -7,10 +7,10 @@ use std::vec;
 use data_encoding::{BASE64, BASE64URL_NOPAD, HEXLOWER};
 use serde_json::{Map, Value};
 
-use super::rows::{Is, Row};
+use super::rows::{Row, RowValue};
 
 /// Fields of a batch in the order of the wire, as the JSON calls them.
-const BATCH: [&str; 12] = [
+const BATCH_FIELDS: [&str; 12] = [
     "baseOffset",
     "batchLength",
     "partitionLeaderEpoch",
@@ -25,52 +25,54 @@ const BATCH: [&str; 12] = [
     "baseSequence",
 ];
 /// Bytes of a batch that its length does not count.
-const TO_LENGTH: u64 = 12;
+const LOG_OVERHEAD: u64 = 12;
 /// How the JSON names records, which it does not hold: by their size.
-const SIZE: &str = "SizeInBytes";
+const SIZE_SUFFIX: &str = "SizeInBytes";
 
 /// Why a message is not as Kafka says.
-type Compared = Result<(), String>;
+type Comparison = Result<(), String>;
 
 /// Compares a message, header and body, with what Kafka says of it; the first difference is the error.
-pub fn compare(told: &Value, rows: Vec<Row>) -> Compared {
-    let mut walk = Walk::over(rows);
+pub fn compare(told: &Value, rows: Vec<Row>) -> Comparison {
+    let mut walk = Comparer::new(rows);
     walk.batches = told["batches"].as_array().cloned().unwrap_or_default().into_iter();
     walk.header(told)?;
     walk.object("", told["body"].as_object().ok_or("no body")?)?;
-    walk.ends()
+    walk.finish()
 }
 
 /// Compares the fields of a struct alone.
-pub fn compare_fields(told: &Value, rows: Vec<Row>) -> Compared {
-    let mut walk = Walk::over(rows);
+pub fn compare_fields(told: &Value, rows: Vec<Row>) -> Comparison {
+    let mut walk = Comparer::new(rows);
     walk.object("", told.as_object().ok_or("no struct")?)?;
-    walk.ends()
+    walk.finish()
 }
 
-struct Walk {
+struct Comparer {
     rows: vec::IntoIter<Row>,
     batches: vec::IntoIter<Value>,
 }
 
-impl Walk {
-    fn over(rows: Vec<Row>) -> Walk {
+impl Comparer {
+    fn new(rows: Vec<Row>) -> Comparer {
         // What is told of other values, or follows from them, has no bytes.
-        let rows = rows.into_iter().filter(|row| row.len > 0 || row.is == Is::Struct);
+        let rows = rows
+            .into_iter()
+            .filter(|row| row.len > 0 || row.value == RowValue::Struct);
         let rows: Vec<Row> = rows
             .map(|row| Row {
                 path: as_key(&row.path),
                 ..row
             })
             .collect();
-        Walk {
+        Comparer {
             rows: rows.into_iter(),
             batches: Vec::new().into_iter(),
         }
     }
 
     /// Nothing is left, neither shown nor told.
-    fn ends(mut self) -> Compared {
+    fn finish(mut self) -> Comparison {
         match (self.rows.next(), self.batches.next()) {
             (None, None) => Ok(()),
             (Some(row), _) => Err(format!("nothing is told of {row:?}")),
@@ -78,7 +80,7 @@ impl Walk {
         }
     }
 
-    fn header(&mut self, told: &Value) -> Compared {
+    fn header(&mut self, told: &Value) -> Comparison {
         self.take("size")?;
         let name = if told["direction"] == "request" {
             "requestHeader"
@@ -97,7 +99,7 @@ impl Walk {
     }
 
     /// A struct: its fields in order, then those that are tagged.
-    fn object(&mut self, path: &str, object: &Map<String, Value>) -> Compared {
+    fn object(&mut self, path: &str, object: &Map<String, Value>) -> Comparison {
         let mut tagged = Vec::new();
         for (key, value) in object {
             let (name, is_records) = name_of(key);
@@ -110,7 +112,7 @@ impl Walk {
         }
         let section = join(path, "taggedFields");
         if self.peek() == Some(&section) {
-            let Is::Tags(count) = self.take(&section)?.is else {
+            let RowValue::Tags(count) = self.take(&section)?.value else {
                 return Err(format!("{section} is no section"));
             };
             let mut before = -1;
@@ -131,7 +133,7 @@ impl Walk {
     fn tagged(&mut self, path: &str, before: i64, fields: &mut Vec<(String, &Value)>) -> Result<i64, String> {
         let tag = self.take(&join(path, "tag"))?;
         let size = self.take(&join(path, "size"))?;
-        let (Is::Int(tag), Is::Int(size)) = (tag.is, size.is) else {
+        let (RowValue::Int(tag), RowValue::Int(size)) = (tag.value, size.value) else {
             return Err(format!("{path} has no tag"));
         };
         let Some(row) = self.rows.as_slice().first().cloned() else {
@@ -147,22 +149,22 @@ impl Walk {
         self.value(&path, value).map(|()| tag)
     }
 
-    fn value(&mut self, path: &str, told: &Value) -> Compared {
+    fn value(&mut self, path: &str, told: &Value) -> Comparison {
         let row = self.take(path)?;
-        match (told, &row.is) {
-            (Value::Null, Is::Null) => Ok(()),
-            (Value::Array(told), Is::Array(count)) if told.len() == *count as usize => told
+        match (told, &row.value) {
+            (Value::Null, RowValue::Null) => Ok(()),
+            (Value::Array(told), RowValue::Array(count)) if told.len() == *count as usize => told
                 .iter()
                 .enumerate()
                 .try_for_each(|(index, told)| self.value(&format!("{path}[{index}]"), told)),
-            (Value::Object(told), Is::Struct) => self.object(path, told),
-            _ if is_same(told, &row.is) => Ok(()),
+            (Value::Object(told), RowValue::Struct) => self.object(path, told),
+            _ if is_same(told, &row.value) => Ok(()),
             _ => Err(format!("told is {told}, shown is {row:?}")),
         }
     }
 
     /// Records, of which the message's JSON has the size: the batches in them stand beside it.
-    fn records(&mut self, path: &str, told: &Value) -> Compared {
+    fn records(&mut self, path: &str, told: &Value) -> Comparison {
         let row = self.take(path)?;
         let Some(size) = told
             .as_u64()
@@ -176,21 +178,21 @@ impl Walk {
                 .batches
                 .next()
                 .ok_or_else(|| format!("{path}: no batch is told of"))?;
-            done += TO_LENGTH + batch["batchLength"].as_u64().ok_or("a batch without length")?;
+            done += LOG_OVERHEAD + batch["batchLength"].as_u64().ok_or("a batch without length")?;
             self.batch(&join(path, "recordBatch"), &batch)?;
         }
         Ok(())
     }
 
-    fn batch(&mut self, path: &str, told: &Value) -> Compared {
+    fn batch(&mut self, path: &str, told: &Value) -> Comparison {
         self.take(path)?;
-        for key in BATCH {
+        for key in BATCH_FIELDS {
             self.value(&join(path, key), &told[key])?;
         }
         let records = told["records"].as_array().ok_or("a batch without records")?;
         let path = join(path, "records");
         let row = self.take(&path)?;
-        if row.is != Is::Array(records.len() as u32) || told["recordsCount"] != records.len() {
+        if row.value != RowValue::Array(records.len() as u32) || told["recordsCount"] != records.len() {
             return Err(format!("{} records are told, shown is {row:?}", records.len()));
         }
         records
@@ -199,7 +201,7 @@ impl Walk {
             .try_for_each(|(index, told)| self.record(&format!("{path}[{index}]"), told))
     }
 
-    fn record(&mut self, path: &str, told: &Value) -> Compared {
+    fn record(&mut self, path: &str, told: &Value) -> Comparison {
         self.take(path)?;
         self.value(&join(path, "length"), &told["length"])?;
         self.value(&join(path, "attributes"), &Value::from(0))?;
@@ -214,12 +216,12 @@ impl Walk {
         }
         match inside["data"].as_object() {
             None => self.hex(&value, &told["value"])?,
-            Some(data) => self.known(&value, inside, data)?,
+            Some(data) => self.embedded_message(&value, inside, data)?,
         }
         let headers = told["headers"].as_array().ok_or("a record without headers")?;
         let path = join(path, "headers");
         let row = self.take(&path)?;
-        if row.is != Is::Array(headers.len() as u32) {
+        if row.value != RowValue::Array(headers.len() as u32) {
             return Err(format!("{} headers are told, shown is {row:?}", headers.len()));
         }
         headers.iter().enumerate().try_for_each(|(index, told)| {
@@ -231,7 +233,7 @@ impl Walk {
     }
 
     /// The key of a control record.
-    fn control(&mut self, path: &str, kind: &Value) -> Compared {
+    fn control(&mut self, path: &str, kind: &Value) -> Comparison {
         self.take(path)?;
         let path = join(path, "controlRecord");
         self.take(&path)?;
@@ -240,7 +242,7 @@ impl Walk {
     }
 
     /// A value that is a message: of the metadata log behind its type and version, or of a control record.
-    fn known(&mut self, path: &str, told: &Value, data: &Map<String, Value>) -> Compared {
+    fn embedded_message(&mut self, path: &str, told: &Value, data: &Map<String, Value>) -> Comparison {
         self.take(path)?;
         if !told["type"].is_i64() {
             return self.object(&join(path, ""), data);
@@ -254,11 +256,11 @@ impl Walk {
     }
 
     /// Bytes that are told in hex, or null.
-    fn hex(&mut self, path: &str, told: &Value) -> Compared {
+    fn hex(&mut self, path: &str, told: &Value) -> Comparison {
         let row = self.take(path)?;
-        let is_same = match (told, &row.is) {
-            (Value::Null, Is::Null) => true,
-            (Value::String(told), Is::Bytes(bytes)) => *told == HEXLOWER.encode(bytes),
+        let is_same = match (told, &row.value) {
+            (Value::Null, RowValue::Null) => true,
+            (Value::String(told), RowValue::Bytes(bytes)) => *told == HEXLOWER.encode(bytes),
             _ => false,
         };
         if is_same {
@@ -281,23 +283,23 @@ impl Walk {
     }
 }
 
-fn is_same(told: &Value, shown: &Is) -> bool {
+fn is_same(told: &Value, shown: &RowValue) -> bool {
     match (told, shown) {
-        (Value::Number(told), Is::Int(shown)) if told.is_f64() => {
+        (Value::Number(told), RowValue::Int(shown)) if told.is_f64() => {
             told.as_f64().is_some_and(|told| told.to_bits() == *shown as u64)
         }
-        (Value::Number(told), Is::Int(shown)) => told.as_i64() == Some(*shown),
-        (Value::Bool(told), Is::Bool(shown)) => u8::from(*told) == *shown,
-        (Value::String(told), Is::Text(shown)) => told.as_bytes() == shown,
-        (Value::String(told), Is::Uuid(shown)) => *told == BASE64URL_NOPAD.encode(shown),
-        (Value::String(told), Is::Bytes(shown)) => *told == BASE64.encode(shown),
+        (Value::Number(told), RowValue::Int(shown)) => told.as_i64() == Some(*shown),
+        (Value::Bool(told), RowValue::Bool(shown)) => u8::from(*told) == *shown,
+        (Value::String(told), RowValue::Text(shown)) => told.as_bytes() == shown,
+        (Value::String(told), RowValue::Uuid(shown)) => *told == BASE64URL_NOPAD.encode(shown),
+        (Value::String(told), RowValue::Bytes(shown)) => *told == BASE64.encode(shown),
         _ => false,
     }
 }
 
 /// The field that the JSON means by a key, and whether it is records.
 fn name_of(key: &str) -> (&str, bool) {
-    key.strip_suffix(SIZE).map_or((key, false), |stem| (stem, true))
+    key.strip_suffix(SIZE_SUFFIX).map_or((key, false), |stem| (stem, true))
 }
 
 /// A path as the JSON writes its names, `brokerId` for `BrokerId`.

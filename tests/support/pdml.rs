@@ -7,7 +7,7 @@ use std::iter::successors;
 use roxmltree::{Document, Node};
 
 /// Arguments of tshark for the PDML of this protocol alone, which is a quarter of all.
-pub const OURS: [&str; 4] = ["-T", "pdml", "-J", "kraft"];
+pub const KRAFT_ONLY: [&str; 4] = ["-T", "pdml", "-J", "kraft"];
 
 /// The last line of PDML. Statistics follow it.
 pub const END: &str = "</pdml>\n";
@@ -24,7 +24,7 @@ pub struct Item {
     /// Its value.
     pub show: String,
     /// Whether its offset is one in decompressed bytes, or others that Wireshark shows beside the packet.
-    pub unpacked: bool,
+    pub is_decompressed: bool,
 }
 
 /// The items of each PDU, by the frame that shows it; within a frame in the order of the PDUs.
@@ -42,7 +42,7 @@ pub fn add_pdus(packet: Node, pdus: &mut Pdus) {
     let ours = packet
         .children()
         .filter(|node| node.attribute("name") == Some("kraft"))
-        .map(Element::of);
+        .map(Element::parse);
     for protocol in ours.filter(|protocol| protocol.size > 0) {
         let mut items = Vec::new();
         protocol.add_items(protocol.pos, false, &mut items);
@@ -79,11 +79,11 @@ struct Element<'a> {
     show: &'a str,
     pos: u32,
     size: u32,
-    below: Vec<Element<'a>>,
+    children: Vec<Element<'a>>,
 }
 
 impl<'a> Element<'a> {
-    fn of(node: Node<'a, '_>) -> Element<'a> {
+    fn parse(node: Node<'a, '_>) -> Element<'a> {
         let mut element = Element::default();
         for attribute in node.attributes() {
             match attribute.name().as_bytes() {
@@ -94,16 +94,16 @@ impl<'a> Element<'a> {
                 _ => {}
             }
         }
-        element.below = successors(node.first_element_child(), Node::next_sibling_element)
-            .map(Element::of)
+        element.children = successors(node.first_element_child(), Node::next_sibling_element)
+            .map(Element::parse)
             .collect();
         element
     }
 
     /// Adds what stands below it; `start` is where the bytes of the PDU begin.
     fn add_items(&self, start: u32, unpacked: bool, items: &mut Vec<Item>) {
-        let unpacked = unpacked || self.is_unpacked();
-        for field in &self.below {
+        let unpacked = unpacked || self.has_own_data_source();
+        for field in &self.children {
             if field.name.starts_with("kraft.") {
                 items.push(Item {
                     filter: field.name.to_owned(),
@@ -115,7 +115,7 @@ impl<'a> Element<'a> {
                     },
                     len: field.size,
                     show: show(field.show),
-                    unpacked,
+                    is_decompressed: unpacked,
                 });
             }
             field.add_items(start, unpacked, items);
@@ -124,18 +124,24 @@ impl<'a> Element<'a> {
 
     /// Whether what stands below it is in other bytes than itself: those begin anew. Wireshark moves an item that would begin before
     /// the one that it stands below, but not what is below that item.
-    fn is_unpacked(&self) -> bool {
-        let begins_anew = |element: &Element| element.first_below().is_some_and(|first| first < element.pos);
-        self.size > 0 && (begins_anew(self) || self.below.iter().find(|field| field.size > 0).is_some_and(begins_anew))
+    fn has_own_data_source(&self) -> bool {
+        let begins_anew = |element: &Element| element.first_descendant_pos().is_some_and(|first| first < element.pos);
+        self.size > 0
+            && (begins_anew(self)
+                || self
+                    .children
+                    .iter()
+                    .find(|field| field.size > 0)
+                    .is_some_and(begins_anew))
     }
 
     /// The position of the first field below it that covers bytes.
-    fn first_below(&self) -> Option<u32> {
-        self.below.iter().find_map(|field| {
+    fn first_descendant_pos(&self) -> Option<u32> {
+        self.children.iter().find_map(|field| {
             if field.size > 0 {
                 Some(field.pos)
             } else {
-                field.first_below()
+                field.first_descendant_pos()
             }
         })
     }

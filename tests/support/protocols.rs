@@ -3,10 +3,10 @@
 use super::random::Random;
 
 /// Makes the first segment of a connection.
-pub type Opening = fn(&mut Random) -> Vec<u8>;
+pub type FirstSegment = fn(&mut Random) -> Vec<u8>;
 
 /// Every protocol here, by name. First the text protocols, then those whose first bytes may pass for a size prefix.
-pub const PROTOCOLS: [(&str, Opening); 41] = [
+pub const PROTOCOLS: [(&str, FirstSegment); 41] = [
     ("HTTP/1.1", http),
     ("HTTP/2 and gRPC", http2),
     ("HTTP/2 and gRPC, joined later", http2_frames),

@@ -17,12 +17,12 @@ pub struct Row {
     /// Bytes of its length or count.
     pub prefix: u8,
     /// What it is.
-    pub is: Is,
+    pub value: RowValue,
 }
 
 /// What a [`Row`] is.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Is {
+pub enum RowValue {
     /// An integer.
     Int(i64),
     /// A boolean, as the byte that was sent.
@@ -68,8 +68,8 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
             } => {
                 let field = schema::field(id).expect("events are about fields");
                 let path = path(&mut levels, id, field);
-                let is = opened(field, count);
-                let numbered = matches!(is, Is::Array(_) | Is::Tags(_)).then_some(0);
+                let is = container_value(field, count);
+                let numbered = matches!(is, RowValue::Array(_) | RowValue::Tags(_)).then_some(0);
                 let bytes = levels.last().map_or(pdu, |level| level.bytes);
                 levels.push(Level {
                     path: path.clone(),
@@ -82,7 +82,7 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
                         at,
                         len,
                         prefix,
-                        is,
+                        value: is,
                     });
                 }
             }
@@ -100,7 +100,7 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
                     at,
                     len,
                     prefix: prefix(value, len),
-                    is: leaf(field, value, bytes),
+                    value: leaf(field, value, bytes),
                 });
             }
             TapeEvent::Close => drop(levels.pop()),
@@ -148,11 +148,11 @@ fn path(levels: &mut [Level], id: FieldId, field: &FieldSpec) -> String {
     }
 }
 
-fn opened(field: &FieldSpec, count: u32) -> Is {
+fn container_value(field: &FieldSpec, count: u32) -> RowValue {
     match field.kind {
-        FieldType::Array(_) => Is::Array(count),
-        FieldType::Tags => Is::Tags(count),
-        _ => Is::Struct,
+        FieldType::Array(_) => RowValue::Array(count),
+        FieldType::Tags => RowValue::Tags(count),
+        _ => RowValue::Struct,
     }
 }
 
@@ -163,15 +163,15 @@ fn prefix(value: FieldValue, len: u32) -> u8 {
     }
 }
 
-fn leaf(field: &FieldSpec, value: FieldValue, bytes: &[u8]) -> Is {
+fn leaf(field: &FieldSpec, value: FieldValue, bytes: &[u8]) -> RowValue {
     let after = |prefix: u8| bytes[usize::from(prefix)..].to_vec();
     match value {
-        FieldValue::Int(value) => Is::Int(value),
-        FieldValue::Bool(byte) => Is::Bool(byte),
-        FieldValue::Uuid => Is::Uuid(bytes.try_into().expect("a UUID has 16 bytes")),
-        FieldValue::Hidden { prefix } if matches!(field.kind, FieldType::String) => Is::Text(after(prefix)),
-        FieldValue::Text { prefix } => Is::Text(after(prefix)),
-        FieldValue::Bytes { prefix } | FieldValue::Hidden { prefix } => Is::Bytes(after(prefix)),
-        FieldValue::Null => Is::Null,
+        FieldValue::Int(value) => RowValue::Int(value),
+        FieldValue::Bool(byte) => RowValue::Bool(byte),
+        FieldValue::Uuid => RowValue::Uuid(bytes.try_into().expect("a UUID has 16 bytes")),
+        FieldValue::Hidden { prefix } if matches!(field.kind, FieldType::String) => RowValue::Text(after(prefix)),
+        FieldValue::Text { prefix } => RowValue::Text(after(prefix)),
+        FieldValue::Bytes { prefix } | FieldValue::Hidden { prefix } => RowValue::Bytes(after(prefix)),
+        FieldValue::Null => RowValue::Null,
     }
 }

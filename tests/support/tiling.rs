@@ -10,7 +10,7 @@ use kraft::internals::bytes::tape::TapeEvent;
 ///
 /// # Panics
 /// If it is not so.
-pub fn tiled(events: &[TapeEvent]) -> u32 {
+pub fn assert_contiguous(events: &[TapeEvent]) -> u32 {
     let mut open = Vec::new();
     let mut end = 0;
     for event in events {

@@ -106,16 +106,16 @@ impl Tshark {
         let output = self
             .with_home(&[&[&*program.to_string_lossy()], arguments].concat())
             .output();
-        texts(output.expect("it can be run"), arguments).0
+        stdout_and_stderr(output.expect("it can be run"), arguments).0
     }
 
     /// A run that may fail.
-    pub fn attempt(&self, arguments: &[&str]) -> Output {
-        self.attempt_under(&[], arguments)
+    pub fn try_run(&self, arguments: &[&str]) -> Output {
+        self.try_run_under(&[], arguments)
     }
 
     /// A copy of a file where the user of tshark can read it.
-    pub fn readable(&self, path: &Path) -> String {
+    pub fn readable_copy(&self, path: &Path) -> String {
         let name = path.file_name().expect("a capture has a name");
         self.write(
             &name.to_string_lossy(),
@@ -157,13 +157,13 @@ impl Tshark {
     /// # Panics
     /// If it fails.
     pub fn output_under(&self, program: &[&str], arguments: &[&str]) -> (String, String) {
-        texts(
-            self.attempt_under(program, arguments),
+        stdout_and_stderr(
+            self.try_run_under(program, arguments),
             &[program, &["tshark"], arguments].concat(),
         )
     }
 
-    fn attempt_under(&self, program: &[&str], arguments: &[&str]) -> Output {
+    fn try_run_under(&self, program: &[&str], arguments: &[&str]) -> Output {
         let mut command = self.with_home(&[program, &["tshark"], arguments].concat());
         command.output().unwrap_or_else(|error| panic!("{NO_TSHARK} ({error})"))
     }
@@ -203,7 +203,7 @@ impl Tshark {
             writeln!(input, "{request}").expect(NO_SHARKD);
         }
         drop(input);
-        let (answers, said) = texts(sharkd.wait_with_output().expect("it was started"), &["sharkd"]);
+        let (answers, said) = stdout_and_stderr(sharkd.wait_with_output().expect("it was started"), &["sharkd"]);
         let answers: Vec<Value> = answers
             .lines()
             .filter_map(|line| serde_json::from_str(line).ok())
@@ -244,7 +244,7 @@ impl Tshark {
 ///
 /// # Panics
 /// If it has failed.
-pub fn texts(output: Output, words: &[&str]) -> (String, String) {
+pub fn stdout_and_stderr(output: Output, words: &[&str]) -> (String, String) {
     let text =
         |bytes| String::from_utf8(bytes).unwrap_or_else(|other| String::from_utf8_lossy(other.as_bytes()).into());
     let said = text(output.stderr);

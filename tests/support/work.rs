@@ -15,24 +15,24 @@ use kraft::internals::net::tcp::SeqRange;
 use kraft::internals::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::internals::schema::{self, Direction};
 
-/// The version of the Fetch responses in [`fetched_to_tape`].
+/// The version of the Fetch responses in [`decode_fetch_response`].
 pub const FETCH_VERSION: i16 = 12;
 /// Bytes of the size prefix.
 const SIZE_PREFIX: u64 = 4;
 /// The default of the preference `kraft.max_message_size`.
 const MAX_SIZE: u32 = 100 * 1024 * 1024;
 /// Where a load begins, in nanoseconds since 1970, and what lies between two messages.
-const BEGINNING_NS: i64 = 1_760_000_000_000_000_000;
+const START_NS: i64 = 1_760_000_000_000_000_000;
 const PAUSE_NS: i64 = 100_000;
 
 /// Where in a request its correlation id and its broker id stand; in a response, correlation id, error code and epoch. The
 /// client id of the request has eight bytes.
-const REQUEST_PLACES: [usize; 2] = [8, 23];
-const RESPONSE_PLACES: [usize; 3] = [4, 13, 15];
+const REQUEST_OFFSETS: [usize; 2] = [8, 23];
+const RESPONSE_OFFSETS: [usize; 3] = [4, 13, 15];
 /// Where its two log directories begin.
-const DIRECTORIES: [usize; 2] = [248, 264];
+const DIRECTORY_OFFSETS: [usize; 2] = [248, 264];
 /// The error of refused registrations: DUPLICATE_BROKER_REGISTRATION.
-const REFUSED: i16 = 101;
+const DUPLICATE_BROKER_REGISTRATION: i16 = 101;
 /// Brokers that register in turn.
 const BROKERS: i32 = 1000;
 
@@ -40,7 +40,7 @@ const BROKERS: i32 = 1000;
 ///
 /// # Panics
 /// If the bytes are not a whole message.
-pub fn to_tape(direction: Direction, bytes: &[u8], tape: &mut Tape) {
+pub fn decode_registration(direction: Direction, bytes: &[u8], tape: &mut Tape) {
     tape.clear();
     let mut reader = ByteReader::new(bytes, bytes.len() as u32);
     let (head, version) = match direction {
@@ -66,7 +66,7 @@ pub fn to_tape(direction: Direction, bytes: &[u8], tape: &mut Tape) {
 /// # Panics
 /// If the bytes are not a complete message.
 #[allow(dead_code, reason = "not all benchmarks need it")]
-pub fn fetched_to_tape(bytes: &[u8], records: fn() -> RecordsWanted, tape: &mut Tape) {
+pub fn decode_fetch_response(bytes: &[u8], records: fn() -> RecordsWanted, tape: &mut Tape) {
     tape.clear();
     let mut reader = ByteReader::new(bytes, bytes.len() as u32);
     let size = reader.bytes(SIZE_PREFIX);
@@ -83,13 +83,13 @@ pub fn fetched_to_tape(bytes: &[u8], records: fn() -> RecordsWanted, tape: &mut 
 }
 
 /// A controller and those that register with it.
-pub struct Exchange {
+pub struct RegistrationLoad {
     /// What is remembered of it.
     pub analysis: Analysis,
     /// The message that was dissected last.
     pub tape: Tape,
     /// How many of ten registrations are refused.
-    pub refused_of_ten: i32,
+    pub rejected_of_ten: i32,
     /// Whether all brokers name the same log directories. Then each accepted registration opens troubles and ends them.
     pub shares_directories: bool,
     connections: Vec<Connection>,
@@ -104,21 +104,21 @@ struct Connection {
     next: [u32; 2],
 }
 
-impl Exchange {
+impl RegistrationLoad {
     /// So many connections. What goes over them are copies of these two messages, with other numbers in them.
-    pub fn new(connections: usize, request: &[u8], response: &[u8]) -> Exchange {
+    pub fn new(connections: usize, request: &[u8], response: &[u8]) -> RegistrationLoad {
         let mut analysis = Analysis::new();
         let connect = |number| Connection {
-            id: analysis.state.add_connection(Some(ends(number))),
+            id: analysis.state.add_connection(Some(endpoints(number))),
             next: [1, 1],
         };
         let connections = (0..connections).map(connect).collect();
         let request = request.to_vec();
         let response = response.to_vec();
-        Exchange {
+        RegistrationLoad {
             analysis,
             tape: Tape::new(),
-            refused_of_ten: 1,
+            rejected_of_ten: 1,
             shares_directories: true,
             connections,
             request,
@@ -128,30 +128,34 @@ impl Exchange {
     }
 
     /// The request number `number`. They go over the connections in turn.
-    pub fn ask(&mut self, number: i32) -> Summary {
-        let [correlation, broker] = REQUEST_PLACES;
+    pub fn request(&mut self, number: i32) -> Summary {
+        let [correlation, broker] = REQUEST_OFFSETS;
         put(&mut self.request, correlation, number.to_be_bytes());
         put(&mut self.request, broker, (number % BROKERS).to_be_bytes());
         if !self.shares_directories {
-            DIRECTORIES
+            DIRECTORY_OFFSETS
                 .into_iter()
                 .for_each(|at| put(&mut self.request, at, (number % BROKERS).to_be_bytes()));
         }
-        self.hear(number, Side::A)
+        self.dissect_segment(number, Side::A)
     }
 
     /// The answer to the request number `number`.
-    pub fn answer(&mut self, number: i32) -> Summary {
-        let [correlation, error, epoch] = RESPONSE_PLACES;
-        let code = if number % 10 < self.refused_of_ten { REFUSED } else { 0 };
+    pub fn respond(&mut self, number: i32) -> Summary {
+        let [correlation, error, epoch] = RESPONSE_OFFSETS;
+        let code = if number % 10 < self.rejected_of_ten {
+            DUPLICATE_BROKER_REGISTRATION
+        } else {
+            0
+        };
         put(&mut self.response, correlation, number.to_be_bytes());
         put(&mut self.response, error, code.to_be_bytes());
         put(&mut self.response, epoch, (100_000 + i64::from(number)).to_be_bytes());
-        self.hear(number, Side::B)
+        self.dissect_segment(number, Side::B)
     }
 
     /// What the plugin does with a segment that holds one message.
-    fn hear(&mut self, number: i32, sender: Side) -> Summary {
+    fn dissect_segment(&mut self, number: i32, sender: Side) -> Summary {
         let turn = number as usize % self.connections.len();
         let Connection { id, next } = &mut self.connections[turn];
         let captured = if sender == Side::A {
@@ -178,9 +182,9 @@ impl Exchange {
         self.frame += 1;
         let sighting = FrameRef {
             frame: self.frame,
-            time: Timestamp(BEGINNING_NS + i64::from(self.frame) * PAUSE_NS),
+            time: Timestamp(START_NS + i64::from(self.frame) * PAUSE_NS),
         };
-        self.analysis.on_frame(sighting, Timestamp(BEGINNING_NS));
+        self.analysis.on_frame(sighting, Timestamp(START_NS));
         let pdu = Pdu {
             captured,
             length,
@@ -196,7 +200,7 @@ impl Exchange {
 }
 
 /// Brokers have an address each, the controller has one.
-fn ends(connection: usize) -> [SocketAddr; 2] {
+fn endpoints(connection: usize) -> [SocketAddr; 2] {
     let end = |host: usize, port| SocketAddr::from((Ipv4Addr::from(0x0a00_0001 + host as u32), port));
     [end(connection + 1, 40_000), end(0, 9093)]
 }

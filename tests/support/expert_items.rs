@@ -10,7 +10,7 @@ use kraft::internals::findings::problem::{Finding, Site};
 use kraft::internals::findings::rule::Evidence;
 
 /// One remark on a PDU.
-pub struct Told {
+pub struct ExpertItem {
     /// The rule that speaks.
     pub rule: &'static ExpertInfo,
     /// What it says.
@@ -21,24 +21,24 @@ pub struct Told {
     pub evidence: Option<(Evidence, u32)>,
     /// How often the same was found, if more than once.
     #[allow(dead_code, reason = "fuzz targets do not need it")]
-    pub times: Option<u32>,
+    pub occurrences: Option<u32>,
 }
 
 /// What the rules of its message say of a recorded PDU.
-pub fn told(analysis: &Analysis, pdu: PduId) -> Vec<Told> {
+pub fn pdu_expert_items(analysis: &Analysis, pdu: PduId) -> Vec<ExpertItem> {
     analysis
         .journal
         .findings_of(pdu)
         .iter()
-        .map(|finding| tell(analysis, finding))
+        .map(|finding| expert_item(analysis, finding))
         .collect()
 }
 
 /// What is said of connections, each with its frame.
 #[allow(dead_code, reason = "not all tests look at connections")]
-pub fn of_connections(analysis: &Analysis) -> Vec<(u32, Told)> {
+pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
     let with_frame = |finding: &Finding| match finding.site {
-        Site::Frame(frame) => Some((frame, tell(analysis, finding))),
+        Site::Frame(frame) => Some((frame, expert_item(analysis, finding))),
         Site::Pdu(_) => None,
     };
     analysis
@@ -49,7 +49,7 @@ pub fn of_connections(analysis: &Analysis) -> Vec<(u32, Told)> {
         .collect()
 }
 
-fn tell(analysis: &Analysis, finding: &Finding) -> Told {
+fn expert_item(analysis: &Analysis, finding: &Finding) -> ExpertItem {
     let mut text = String::new();
     analysis.write_finding(finding, &mut text);
     let evidence = analysis
@@ -57,20 +57,20 @@ fn tell(analysis: &Analysis, finding: &Finding) -> Told {
         .map(|frame| (finding.rule.evidence, frame));
     assert!(evidence.is_some() || finding.evidence.is_none(), "evidence is recorded");
     let times = analysis.occurrences(finding).map(|streak| streak.count);
-    Told {
+    ExpertItem {
         rule: &finding.rule.info,
         text,
         place: finding.place,
         evidence,
-        times,
+        occurrences: times,
     }
 }
 
-impl Display for Told {
+impl Display for ExpertItem {
     /// `[Warn level_not_supported at 0x0065, 22B: text (evidence: frame 105)]`; what is said of the PDU as a whole has no
     /// bytes.
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let Told {
+        let ExpertItem {
             rule,
             text,
             place,

@@ -15,25 +15,25 @@ use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tcp::SeqRange;
 use kraft::internals::net::tcp_timing::{TcpHeader, WindowScale};
 
-use super::captured::{Captured, as_sent, first_pass, side};
+use super::captured::{CapturedPdu, as_pdu, first_pass, side_of};
 use super::corpus::{PerCapture, name};
 use super::frames::frames;
 
 /// A capture whose connections begin with impossible sizes. They are only decoded with Wireshark's *Decode As*.
-pub const BEGINS_WRONG: &str = "malformed-size-prefix.pcap";
+pub const BAD_SIZE_PREFIX_CAPTURE: &str = "malformed-size-prefix.pcap";
 
 /// What a capture holds.
-pub struct Conversation {
+pub struct DissectedCapture {
     /// All PDUs in the order of delivery, as a later look shows them: requests know their answers.
-    pub talk: Vec<Dissected>,
+    pub pdus: Vec<DissectedPdu>,
     /// What is remembered of them.
     pub analysis: Analysis,
 }
 
 /// One PDU of a capture, dissected.
-pub struct Dissected {
+pub struct DissectedPdu {
     /// The PDU as it was read.
-    pub read: Captured,
+    pub captured: CapturedPdu,
     /// What it consists of.
     pub tape: Tape,
     /// What it is.
@@ -41,31 +41,35 @@ pub struct Dissected {
 }
 
 /// The PDUs of a capture file. It is dissected once, and all tests share the result.
-pub fn pdus_of(path: &Path) -> &'static [Dissected] {
-    static PDUS: PerCapture<Vec<Dissected>> = PerCapture::new();
-    PDUS.of(path, || conversation(path).talk).as_slice()
+pub fn pdus_of(path: &Path) -> &'static [DissectedPdu] {
+    static PDUS: PerCapture<Vec<DissectedPdu>> = PerCapture::new();
+    PDUS.get_or_init(path, || dissect_capture(path).pdus).as_slice()
 }
 
 /// Dissects a capture file anew, for tests that need the analysis, which threads cannot share.
-pub fn conversation(path: &Path) -> Conversation {
-    let (pdus, mut analysis) = if name(path) == BEGINS_WRONG {
+pub fn dissect_capture(path: &Path) -> DissectedCapture {
+    let (pdus, mut analysis) = if name(path) == BAD_SIZE_PREFIX_CAPTURE {
         each_segment_as_a_pdu(path)
     } else {
         first_pass(Reader::new().file(path))
     };
     let again = |(read, id)| {
         let mut tape = Tape::new();
-        let summary = look(&read, Pass::Again(id), &mut analysis, &mut tape);
-        Dissected { read, tape, summary }
+        let summary = dissect_pdu(&read, Pass::Again(id), &mut analysis, &mut tape);
+        DissectedPdu {
+            captured: read,
+            tape,
+            summary,
+        }
     };
-    Conversation {
-        talk: pdus.into_iter().map(again).collect(),
+    DissectedCapture {
+        pdus: pdus.into_iter().map(again).collect(),
         analysis,
     }
 }
 
 /// The first pass of *Decode As*, for a capture in which the server has the lower port.
-fn each_segment_as_a_pdu(path: &Path) -> (Vec<(Captured, Option<PduId>)>, Analysis) {
+fn each_segment_as_a_pdu(path: &Path) -> (Vec<(CapturedPdu, Option<PduId>)>, Analysis) {
     let mut pdus = Vec::new();
     let mut ticks = Vec::new();
     let mut connections = BTreeMap::new();
@@ -90,14 +94,14 @@ fn each_segment_as_a_pdu(path: &Path) -> (Vec<(Captured, Option<PduId>)>, Analys
         let acknowledges = Some(tcp.acknowledgment_number());
         let tick = TcpHeader {
             time,
-            sender: side(source, destination),
+            sender: side_of(source, destination),
             seq_range: data,
             ack: acknowledges,
             window: 1,
             scale: WindowScale::Off,
         };
         ticks.extend((!tcp.syn()).then_some((frame, connection, tick)));
-        pdus.extend((length > 0).then_some(Captured {
+        pdus.extend((length > 0).then_some(CapturedPdu {
             frame,
             time,
             connection,
@@ -108,22 +112,22 @@ fn each_segment_as_a_pdu(path: &Path) -> (Vec<(Captured, Option<PduId>)>, Analys
             length,
         }));
     }
-    let mut analysis = remembering_nothing_of(&pdus);
+    let mut analysis = analysis_with_connections_of(&pdus);
     let mut ticks = ticks.into_iter().peekable();
-    let first_look = |read: &Captured| {
+    let first_look = |read: &CapturedPdu| {
         while let Some((_, connection, tick)) = ticks.next_if(|(frame, ..)| *frame <= read.frame) {
             analysis.on_tcp_header(connection, &tick);
         }
-        look(read, Pass::First, &mut analysis, &mut Tape::new()).id
+        dissect_pdu(read, Pass::First, &mut analysis, &mut Tape::new()).id
     };
     let ids: Vec<_> = pdus.iter().map(first_look).collect();
     (iter::zip(pdus, ids).collect(), analysis)
 }
 
 /// An analysis that knows the connections of these PDUs and nothing else.
-pub fn remembering_nothing_of<'a>(pdus: impl IntoIterator<Item = &'a Captured>) -> Analysis {
+pub fn analysis_with_connections_of<'a>(pdus: impl IntoIterator<Item = &'a CapturedPdu>) -> Analysis {
     let in_order = |one, other| {
-        if side(one, other) == Side::A {
+        if side_of(one, other) == Side::A {
             [one, other]
         } else {
             [other, one]
@@ -141,6 +145,6 @@ pub fn remembering_nothing_of<'a>(pdus: impl IntoIterator<Item = &'a Captured>) 
 }
 
 /// Dissects a PDU.
-pub fn look(read: &Captured, look: Pass, analysis: &mut Analysis, tape: &mut Tape) -> Summary {
-    analysis.dissect(&as_sent(read), look, tape)
+pub fn dissect_pdu(read: &CapturedPdu, look: Pass, analysis: &mut Analysis, tape: &mut Tape) -> Summary {
+    analysis.dissect(&as_pdu(read), look, tape)
 }

@@ -5,7 +5,7 @@ use kraft::internals::schema::{APIS, Api, Direction, FieldContent, FieldSpec, Fi
 
 use super::batches;
 use super::capture_writer::{CaptureWriter, End};
-use super::encoder::{encoded, varint};
+use super::encoder::{encode_message, varint};
 
 /// A request and a response of each API in its oldest and newest version, and the metadata log. Every text is this name, and
 /// every error code this one.
@@ -38,13 +38,15 @@ fn message(api: &'static Api, direction: Direction, version: i16, (name, error):
         (_, FieldType::Records) => Some(batches::batch(
             0,
             0,
-            &[batches::keyed(name.as_bytes(), name.as_bytes())],
+            &[batches::keyed_record(name.as_bytes(), name.as_bytes())],
         )),
-        _ if api.name == "FetchSnapshot" && field.content == FieldContent::TopicName => Some(batches::METADATA.into()),
+        _ if api.name == "FetchSnapshot" && field.content == FieldContent::TopicName => {
+            Some(batches::METADATA_TOPIC.into())
+        }
         _ => value(field, name),
     };
-    let body = encoded(api.message(direction), version, &choose, b"");
-    let bytes = [encoded(header, header_version, &choose, b""), body].concat();
+    let body = encode_message(api.message(direction), version, &choose, b"");
+    let bytes = [encode_message(header, header_version, &choose, b""), body].concat();
     [&(bytes.len() as u32).to_be_bytes()[..], &bytes].concat()
 }
 
@@ -60,7 +62,7 @@ fn value(field: &FieldSpec, name: &str) -> Option<Vec<u8>> {
 /// A record of each type.
 fn metadata_log(name: &str) -> Vec<u8> {
     let records = METADATA_RECORDS.iter().flatten().map(|record| {
-        let fields = encoded(record, record.versions.last, &|field| value(field, name), b"");
+        let fields = encode_message(record, record.versions.last, &|field| value(field, name), b"");
         batches::record(
             0,
             &[

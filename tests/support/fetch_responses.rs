@@ -8,10 +8,10 @@ use super::batches;
 use super::work::FETCH_VERSION;
 
 /// Records in a batch, and batches in a response.
-const OF_BATCH: i32 = 1000;
+const RECORDS_PER_BATCH: i32 = 1000;
 const BATCHES: i64 = 10;
 /// Records in a response.
-pub const RECORDS: u64 = BATCHES as u64 * OF_BATCH as u64;
+pub const RECORDS: u64 = BATCHES as u64 * RECORDS_PER_BATCH as u64;
 
 /// 10 topics with 10 partitions each, without new records.
 pub fn partitions() -> Vec<u8> {
@@ -37,16 +37,16 @@ pub fn records() -> Vec<u8> {
 /// Partition changes in the metadata log: each one has a new leader and an ISR of three.
 pub fn metadata_log() -> Vec<u8> {
     let isr = [&[4][..], &1i32.to_be_bytes(), &2i32.to_be_bytes(), &3i32.to_be_bytes()].concat();
-    batches_of(batches::METADATA, |number| {
+    batches_of(batches::METADATA_TOPIC, |number| {
         let fields: [&[u8]; 5] = [&number.to_be_bytes(), &[7; 16], &[2, 0, 13], &isr, &[1, 4, 0, 0, 0, 2]];
-        batches::record(number, &batches::metadata(5, 0, &fields))
+        batches::record(number, &batches::metadata_record(5, 0, &fields))
     })
 }
 
 fn batches_of(topic: &'static str, record: impl Fn(i32) -> Vec<u8>) -> Vec<u8> {
-    let records: Vec<Vec<u8>> = (0..OF_BATCH).map(record).collect();
-    let batches = (0..BATCHES).map(|number| batches::batch(number * i64::from(OF_BATCH), 0, &records));
-    framed(&batches::fetched(topic, batches.collect::<Vec<_>>().concat()))
+    let records: Vec<Vec<u8>> = (0..RECORDS_PER_BATCH).map(record).collect();
+    let batches = (0..BATCHES).map(|number| batches::batch(number * i64::from(RECORDS_PER_BATCH), 0, &records));
+    framed(&batches::fetch_response(topic, batches.collect::<Vec<_>>().concat()))
 }
 
 /// The message with its size prefix and its header: a correlation id of 0, and no tagged fields.

@@ -15,7 +15,7 @@ use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tcp::{SeqAnalysis, SeqRange, TcpFrame, seen};
 use kraft::internals::report::selection::TappedPdu;
 
-use super::told::{Told, told};
+use super::expert_items::{ExpertItem, pdu_expert_items};
 
 /// A machine, by the last bytes of its IPv6 address.
 pub type Address = u64;
@@ -30,24 +30,24 @@ pub const HOST_2: Address = 2;
 pub const CONTROLLER_2: Address = 3;
 
 /// When conversations begin, in nanoseconds since 1970.
-const BEGINNING_NS: i64 = 1_700_000_000_000_000_000;
+const START_NS: i64 = 1_700_000_000_000_000_000;
 
 /// A conversation in the making. Every message has a frame of its own, the first of them 1; time stands still but for
-/// [`Talk::pause`].
-pub struct Talk {
+/// [`Scenario::pause`].
+pub struct Scenario {
     /// What is remembered of it.
     pub analysis: Analysis,
     /// All messages so far.
-    pub said: Vec<Dissected>,
+    pub messages: Vec<SentMessage>,
     /// What clients call themselves from now on.
-    pub client: &'static str,
-    lines: Vec<Connection>,
+    pub client_id: &'static str,
+    connections: Vec<Connection>,
     time_ns: i64,
 }
 
 /// A connection of a client to the controller.
 #[derive(Clone, Copy)]
-pub struct Line(usize);
+pub struct ConnectionHandle(usize);
 
 /// What is known of a line: who the client is, and what it asked last.
 struct Connection {
@@ -59,7 +59,7 @@ struct Connection {
 }
 
 /// One message, as it was dissected at first.
-pub struct Dissected {
+pub struct SentMessage {
     /// The bytes that were captured.
     pub bytes: Vec<u8>,
     /// What they consist of.
@@ -67,58 +67,68 @@ pub struct Dissected {
     /// What they are.
     pub summary: Summary,
     /// All else that `dissect` is told.
-    about: Pdu<'static>,
+    template: Pdu<'static>,
 }
 
-impl Talk {
+impl Scenario {
     /// Silence.
-    pub fn new() -> Talk {
-        Talk {
+    pub fn new() -> Scenario {
+        Scenario {
             analysis: Analysis::new(),
-            said: Vec::new(),
-            client: "broker",
-            lines: Vec::new(),
-            time_ns: BEGINNING_NS,
+            messages: Vec::new(),
+            client_id: "broker",
+            connections: Vec::new(),
+            time_ns: START_NS,
         }
     }
 
     /// A connection from a machine.
-    pub fn connect(&mut self, client: Address) -> Line {
+    pub fn connect(&mut self, client: Address) -> ConnectionHandle {
         self.connect_to(client, CONTROLLER)
     }
 
     /// A connection from a machine to that of a controller.
-    pub fn connect_to(&mut self, client: Address, server: Address) -> Line {
-        let id = self.analysis.state.add_connection(Some(ends(client, server)));
-        self.lines.push(Connection {
+    pub fn connect_to(&mut self, client: Address, server: Address) -> ConnectionHandle {
+        let id = self.analysis.state.add_connection(Some(endpoints(client, server)));
+        self.connections.push(Connection {
             id,
             client,
             server,
             correlation_id: -1,
             version: 0,
         });
-        Line(self.lines.len() - 1)
+        ConnectionHandle(self.connections.len() - 1)
     }
 
     /// One side ends a connection.
-    pub fn close(&mut self, line: Line, by: Side) {
-        self.analysis.state.connection_mut(self.lines[line.0].id).close(by);
+    pub fn close(&mut self, line: ConnectionHandle, by: Side) {
+        self.analysis
+            .state
+            .connection_mut(self.connections[line.0].id)
+            .close(by);
     }
 
     /// TCP sees a frame without a message. `bits` tell what was seen of the connection up to it; `unacknowledged` is the number of bytes
     /// of the client that the server has not received.
-    pub fn see(&mut self, line: Line, bits: u8, sender: Side, unacknowledged: u32) {
-        self.see_lost(line, bits, sender, unacknowledged, [0; 2]);
+    pub fn tcp_frame(&mut self, line: ConnectionHandle, bits: u8, sender: Side, unacknowledged: u32) {
+        self.tcp_frame_with_loss(line, bits, sender, unacknowledged, [0; 2]);
     }
 
     /// The same. Client and server each repeat a segment of this size, because it is never acknowledged.
-    pub fn see_lost(&mut self, line: Line, bits: u8, sender: Side, unacknowledged: u32, lost: [u32; 2]) {
-        self.see_frame(line, bits, sender, (unacknowledged, lost), SeqAnalysis::default());
+    pub fn tcp_frame_with_loss(
+        &mut self,
+        line: ConnectionHandle,
+        bits: u8,
+        sender: Side,
+        unacknowledged: u32,
+        lost: [u32; 2],
+    ) {
+        self.record_tcp_frame(line, bits, sender, (unacknowledged, lost), SeqAnalysis::default());
     }
 
     /// The server acknowledges a request that the capture lacks.
-    pub fn lose_request(&mut self, line: Line) {
-        self.see_frame(
+    pub fn lose_request(&mut self, line: ConnectionHandle) {
+        self.record_tcp_frame(
             line,
             seen::DATA,
             Side::B,
@@ -130,25 +140,25 @@ impl Talk {
         );
     }
 
-    fn see_frame(
+    fn record_tcp_frame(
         &mut self,
-        line: Line,
+        line: ConnectionHandle,
         bits: u8,
         sender: Side,
         (unacknowledged, lost): (u32, [u32; 2]),
         fit: SeqAnalysis,
     ) {
-        let Connection { id, client, server, .. } = self.lines[line.0];
+        let Connection { id, client, server, .. } = self.connections[line.0];
         let sight = TcpFrame {
             stream: id.0,
             completeness: bits,
             frame_ref: FrameRef {
-                frame: self.said.len() as u32,
+                frame: self.messages.len() as u32,
                 time: Timestamp(self.time_ns),
             },
             sender,
             client: (bits & seen::SYN != 0).then_some(Side::A),
-            addresses: ends(client, server),
+            addresses: endpoints(client, server),
             is_controller_port: false,
             is_tls: false,
 
@@ -158,13 +168,13 @@ impl Talk {
             seq_analysis: fit,
             last_ack: None,
         };
-        self.analysis.on_frame(sight.frame_ref, Timestamp(BEGINNING_NS));
+        self.analysis.on_frame(sight.frame_ref, Timestamp(START_NS));
         self.analysis.on_tcp_frame(&sight, Some(id));
     }
 
     /// The last message.
-    pub fn last(&self) -> &Dissected {
-        &self.said[self.said.len() - 1]
+    pub fn last(&self) -> &SentMessage {
+        &self.messages[self.messages.len() - 1]
     }
 
     /// Nobody says anything for a time.
@@ -178,40 +188,52 @@ impl Talk {
     }
 
     /// A request.
-    pub fn ask<R: Request>(&mut self, line: Line, version: i16, request: &R) {
-        self.ask_with(line, version, request, |bytes| bytes);
+    pub fn request<R: Request>(&mut self, line: ConnectionHandle, version: i16, request: &R) {
+        self.request_with(line, version, request, |bytes| bytes);
     }
 
     /// A request that is another one than its encoder made of it.
-    pub fn ask_with<R: Request>(&mut self, line: Line, version: i16, request: &R, change: impl Fn(Vec<u8>) -> Vec<u8>) {
-        let bytes = change(self.request(line, version, request));
-        self.hear(line, bytes);
+    pub fn request_with<R: Request>(
+        &mut self,
+        line: ConnectionHandle,
+        version: i16,
+        request: &R,
+        change: impl Fn(Vec<u8>) -> Vec<u8>,
+    ) {
+        let bytes = change(self.encode_request(line, version, request));
+        self.client_bytes(line, bytes);
     }
 
     /// Bytes of the client.
-    pub fn hear(&mut self, line: Line, bytes: Vec<u8>) {
-        self.put(bytes, self.about(line, Side::A));
+    pub fn client_bytes(&mut self, line: ConnectionHandle, bytes: Vec<u8>) {
+        self.dissect(bytes, self.pdu_template(line, Side::A));
     }
 
     /// Bytes of the server.
-    pub fn hear_answer(&mut self, line: Line, bytes: Vec<u8>) {
-        self.put(bytes, self.about(line, Side::B));
+    pub fn server_bytes(&mut self, line: ConnectionHandle, bytes: Vec<u8>) {
+        self.dissect(bytes, self.pdu_template(line, Side::B));
     }
 
     /// A request of which the capture holds only the beginning that `cut` leaves of it.
-    pub fn ask_cut<R: Request>(&mut self, line: Line, version: i16, request: &R, cut: impl Fn(&[u8]) -> &[u8]) {
-        let bytes = self.request(line, version, request);
-        self.put(
+    pub fn truncated_request<R: Request>(
+        &mut self,
+        line: ConnectionHandle,
+        version: i16,
+        request: &R,
+        cut: impl Fn(&[u8]) -> &[u8],
+    ) {
+        let bytes = self.encode_request(line, version, request);
+        self.dissect(
             cut(&bytes).to_vec(),
             Pdu {
                 length: bytes.len() as u32,
-                ..self.about(line, Side::A)
+                ..self.pdu_template(line, Side::A)
             },
         );
     }
 
     /// The beginning of an answer with this number of bytes, which does not end.
-    pub fn begin_answer(&mut self, line: Line, size: u32) {
+    pub fn begin_response(&mut self, line: ConnectionHandle, size: u32) {
         let captured = &size.to_be_bytes();
         let sequence = Some(SeqRange { start: 1, end: 5 });
         let segment = Segment {
@@ -222,26 +244,31 @@ impl Talk {
         };
         self.analysis
             .state
-            .connection_mut(self.lines[line.0].id)
+            .connection_mut(self.connections[line.0].id)
             .first_pdu(Side::B, &segment);
     }
 
     /// The answer to the last request of the line, in the version of that.
-    pub fn answer<R: Encodable + HeaderVersion>(&mut self, line: Line, response: &R) {
-        self.answer_in(line, self.lines[line.0].version, response);
+    pub fn respond<R: Encodable + HeaderVersion>(&mut self, line: ConnectionHandle, response: &R) {
+        self.respond_in_version(line, self.connections[line.0].version, response);
     }
 
     /// The answer to the last request of the line, in another version.
-    pub fn answer_in<R: Encodable + HeaderVersion>(&mut self, line: Line, version: i16, response: &R) {
-        let header = ResponseHeader::default().with_correlation_id(self.lines[line.0].correlation_id);
+    pub fn respond_in_version<R: Encodable + HeaderVersion>(
+        &mut self,
+        line: ConnectionHandle,
+        version: i16,
+        response: &R,
+    ) {
+        let header = ResponseHeader::default().with_correlation_id(self.connections[line.0].correlation_id);
         let bytes = framed(&header, R::header_version(version), response, version);
-        self.put(bytes, self.about(line, Side::B));
+        self.dissect(bytes, self.pdu_template(line, Side::B));
     }
 
     /// The answer to the last request of the line, that is another one than its encoder made of it.
-    pub fn answer_with<R: Encodable + HeaderVersion>(
+    pub fn respond_with<R: Encodable + HeaderVersion>(
         &mut self,
-        line: Line,
+        line: ConnectionHandle,
         response: &R,
         change: impl Fn(Vec<u8>) -> Vec<u8>,
     ) {
@@ -249,59 +276,62 @@ impl Talk {
             correlation_id,
             version,
             ..
-        } = self.lines[line.0];
+        } = self.connections[line.0];
         let header = ResponseHeader::default().with_correlation_id(correlation_id);
         let bytes = change(framed(&header, R::header_version(version), response, version));
-        self.put(bytes, self.about(line, Side::B));
+        self.dissect(bytes, self.pdu_template(line, Side::B));
     }
 
     /// Bytes of the client of which nobody knows to which message they belong.
-    pub fn stray(&mut self, line: Line, bytes: Vec<u8>) {
-        self.put(
+    pub fn stray_client_bytes(&mut self, line: ConnectionHandle, bytes: Vec<u8>) {
+        self.dissect(
             bytes,
             Pdu {
                 is_stray: true,
-                ..self.about(line, Side::A)
+                ..self.pdu_template(line, Side::A)
             },
         );
     }
 
     /// Bytes of the server that are no message.
-    pub fn stray_answer(&mut self, line: Line, bytes: Vec<u8>) {
-        self.put(
+    pub fn stray_server_bytes(&mut self, line: ConnectionHandle, bytes: Vec<u8>) {
+        self.dissect(
             bytes,
             Pdu {
                 is_stray: true,
-                ..self.about(line, Side::B)
+                ..self.pdu_template(line, Side::B)
             },
         );
     }
 
     /// What is said of a message: of its bytes, and by its rules.
-    pub fn told(&self, said: &Dissected) -> Vec<Told> {
+    pub fn expert_items(&self, said: &SentMessage) -> Vec<ExpertItem> {
         let id = said.summary.id.expect("every message is recorded");
         said.tape
             .events()
             .iter()
-            .filter_map(of_the_bytes)
-            .chain(told(&self.analysis, id))
+            .filter_map(fault_item)
+            .chain(pdu_expert_items(&self.analysis, id))
             .collect()
     }
 
     /// A message as tables take it.
-    pub fn seen(&self, said: &Dissected) -> TappedPdu {
+    pub fn tapped(&self, said: &SentMessage) -> TappedPdu {
         let pdu = Pdu {
             captured: &said.bytes,
-            ..said.about
+            ..said.template
         };
         TappedPdu::new(&said.summary, &pdu, &said.tape, &self.analysis.state).expect("every message is recorded")
     }
 
     /// Looks again at the message at this place.
-    pub fn look_again(&mut self, index: usize) -> Tape {
-        let Dissected {
-            bytes, summary, about, ..
-        } = &self.said[index];
+    pub fn redissect(&mut self, index: usize) -> Tape {
+        let SentMessage {
+            bytes,
+            summary,
+            template: about,
+            ..
+        } = &self.messages[index];
         let mut tape = Tape::new();
         self.analysis.dissect(
             &Pdu {
@@ -314,28 +344,28 @@ impl Talk {
         tape
     }
 
-    fn request<R: Request>(&mut self, line: Line, version: i16, request: &R) -> Vec<u8> {
-        let connection = &mut self.lines[line.0];
+    fn encode_request<R: Request>(&mut self, line: ConnectionHandle, version: i16, request: &R) -> Vec<u8> {
+        let connection = &mut self.connections[line.0];
         connection.correlation_id += 1;
         connection.version = version;
         let header = RequestHeader::default()
             .with_request_api_key(R::KEY)
             .with_request_api_version(version)
             .with_correlation_id(connection.correlation_id)
-            .with_client_id(Some(self.client.into()));
+            .with_client_id(Some(self.client_id.into()));
         framed(&header, R::header_version(version), request, version)
     }
 
     /// The next message of a line, without its bytes and its length.
-    fn about(&self, line: Line, sender: Side) -> Pdu<'static> {
+    fn pdu_template(&self, line: ConnectionHandle, sender: Side) -> Pdu<'static> {
         Pdu {
             captured: &[],
             length: 0,
             frame: FrameRef {
-                frame: self.said.len() as u32 + 1,
+                frame: self.messages.len() as u32 + 1,
                 time: Timestamp(self.time_ns),
             },
-            connection: self.lines[line.0].id,
+            connection: self.connections[line.0].id,
             sender,
             server: Some(Side::B),
             is_stray: false,
@@ -344,13 +374,13 @@ impl Talk {
     }
 
     /// Puts bytes on the line; they are all that was sent, unless `about` has a length already.
-    fn put(&mut self, bytes: Vec<u8>, about: Pdu<'static>) {
+    fn dissect(&mut self, bytes: Vec<u8>, about: Pdu<'static>) {
         let about = Pdu {
             length: about.length.max(bytes.len() as u32),
             ..about
         };
         let mut tape = Tape::new();
-        self.analysis.on_frame(about.frame, Timestamp(BEGINNING_NS));
+        self.analysis.on_frame(about.frame, Timestamp(START_NS));
         let summary = self.analysis.dissect(
             &Pdu {
                 captured: &bytes,
@@ -359,17 +389,17 @@ impl Talk {
             Pass::First,
             &mut tape,
         );
-        self.said.push(Dissected {
+        self.messages.push(SentMessage {
             bytes,
             tape,
             summary,
-            about,
+            template: about,
         });
     }
 }
 
 /// The addresses of a client and a server.
-fn ends(client: Address, server: Address) -> [SocketAddr; 2] {
+fn endpoints(client: Address, server: Address) -> [SocketAddr; 2] {
     let end = |of: Address, port| SocketAddr::from((Ipv6Addr::from(u128::from(of)), port));
     [end(client, 40_000), end(server, 9093)]
 }
@@ -386,14 +416,14 @@ fn framed(header: &impl Encodable, header_version: i16, body: &impl Encodable, v
 }
 
 /// What the decoder says of the bytes.
-fn of_the_bytes(event: &TapeEvent) -> Option<Told> {
+fn fault_item(event: &TapeEvent) -> Option<ExpertItem> {
     match *event {
-        TapeEvent::Fault { at, len, fault, .. } => Some(Told {
+        TapeEvent::Fault { at, len, fault, .. } => Some(ExpertItem {
             rule: fault.expert_info(),
             text: fault.to_string(),
             place: ByteRange { at, len },
             evidence: None,
-            times: None,
+            occurrences: None,
         }),
         _ => None,
     }

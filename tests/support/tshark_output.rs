@@ -16,7 +16,7 @@ pub struct Totals {
 }
 
 /// The result of two passes with protocol trees.
-pub struct Printed {
+pub struct TwoPassOutput {
     pub pdus: Pdus,
     pub totals: Totals,
 }
@@ -33,36 +33,36 @@ pub fn json_of(capture: &Path) -> &'static str {
 
 fn quiet(capture: &Path) -> &'static (Totals, String) {
     static QUIET: PerCapture<(Totals, String)> = PerCapture::new();
-    QUIET.of(capture, || {
+    QUIET.get_or_init(capture, || {
         let text = with_totals(capture, &["-q", "-z", "kraft,json"]);
         let (totals, json) = text.split_at(text.rfind("\n{\n").expect("JSON is printed last") + 1);
-        (Totals::of(totals), json.to_owned())
+        (Totals::parse(totals), json.to_owned())
     })
 }
 
 /// Two passes that print all trees: `tshark -2 -T pdml`.
-pub fn printed(capture: &Path) -> &'static Printed {
-    static PRINTED: PerCapture<Printed> = PerCapture::new();
-    PRINTED.of(capture, || {
-        let text = with_totals(capture, &[&["-2"][..], &pdml::OURS].concat());
+pub fn two_pass_output(capture: &Path) -> &'static TwoPassOutput {
+    static PRINTED: PerCapture<TwoPassOutput> = PerCapture::new();
+    PRINTED.get_or_init(capture, || {
+        let text = with_totals(capture, &[&["-2"][..], &pdml::KRAFT_ONLY].concat());
         let (pdml, totals) = text.split_at(text.rfind(pdml::END).expect("PDML has an end") + pdml::END.len());
-        Printed {
+        TwoPassOutput {
             pdus: pdml::pdus(pdml),
-            totals: Totals::of(totals),
+            totals: Totals::parse(totals),
         }
     })
 }
 
 /// A run of its own that also prints the totals. The last `-z` is printed first.
 pub fn with_totals(capture: &Path, options: &[&str]) -> String {
-    let file = tshark().readable(capture);
+    let file = tshark().readable_copy(capture);
     let statistics = statistics();
     let statistics: Vec<&str> = statistics.iter().map(String::as_str).collect();
     tshark().run(&[options, &["-r", &file], &statistics, &["-z", "expert,chat,kraft"]].concat())
 }
 
 impl Totals {
-    fn of(text: &str) -> Totals {
+    fn parse(text: &str) -> Totals {
         // The lines under the headings of `-z expert` are shorter.
         let (findings, statistics) = text.split_at(text.find("\n====================").expect("there are tables"));
         Totals {

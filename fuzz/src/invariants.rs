@@ -8,12 +8,12 @@ use kraft::internals::report::statistics::PduStats;
 
 use super::dump;
 
-use super::tiling::tiled;
+use super::tiling::assert_contiguous;
 
-/// Events that a byte can give at most, not counting notes: of these one PDU has [`MAX_NOTES`].
+/// Events that a byte can give at most, not counting notes: of these one PDU has [`MAX_FAULTS`].
 const EVENTS_PER_BYTE: usize = 3;
 /// Notes of one PDU: so many errors (`Tape::add_fault`), and one that says why decoding has stopped.
-const MAX_NOTES: usize = 10_001;
+const MAX_FAULTS: usize = 10_001;
 /// Events that belong to no byte.
 const EVENTS_PER_PDU: usize = 8;
 /// Events of one element and of all that is open around it.
@@ -23,10 +23,10 @@ const EVENTS_OVER_LIMIT: usize = 32;
 ///
 /// # Panics
 /// If it is not sound.
-pub fn sound(pdu: &Pdu, tape: &Tape) {
+pub fn check_tape(pdu: &Pdu, tape: &Tape) {
     let captured = pdu.captured.len() as u32;
     let events = tape.events();
-    let end = tiled(events);
+    let end = assert_contiguous(events);
     match tape.stop().map(|stop| (stop.at, stop.reason)) {
         Some((at, StopReason::NotCaptured { needs })) => {
             assert_eq!(end, at, "what was decoded does not end where it stopped");
@@ -43,7 +43,7 @@ pub fn sound(pdu: &Pdu, tape: &Tape) {
     // Large messages may have as many events as bytes, and twice as many in records.
     let most = BASE_EVENT_LIMIT.max(2 * captured as usize) + EVENTS_OVER_LIMIT;
     assert!(
-        notes <= MAX_NOTES && events.len() <= most,
+        notes <= MAX_FAULTS && events.len() <= most,
         "{notes} notes, {} events",
         events.len()
     );
@@ -52,11 +52,11 @@ pub fn sound(pdu: &Pdu, tape: &Tape) {
         "{} events of {captured} bytes",
         events.len()
     );
-    notes_are_inside(pdu.length, events);
+    check_fault_ranges(pdu.length, events);
 }
 
 /// Every note is about bytes of what it stands in: the PDU, or a buffer.
-fn notes_are_inside(length: u32, events: &[TapeEvent]) {
+fn check_fault_ranges(length: u32, events: &[TapeEvent]) {
     let mut lengths = vec![length];
     for event in events {
         let innermost = lengths.last_mut().expect("what closes was opened");
@@ -79,19 +79,19 @@ fn notes_are_inside(length: u32, events: &[TapeEvent]) {
 }
 
 /// Inputs of which one is shown.
-const SHOWN_EVERY: u8 = 64;
+const RENDER_ONE_IN: u8 = 64;
 
 /// Whether the PDUs of an input are shown, which takes most of the time. It goes by all bytes, so that no input that is shown
 /// has only descendants that are.
-pub fn is_shown(input: &[u8]) -> bool {
-    input.iter().fold(0u8, |sum, byte| sum.wrapping_add(*byte)) % SHOWN_EVERY == 0
+pub fn should_render(input: &[u8]) -> bool {
+    input.iter().fold(0u8, |sum, byte| sum.wrapping_add(*byte)) % RENDER_ONE_IN == 0
 }
 
 /// Shows a PDU in all ways in which it can be shown.
 ///
 /// # Panics
 /// If nothing is shown.
-pub fn show(pdu: &Pdu, tape: &Tape, summary: &Summary, analysis: &Analysis, text: &mut String) {
+pub fn render(pdu: &Pdu, tape: &Tape, summary: &Summary, analysis: &Analysis, text: &mut String) {
     text.clear();
     summary.write_info(pdu.captured, tape, text);
     assert!(!text.is_empty(), "a PDU without a line");

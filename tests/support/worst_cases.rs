@@ -1,0 +1,588 @@
+//! Captures of up to 1 MB that are made to cost much. Each one fills something that the plugin remembers, or makes it search, compare
+//! or decompress as much as possible.
+
+use std::time::Duration;
+
+use super::batches::{METADATA_TOPIC, batch, batch_with_payload, feature_level, fence, record};
+use super::bombs;
+use super::capture_writer::{CaptureWriter, Connection, End};
+
+/// Such a capture.
+pub struct WorstCase {
+    /// What happens in it.
+    pub description: &'static str,
+    /// Makes it.
+    pub write: fn(&mut TrafficWriter),
+}
+
+const fn worst_case(what: &'static str, make: fn(&mut TrafficWriter)) -> WorstCase {
+    WorstCase {
+        description: what,
+        write: make,
+    }
+}
+
+/// The size of each capture in bytes.
+pub const SIZE: usize = 1_000_000;
+
+/// A window takes its rows after the last frame.
+pub const FULL_LAST_FRAME: WorstCase = worst_case("9,600 problems, then 2,000 messages in the last frame", |traffic| {
+    for first in (0..9600).step_by(16) {
+        let denied = |i: u32| {
+            [
+                &[0, 29][..],
+                &compact_string(format!("{i:x}").as_bytes()),
+                &[0, 1, 0, 0, 0, 0, 0],
+            ]
+            .concat()
+        };
+        let topics: Vec<u8> = (first..first + 16).flat_map(denied).collect();
+        traffic.request(3, 9, vec![1, 0, 0, 0, 0]);
+        traffic.respond(&[&[0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 17][..], &topics, &[0; 5]].concat());
+    }
+    (0..2000).for_each(|_| traffic.request(3, 9, vec![1, 0, 0, 0, 0]));
+});
+
+/// All of them.
+pub const ALL: &[WorstCase] = &[
+    worst_case(
+        "registrations that nobody answers, after 2,000 finalized features",
+        |traffic| {
+            let levels: Vec<Vec<u8>> = (0..2_000)
+                .map(|i| record(i, &feature_level(&format!("{i:x}"), 3)))
+                .collect();
+            traffic.fetch(METADATA_TOPIC, &batch(0, 0, &levels));
+            traffic.repeat(|traffic, id| traffic.request(62, 4, registration(id, b"", &[])));
+        },
+    ),
+    worst_case("compressed metadata batches of empty records", |traffic| {
+        let empty = [12, 0, 0, 0, 1, 1, 0].repeat(33_000);
+        let empty = batch_with_payload(0, 1, 33_000, &bombs::gzip(&empty, flate2::Compression::best()));
+        traffic.repeat(|traffic, _| traffic.fetch(METADATA_TOPIC, &empty));
+    }),
+    worst_case("metadata batches that become a MiB of zeros each", |traffic| {
+        let bombs = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(1 << 20)).repeat(64);
+        traffic.repeat(|traffic, _| traffic.fetch(METADATA_TOPIC, &bombs));
+    }),
+    worst_case(
+        "compressed metadata batches with as many empty members as fit",
+        |traffic| {
+            let members = bombs::gzip(&[], flate2::Compression::best()).repeat(2000);
+            traffic.repeat(|traffic, _| traffic.fetch(METADATA_TOPIC, &batch_with_payload(0, 1, 1, &members)));
+        },
+    ),
+    worst_case("compressed metadata batches, as many as fit", |traffic| {
+        let batches = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(0)).repeat(500);
+        traffic.repeat(|traffic, _| traffic.fetch(METADATA_TOPIC, &batches));
+    }),
+    worst_case("the end of a large batch of a snapshot, again and again", |traffic| {
+        let whole = batch(0, 0, &vec![record(0, &fence(1, 7)); 20_000]);
+        let (beginning, end) = whole.split_at(whole.len() - 1);
+        traffic.fetch_snapshot(0, beginning, whole.len());
+        traffic.repeat(|traffic, _| traffic.fetch_snapshot(beginning.len(), end, whole.len()));
+    }),
+    worst_case("metadata records that rules read", |traffic| {
+        let fences: Vec<Vec<u8>> = (0..38_000).map(|i| record(i, &fence(i, 7))).collect();
+        traffic.fetch(METADATA_TOPIC, &batch(0, 0, &fences));
+    }),
+    worst_case(
+        "refused JoinGroup requests, after 3,000 members have fallen silent",
+        |traffic| {
+            for member in 0..3000 {
+                traffic.request(
+                    12,
+                    4,
+                    [
+                        &compact_string(b"g")[..],
+                        &[0, 0, 0, 1],
+                        &compact_string(format!("{member:x}").as_bytes()),
+                        &[0, 0],
+                    ]
+                    .concat(),
+                );
+                traffic.respond(&[0; 7]);
+            }
+            traffic.flush();
+            traffic.pause(60_000);
+            let listed = [
+                &[0, 0, 0, 0, 0, 27, 0, 0, 0, 1, 1, 1, 1, 2][..],
+                &compact_string(b"z"),
+                &[0, 1, 0, 0],
+            ]
+            .concat();
+            traffic.repeat(|traffic, _| {
+                traffic.request(11, 6, [&compact_string(b"g")[..], &[0; 8], &[1, 0, 1, 1, 0]].concat());
+                traffic.respond(&listed);
+            });
+        },
+    ),
+    worst_case("clients with long ids that write to 8,000 topics", |traffic| {
+        let topic = |i: u32| {
+            [
+                &compact_string(format!("{i:x}").as_bytes())[..],
+                &[2, 0, 0, 0, 0, 2, 0, 0, 0],
+            ]
+            .concat()
+        };
+        let body = [vec![0; 7], varint(8001), (0..8000).flat_map(topic).collect(), vec![0]].concat();
+        traffic.repeat(|traffic, client| {
+            let head = [
+                &[0, 0, 0, 9, 0, 0, 0, 1, 0x7d, 0][..],
+                &[b'0' + client as u8],
+                &[0xff; 0x7cff],
+                &[0],
+            ]
+            .concat();
+            traffic.send(End::Client, &sized(&[&head[..], &body].concat()));
+        });
+    }),
+    FULL_LAST_FRAME,
+    worst_case("a message of nothing but nulls", |traffic| {
+        traffic.request(62, 4, registration(1, b"x", &[0; 7].repeat(140_000)));
+    }),
+    worst_case("size prefixes without messages", |traffic| {
+        traffic.request(63, 0, heartbeat(1));
+        traffic.repeat(|traffic, _| traffic.send(End::Client, &[0; 4]));
+    }),
+    worst_case("heartbeats of as many brokers as fit", |traffic| {
+        traffic.repeat(|traffic, id| traffic.request(63, 0, heartbeat(id)))
+    }),
+    worst_case("registrations in as many clusters as fit", |traffic| {
+        traffic.repeat(|traffic, id| {
+            traffic.request(62, 4, registration(id, format!("{id:x}").as_bytes(), &[]));
+            traffic.respond(&[&[0; 4][..], &[0, 0], &[7; 8], &[0]].concat());
+        });
+    }),
+    worst_case("descriptions of a quorum with as many observers as fit", |traffic| {
+        traffic.repeat(|traffic, id| {
+            traffic.request(
+                55,
+                0,
+                [
+                    &[2][..],
+                    &compact_string(METADATA_TOPIC.as_bytes()),
+                    &[2, 0, 0, 0, 0, 0, 0, 0],
+                ]
+                .concat(),
+            );
+            traffic.respond(&quorum_response((0..1000).map(|node| 1000 * id + node), &[1]));
+        });
+    }),
+    worst_case("votes in as many clusters as fit", |traffic| {
+        traffic.repeat(|traffic, id| {
+            let partition = [
+                &[0; 4][..],
+                &id.to_be_bytes(),
+                &id.to_be_bytes(),
+                &[0; 4],
+                &[0; 8],
+                &[0],
+            ]
+            .concat();
+            let topic = [
+                &[2][..],
+                &compact_string(METADATA_TOPIC.as_bytes()),
+                &[2],
+                &partition,
+                &[0, 0],
+            ]
+            .concat();
+            traffic.request(
+                52,
+                0,
+                [&compact_string(format!("{id:x}").as_bytes())[..], &topic].concat(),
+            );
+        });
+    }),
+    worst_case("registrations with 100 findings each", |traffic| {
+        traffic.repeat(|traffic, id| {
+            traffic.request(62, 4, registration(id, b"x", &[2, b'P', 1, 0, 0, 0, 0, 0].repeat(100)))
+        });
+    }),
+    worst_case(
+        "registrations whose listeners have names with the same ends, and hosts that others cannot reach",
+        |traffic| {
+            let listener = |i| {
+                [
+                    &compact_string(format!("same end{i:03}same end").as_bytes())[..],
+                    &compact_string(b"::1"),
+                    &[0, 1, 0, 0, 0],
+                ]
+                .concat()
+            };
+            let listeners: Vec<u8> = (0..250).flat_map(listener).collect();
+            traffic.repeat(|traffic, id| traffic.request(62, 4, registration(id, b"x", &listeners)));
+        },
+    ),
+    worst_case("a registration with 65,536 different listeners", |traffic| {
+        let listeners = distinct_elements(1 << 16, |name| [&[5][..], &name, &[1, 0, 0, 0, 0, 0]].concat());
+        traffic.request(62, 4, registration_with([&listeners, &[1], &[1]]));
+    }),
+    worst_case("a registration with 65,536 different features", |traffic| {
+        let features = distinct_elements(1 << 16, |name| [&[5][..], &name, &[0, 1, 0, 0, 0]].concat());
+        traffic.request(62, 4, registration_with([&[1], &features, &[1]]));
+    }),
+    worst_case("a registration with 60,000 different log directories", |traffic| {
+        let directories = distinct_elements(60_000, |name| name.repeat(4));
+        traffic.request(62, 4, registration_with([&[1], &[1], &directories]));
+    }),
+    worst_case("connections with one request each", |traffic| {
+        traffic.repeat(|traffic, id| {
+            traffic.switch_connection(10_000 + id as u16);
+            traffic.request(63, 0, heartbeat(id));
+            traffic.flush();
+        });
+    }),
+    worst_case(
+        "refused connections, after quorums of as many clusters as fit into one half",
+        |traffic| {
+            traffic.repeat_until(SIZE / 2, |traffic, id| {
+                traffic.switch_connection(10_000 + id as u16);
+                let cluster = format!("{id:x}");
+                let tag = compact_string(cluster.as_bytes());
+                traffic.request(1, 12, fetch_request(&[&[1, 0, tag.len() as u8][..], &tag].concat()));
+                traffic.request(
+                    55,
+                    0,
+                    [
+                        &[2][..],
+                        &compact_string(METADATA_TOPIC.as_bytes()),
+                        &[2, 0, 0, 0, 0, 0, 0, 0],
+                    ]
+                    .concat(),
+                );
+                traffic.respond(&quorum_response(0..0, &(1..=64).collect::<Vec<_>>()));
+            });
+            traffic.request(63, 0, heartbeat(1));
+            traffic.respond(&[0; 10]);
+            traffic.repeat(|traffic, id| traffic.refuse(id as u16, 9094));
+        },
+    ),
+    worst_case("heartbeats, while the controller of 4,000 brokers is down", |traffic| {
+        for id in 0..4_000 {
+            traffic.request(63, 0, heartbeat(id));
+            traffic.respond(&[0; 10]);
+        }
+        traffic.flush();
+        traffic.pause(1_000);
+        (0..10).for_each(|port| traffic.refuse(port, 9093));
+        for _ in 0..200 {
+            traffic.pause(1_100);
+            traffic.request(63, 0, heartbeat(1));
+            traffic.flush();
+        }
+    }),
+    worst_case("heartbeats, after those of 100 brokers were refused", |traffic| {
+        for id in 0..100 {
+            traffic.request(63, 0, heartbeat(id + 10));
+            traffic.respond(&[0, 0, 0, 0, 0xff, 0xff, 0, 0, 0, 0]);
+        }
+        traffic.repeat(|traffic, _| {
+            traffic.request(63, 0, heartbeat(1));
+            traffic.respond(&[0; 10]);
+        });
+    }),
+];
+
+/// Captures whose trees have few lines for what they contain.
+pub const TREES: &[WorstCase] = &[
+    worst_case("batches that become a MiB of zeros", |traffic| {
+        let bomb = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(1 << 20));
+        traffic.repeat(|traffic, _| traffic.fetch("t", &bomb));
+    }),
+    worst_case("many such batches in each response", |traffic| {
+        let bombs = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(1 << 20)).repeat(400);
+        traffic.repeat(|traffic, _| traffic.fetch("t", &bombs));
+    }),
+];
+
+/// A client and a server that say as much as fits into [`SIZE`].
+pub struct TrafficWriter {
+    writer: CaptureWriter,
+    connection: Connection,
+    /// Bytes in the file so far, without those that wait.
+    written: usize,
+    /// Messages that one end sends together.
+    waiting: (End, Vec<u8>),
+    /// The correlation id of the last request.
+    correlation_id: i32,
+}
+
+/// Bytes of a packet before its data: of the pcap file, Ethernet, IP and TCP.
+const HEADERS: usize = 16 + 14 + 20 + 20;
+/// Data of a packet, at most.
+const MAX_PAYLOAD: usize = 60_000;
+
+impl TrafficWriter {
+    /// The capture in which this happens.
+    pub fn capture(make: fn(&mut TrafficWriter)) -> Vec<u8> {
+        let mut writer = CaptureWriter::new();
+        let line = writer.open(9_999, 9093);
+        let mut traffic = TrafficWriter {
+            writer,
+            connection: line,
+            written: 3 * HEADERS,
+            waiting: (End::Client, Vec::new()),
+            correlation_id: 0,
+        };
+        make(&mut traffic);
+        traffic.flush();
+        traffic.writer.finish()
+    }
+
+    /// Does this until the capture is full. The function gets a number that increases.
+    fn repeat(&mut self, each: impl FnMut(&mut TrafficWriter, i32)) {
+        self.repeat_until(SIZE, each);
+    }
+
+    fn repeat_until(&mut self, size: usize, mut each: impl FnMut(&mut TrafficWriter, i32)) {
+        let mut number = 0;
+        let mut last = 0;
+        let mut length = self.length();
+        while length + last <= size {
+            each(self, number);
+            last = last.max(self.length() - length);
+            number = number + 1;
+            length = self.length();
+        }
+    }
+
+    fn length(&self) -> usize {
+        self.written + self.waiting.1.len() + HEADERS
+    }
+
+    fn request(&mut self, key: i16, version: i16, body: Vec<u8>) {
+        self.correlation_id += 1;
+        let head = [
+            &key.to_be_bytes()[..],
+            &version.to_be_bytes(),
+            &self.correlation_id.to_be_bytes(),
+            &[0, 1, b'k', 0],
+        ]
+        .concat();
+        self.send(End::Client, &sized(&[head, body].concat()));
+    }
+
+    /// Answers the last request.
+    fn respond(&mut self, body: &[u8]) {
+        self.send(
+            End::Server,
+            &sized(&[&self.correlation_id.to_be_bytes()[..], &[0], body].concat()),
+        );
+    }
+
+    fn send(&mut self, from: End, bytes: &[u8]) {
+        if self.waiting.0 != from || self.waiting.1.len() + bytes.len() > MAX_PAYLOAD {
+            self.flush();
+            self.waiting.0 = from;
+        }
+        self.waiting.1.extend(bytes);
+    }
+
+    fn flush(&mut self) {
+        let from = self.waiting.0;
+        let bytes = std::mem::take(&mut self.waiting.1);
+        for part in bytes.chunks(MAX_PAYLOAD) {
+            self.writer.send(&mut self.connection, from, part);
+            self.written += HEADERS + part.len();
+        }
+    }
+
+    /// The next messages belong to a connection from this port.
+    fn switch_connection(&mut self, client: u16) {
+        self.flush();
+        self.connection = Connection::midstream(client, 9093);
+    }
+
+    fn refuse(&mut self, client: u16, server: u16) {
+        self.flush();
+        self.writer.refuse(client, server);
+        self.written += 2 * HEADERS;
+    }
+
+    fn pause(&mut self, milliseconds: u64) {
+        self.writer.pause(Duration::from_millis(milliseconds));
+    }
+
+    /// A Fetch request, and the response with these records of a topic.
+    fn fetch(&mut self, topic: &str, records: &[u8]) {
+        self.request(1, 12, fetch_request(&[0]));
+        let partition = [
+            &[0; 6][..],
+            &[0; 24],
+            &[0],
+            &[0xff; 4],
+            &varint(records.len() + 1),
+            records,
+            &[0],
+        ]
+        .concat();
+        self.respond(
+            &[
+                &[0; 10][..],
+                &[2],
+                &compact_string(topic.as_bytes()),
+                &[2],
+                &partition,
+                &[0, 0],
+            ]
+            .concat(),
+        );
+    }
+
+    /// A request for a chunk of a snapshot of this size, and the response.
+    fn fetch_snapshot(&mut self, position: usize, chunk: &[u8], size: usize) {
+        let [position, size] = [position, size].map(|bytes| (bytes as u64).to_be_bytes());
+        let id = [&[0; 7][..], &[9], &[0; 4], &[0]].concat();
+        let asked = [&[0; 8][..], &id, &position, &[0]].concat();
+        let head = [&[2][..], &compact_string(METADATA_TOPIC.as_bytes()), &[2]].concat();
+        self.request(59, 0, [&[0, 0, 0, 1, 0, 1, 0, 0][..], &head, &asked, &[0, 0]].concat());
+        let sent = [
+            &[0; 6][..],
+            &id,
+            &size,
+            &position,
+            &varint(chunk.len() + 1),
+            chunk,
+            &[0],
+        ]
+        .concat();
+        self.respond(&[&[0; 6][..], &head, &sent, &[0, 0]].concat());
+    }
+}
+
+fn sized(body: &[u8]) -> Vec<u8> {
+    [&(body.len() as u32).to_be_bytes()[..], body].concat()
+}
+
+fn varint(mut value: usize) -> Vec<u8> {
+    let mut out = Vec::new();
+    while value > 0x7f {
+        out.push(value as u8 | 0x80);
+        value >>= 7;
+    }
+    out.push(value as u8);
+    out
+}
+
+fn compact_string(bytes: &[u8]) -> Vec<u8> {
+    [&varint(bytes.len() + 1)[..], bytes].concat()
+}
+
+/// BrokerHeartbeat v0.
+fn heartbeat(broker: i32) -> Vec<u8> {
+    [&broker.to_be_bytes()[..], &[0; 7], &[7], &[0; 8], &[0; 3]].concat()
+}
+
+/// BrokerRegistration v4 with these listeners, and without features and log directories.
+fn registration(broker: i32, cluster: &[u8], listeners: &[u8]) -> Vec<u8> {
+    let beginning = [&broker.to_be_bytes()[..], &compact_string(cluster), &[1; 16]].concat();
+    let end = [&[1, 0, 0, 1][..], &[0xff; 8], &[0]].concat();
+    [
+        beginning,
+        varint(listener_count(listeners) + 1),
+        listeners.to_vec(),
+        end,
+    ]
+    .concat()
+}
+
+/// BrokerRegistration v4 with these encoded arrays.
+fn registration_with([listeners, features, directories]: [&[u8]; 3]) -> Vec<u8> {
+    let ids = [&1_i32.to_be_bytes()[..], &compact_string(b""), &[1; 16]].concat();
+    let no_rack_no_migration = [0, 0];
+    [
+        &ids[..],
+        listeners,
+        features,
+        &no_rack_no_migration,
+        directories,
+        &[0xff; 8],
+        &[0],
+    ]
+    .concat()
+}
+
+/// A compact array of up to 65,536 elements. Each is made from four letters that no other element has, so that the
+/// rules that look for duplicates have the most work.
+fn distinct_elements(count: usize, element: impl Fn([u8; 4]) -> Vec<u8>) -> Vec<u8> {
+    let mut array = varint(count + 1);
+    for number in 0..count {
+        let name = [12, 8, 4, 0].map(|shift| b'a' + (number >> shift & 15) as u8);
+        array.extend(element(name));
+    }
+    array
+}
+
+/// The number of listeners: two texts, a port and a protocol, no tagged fields. A null takes a byte, too.
+fn listener_count(mut elements: &[u8]) -> usize {
+    let mut count = 0;
+    while !elements.is_empty() {
+        for _ in 0..2 {
+            elements = &elements[usize::from(elements[0].max(1))..];
+        }
+        elements = &elements[5..];
+        count += 1;
+    }
+    count
+}
+
+/// Fetch v12 of the metadata log, with these tagged fields.
+fn fetch_request(tags: &[u8]) -> Vec<u8> {
+    let partition = [
+        &[0; 4][..],
+        &[0, 0, 0, 1],
+        &[0; 8],
+        &[0xff; 4],
+        &[0; 8],
+        &[0, 16, 0, 0],
+        &[0],
+    ]
+    .concat();
+    let topic = [
+        &[2][..],
+        &compact_string(METADATA_TOPIC.as_bytes()),
+        &[2],
+        &partition,
+        &[0],
+    ]
+    .concat();
+    [
+        &[0, 0, 0, 1][..],
+        &[0; 8],
+        &[0, 16, 0, 0],
+        &[0],
+        &[0; 4],
+        &[0xff; 4],
+        &topic,
+        &[1, 1],
+        tags,
+    ]
+    .concat()
+}
+
+/// A DescribeQuorum response v0 with these observers and voters.
+fn quorum_response(observers: impl Iterator<Item = i32>, voters: &[i32]) -> Vec<u8> {
+    let all = |nodes: Vec<i32>| {
+        let each = nodes
+            .iter()
+            .flat_map(|node| [&node.to_be_bytes()[..], &[0; 9]].concat());
+        [varint(nodes.len() + 1), each.collect()].concat()
+    };
+    let partition = [
+        &[0; 6][..],
+        &[0, 0, 0, 1, 0, 0, 0, 1],
+        &[0; 8],
+        &all(voters.to_vec()),
+        &all(observers.collect()),
+    ]
+    .concat();
+    [
+        &[0, 0, 2][..],
+        &compact_string(METADATA_TOPIC.as_bytes()),
+        &[2],
+        &partition,
+        &[0, 0, 0],
+    ]
+    .concat()
+}
