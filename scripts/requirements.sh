@@ -19,6 +19,7 @@ certificates | CA certificates (to download crates)     | ca-certificates       
 setpriv      | setpriv (to run tests as non-root)       | util-linux                      | util-linux                  | util-linux
 valgrind     | valgrind (to count instructions)         | valgrind                        | valgrind                    | valgrind
 time         | GNU time (to measure memory)             | time                            | time                        | time
+codespell    | codespell (to check the spelling)        | codespell                       | codespell                   | codespell
 java         | Java (to test the Spark job)             | default-jre-headless            | java-headless               | jre-openjdk-headless
 venv         | Python with venv (to test the Spark job) | python3-venv                    | python3                     | python
 chromium     | Chromium (to test the web page)          | chromium                        | chromium                    | chromium
@@ -30,8 +31,8 @@ dpkg-dev     | Debian's packaging tools                 | dpkg-dev              
 END
 }
 
-# A cell of the table: `told_of NEED COLUMN`.
-told_of() { needs_table | awk -F' *[|] *' -v need="$1" -v column="$2" \
+# A cell of the table: `cell_of NEED COLUMN`.
+cell_of() { needs_table | awk -F' *[|] *' -v need="$1" -v column="$2" \
     'NR == 1 { for (i = 1; i <= NF; i++) if ($i == column) wanted = i } $1 == need { print $wanted }'; }
 
 # --- Versions --------------------------------------------------------------------------------------------------------
@@ -124,7 +125,7 @@ cargo_of_apt() {
     die "This distribution's Rust is older than $(oldest_rust). Install Rust with rustup (https://rustup.rs; no root needed), then try again."
 }
 
-packages_of() { if [[ "$1 $2" == 'cargo apt' ]]; then cargo_of_apt; else told_of "$1" "$2"; fi; }
+packages_of() { if [[ "$1 $2" == 'cargo apt' ]]; then cargo_of_apt; else cell_of "$1" "$2"; fi; }
 
 # The package managers say how much they will install, and ask, unless nobody can answer.
 install_packages() {
@@ -149,7 +150,7 @@ install_needs() {
     install_packages "$manager" $packages
     hash -r
     for need in $(missing_of "$@"); do
-        die "Still missing after the installation: $(told_of "$need" 'what it is'). Check that PATH ($PATH) does not find another program first."
+        die "Still missing after the installation: $(cell_of "$need" 'what it is'). Check that PATH ($PATH) does not find another program first."
     done
 }
 
@@ -171,7 +172,7 @@ provide() {
     [[ -w $HOME ]] || die "Your home directory $HOME is not writable. Set HOME to a writable directory, then try again."
     mapfile -t missing < <(missing_of "$@")
     if ((${#missing[@]} > 0)); then
-        for need in "${missing[@]}"; do say "missing: $(told_of "$need" 'what it is')"; done
+        for need in "${missing[@]}"; do say "missing: $(cell_of "$need" 'what it is')"; done
         install_needs "${missing[@]}"
     fi
     cargo=$(find_cargo)

@@ -32,7 +32,7 @@ fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
         let expected = format!("\n{report}{}", table_of(&report, "events"));
         assert!(
             printed.ends_with(&expected),
-            "{}: {printed}\ndoes not end with{expected}",
+            "{}: {printed}\nshould end with{expected}",
             name(capture)
         );
     });

@@ -1,29 +1,24 @@
 //! Tests that the public API does not change by accident.
 
+const PUBLIC_NAMES: &str = "\
+    CaptureSummary Cell Cells Certainty Entry Event EvidenceItem GroupLag IncrementalReader Interval Lane LaneSegment \
+    LaneState Message Messages NotRead NotReadReason ProblemUpdate ReadStep Reader RedactableText Report Severity \
+    Style TimeDelta Timeline Timestamp Value Verdict messages report report_from";
+
 #[test]
 fn the_library_has_these_public_names() {
     let lib = include_str!("../../src/lib.rs");
-    let (lists, others): (Vec<_>, Vec<_>) = lib.split("\npub ").skip(1).partition(|item| item.starts_with("use "));
-    assert!(
-        others
-            .iter()
-            .map(|item| item.lines().next())
-            .eq([Some("mod internals {")]),
-        "{others:?}"
-    );
-    let names = lists
-        .iter()
-        .filter_map(|list| list.split(';').next()?.rsplit("::").next());
-    let mut names: Vec<&str> = names
-        .flat_map(|names| names.split([',', '{', '}']))
-        .map(str::trim)
-        .collect();
+    let mut names = Vec::new();
+    for item in lib.split("\npub ").skip(1) {
+        let Some(import) = item.strip_prefix("use ") else {
+            assert_eq!(item.lines().next(), Some("mod internals {"));
+            continue;
+        };
+        let (path, _) = import.split_once(';').expect("an import ends with a semicolon");
+        let (_, last_segment) = path.rsplit_once("::").expect("an import has a module");
+        names.extend(last_segment.split([',', '{', '}']).map(str::trim));
+    }
     names.retain(|name| !name.is_empty());
     names.sort_unstable();
-    assert_eq!(
-        names.join(" "),
-        "CaptureSummary Cell Cells Certainty Entry Event EvidenceItem GroupLag IncrementalReader Interval Lane LaneSegment \
-         LaneState Message Messages NotRead NotReadReason ProblemUpdate ReadStep Reader RedactableText Report Severity \
-         Style TimeDelta Timeline Timestamp Value Verdict messages report report_from"
-    );
+    assert_eq!(names.join(" "), PUBLIC_NAMES);
 }

@@ -4,122 +4,91 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The folders, in the order of `lib.rs`: each imports only those before it.
-fn layers() -> Vec<&'static str> {
-    let (_, order) = include_str!("../../src/lib.rs")
-        .split_once("modules to its left:")
-        .expect("it names the layers");
-    let (order, _) = order.split_once('.').expect("the sentence ends");
-    order.split('`').skip(1).step_by(2).collect()
-}
+use super::files::{in_repository, rust_files, without_tests};
+
+/// A path in the crate, without `crate::`: `["net", "tcp", "TcpEvent"]`.
+type ModulePath = Vec<String>;
 
 #[test]
-fn a_folder_imports_only_those_below_it() {
+fn a_folder_imports_only_lower_layers() {
     let layers = layers();
-    assert_eq!(
-        layers.len(),
-        fs::read_dir(src()).expect("it is there").count() - 1,
-        "all but lib.rs"
-    );
-    for (place, layer) in layers.iter().enumerate() {
-        for file in files(&src().join(layer)) {
-            let above: Vec<_> = paths(&file)
-                .into_iter()
-                .filter(|path| layers[place + 1..].contains(&&*path[0]))
-                .collect();
-            assert!(above.is_empty(), "{} imports {above:?}", file.display());
+    let entries = fs::read_dir(in_repository("src")).expect("the folder exists").count();
+    assert_eq!(layers.len(), entries - 1, "lib.rs lists every folder of src");
+
+    for (index, layer) in layers.iter().enumerate() {
+        let higher_layers = &layers[index + 1..];
+        for file in rust_files(&in_repository("src").join(layer)) {
+            for path in imported_paths(&file) {
+                assert!(!higher_layers.contains(&path[0].as_str()), "{} imports {path:?}", file.display());
+            }
         }
     }
 }
 
-/// The decoder calls itself, because messages contain records and records contain messages. What follows it has no such reason.
 #[test]
-fn no_files_import_each_other_in_a_circle() {
-    let all = layers()
-        .into_iter()
-        .skip_while(|layer| *layer != "net")
-        .filter(|layer| !["epan", "bin"].contains(layer));
-    // A folder's `mod.rs` lists its files, and they use its types.
-    let all: Vec<PathBuf> = all
-        .flat_map(|layer| files(&src().join(layer)))
-        .filter(|it| !it.ends_with("mod.rs"))
-        .collect();
-    let imports = |file| {
-        paths(file)
-            .into_iter()
-            .filter_map(|path| all.iter().find(|it| path.starts_with(&module(it))))
-    };
-    let mut left: BTreeMap<&PathBuf, BTreeSet<&PathBuf>> = all
-        .iter()
-        .map(|file| (file, imports(file).filter(|other| *other != file).collect()))
-        .collect();
-    assert!(
-        left.values().map(BTreeSet::len).sum::<usize>() > 300,
-        "the imports are found"
-    );
-    while let Some(free) = left
-        .iter()
-        .find(|(_, uses)| uses.iter().all(|it| !left.contains_key(it)))
-        .map(|(it, _)| *it)
-    {
-        left.remove(free);
+fn files_do_not_import_each_other_in_a_cycle() {
+    // A folder's `mod.rs` lists its files, and they use its types. The command is a crate of its own.
+    let mut files = rust_files(&in_repository("src"));
+    files.retain(|file| !file.ends_with("mod.rs") && !file.ends_with("lib.rs") && module_of(file)[0] != "bin");
+
+    let mut remaining: BTreeMap<&PathBuf, BTreeSet<&PathBuf>> = BTreeMap::new();
+    for file in &files {
+        let imports = remaining.entry(file).or_default();
+        for path in imported_paths(file) {
+            imports.extend(files.iter().find(|other| path.starts_with(&module_of(other))));
+        }
+        imports.remove(file);
     }
-    assert!(
-        left.is_empty(),
-        "these are in a circle, or import one: {:#?}",
-        left.keys()
-    );
+    let import_count: usize = remaining.values().map(BTreeSet::len).sum();
+    assert!(import_count > 300, "only {import_count} imports were found");
+
+    // Remove the files that import none of the remaining ones, until only cycles and their users are left.
+    loop {
+        let is_leaf = |file: &&PathBuf| remaining[file].iter().all(|import| !remaining.contains_key(import));
+        let Some(leaf) = remaining.keys().copied().find(is_leaf) else {
+            break;
+        };
+        remaining.remove(leaf);
+    }
+    assert!(remaining.is_empty(), "these are in a cycle, or import one: {:#?}", remaining.keys());
 }
 
-fn src() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("src")
+/// The folders of `src` in the order that `lib.rs` documents, lowest layer first.
+fn layers() -> Vec<&'static str> {
+    let lib = include_str!("../../src/lib.rs");
+    let (_, rest) = lib.split_once("modules to its left:").expect("lib.rs lists the layers");
+    let (list, _) = rest.split_once('.').expect("the sentence ends");
+    list.split('`').skip(1).step_by(2).collect()
 }
 
-fn files(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder)
-        .expect("it is there")
-        .map(|entry| entry.expect("it can be read").path());
-    let all = entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] });
-    all.filter(|path| path.extension().is_some_and(|it| it == "rs"))
-        .collect()
+/// The module that a file defines.
+fn module_of(file: &Path) -> ModulePath {
+    let relative = file.strip_prefix(in_repository("src")).expect("the file is in src");
+    let relative = relative.with_extension("");
+    let parts = relative.iter().map(|part| part.to_string_lossy().into_owned());
+    parts.filter(|part| part != "mod").collect()
 }
 
-/// The path of a file's module in the crate.
-fn module(file: &Path) -> Vec<String> {
-    let parts = file.strip_prefix(src()).expect("it is in src").with_extension("");
-    parts
-        .iter()
-        .map(|part| part.to_string_lossy().into_owned())
-        .filter(|part| part != "mod")
-        .collect()
-}
-
-/// The paths in the crate that a file names, apart from its comments and tests.
-fn paths(file: &Path) -> Vec<Vec<String>> {
-    let text = fs::read_to_string(file).expect("it can be read");
-    let lines = text
-        .lines()
-        .take_while(|line| *line != "mod tests {")
-        .filter(|line| !line.trim_start().starts_with("//"));
-    let code = lines.collect::<String>();
-    let mut parent = module(file);
+/// The paths that a file names with `crate::` or `super::`, outside of comments and tests.
+fn imported_paths(file: &Path) -> Vec<ModulePath> {
+    let text = without_tests(file);
+    let code: String = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+    let mut parent = module_of(file);
     parent.pop();
-    let mut all = Vec::new();
-    for (start, base) in [("crate::", Vec::new()), ("super::", parent)] {
-        for rest in code.split(start).skip(1) {
-            let (path, rest) = rest.split_at(
-                rest.find(|c: char| !c.is_alphanumeric() && !"_:".contains(c))
-                    .unwrap_or(0),
-            );
+
+    let mut paths = Vec::new();
+    for (prefix, base) in [("crate::", Vec::new()), ("super::", parent)] {
+        for rest in code.split(prefix).skip(1) {
+            let length = rest.find(|c: char| !c.is_alphanumeric() && !"_:".contains(c));
+            let (start, rest) = rest.split_at(length.unwrap_or(0));
             // `a::{b, c}` may name the files `b` and `c`.
-            let ends = rest
-                .strip_prefix('{')
-                .and_then(|list| list.split('}').next())
-                .unwrap_or("")
-                .split(',');
-            let whole = |end: &str| format!("{path}{}", end.trim()).split("::").map(str::to_owned).collect();
-            all.extend(ends.map(|end| [base.clone(), whole(end)].concat()));
+            let group = rest.strip_prefix('{').and_then(|group| group.split('}').next());
+            for end in group.unwrap_or("").split(',') {
+                let mut path = base.clone();
+                path.extend(format!("{start}{}", end.trim()).split("::").map(str::to_owned));
+                paths.push(path);
+            }
         }
     }
-    all
+    paths
 }

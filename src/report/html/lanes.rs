@@ -31,7 +31,7 @@ struct StateStyle {
 
 const fn style_of(state: LaneState) -> StateStyle {
     let (label, color) = match state {
-        LaneState::Active => ("active", "grey"),
+        LaneState::Active => ("active", "gray"),
         LaneState::Follower => ("follower", "sky"),
         LaneState::Running => ("running", "green"),
         LaneState::Empty => ("empty", "pale"),

@@ -70,7 +70,7 @@ const PHASES: [PhaseStyle; 11] = [
     },
     PhaseStyle {
         name: "not captured",
-        color: "grey",
+        color: "gray",
         description: "messages are missing from the capture",
     },
 ];

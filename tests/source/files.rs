@@ -1,0 +1,32 @@
+//! Lists and reads the Rust files of this repository.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The path of a file or folder in the repository.
+pub fn in_repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
+}
+
+/// All Rust files in a folder and its subfolders.
+pub fn rust_files(folder: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder).expect("the folder exists") {
+        let path = entry.expect("the folder can be listed").path();
+        if path.is_dir() {
+            files.extend(rust_files(&path));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            files.push(path);
+        }
+    }
+    files
+}
+
+/// The text of a file up to its unit tests.
+pub fn without_tests(file: &Path) -> String {
+    let text = fs::read_to_string(file).expect("the file can be read");
+    match text.split_once("\nmod tests {") {
+        Some((code, _)) => code.to_owned(),
+        None => text,
+    }
+}
