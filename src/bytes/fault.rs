@@ -193,7 +193,7 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 26] = [
         "API version is unknown to this plugin",
     ),
     ExpertInfo::new("unframed", Note, Undecoded, "Bytes that belong to no known message"),
-    ExpertInfo::new("cut_batch", Chat, Protocol, "Record batch cut by the broker"),
+    ExpertInfo::new("cut_batch", Chat, Protocol, "Record batch truncated by the broker"),
     ExpertInfo::new("wrong_crc", Error, Protocol, "Checksum of a record batch is wrong"),
     ExpertInfo::new(
         "batch_length",
@@ -274,7 +274,7 @@ impl fmt::Display for Fault {
         match *self {
             Fault::Truncated { needs, left } => write!(f, "needs {needs} bytes, but only {left} are left in the message"),
             Fault::CountTooLarge { count, left } => {
-                write!(f, "counts {count} elements, but only {left} bytes are left in the message")
+                write!(f, "declares {count} elements, but only {left} bytes are left in the message")
             }
             Fault::VarintTooLong => f.write_str("varint continues after its fifth byte"),
             Fault::NullNotAllowed => f.write_str("is null, which Kafka does not allow here"),
@@ -300,7 +300,7 @@ impl fmt::Display for Fault {
                 "likely continues a message from an earlier segment. Reassembly is off: turn on the preferences kraft.desegment and \
                  tcp.desegment_tcp_streams",
             ),
-            Fault::CutBatch => f.write_str("cut by the broker, which is normal at the end of a response"),
+            Fault::CutBatch => f.write_str("truncated by the broker, which is normal at the end of a response"),
             Fault::WrongCrc { computed } => write!(f, "the correct checksum is {computed:#010x}: the batch is damaged, \
                                                        or was not written by Kafka"),
             Fault::BatchLength { length } => write!(f, "a length of {length} bytes is not possible"),

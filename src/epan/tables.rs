@@ -72,11 +72,12 @@ fn leak_name(name: &str) -> *const c_char {
 
 fn column_kind(column_type: ColumnType) -> sys::kraft_column_kind {
     match column_type {
-        ColumnType::Text => sys::KRAFT_TEXT,
+        // The unit of a duration depends on its value, which a numeric column of epan cannot show.
+        ColumnType::Text | ColumnType::Duration => sys::KRAFT_TEXT,
         ColumnType::Number => sys::KRAFT_NUMBER,
         ColumnType::Count => sys::KRAFT_COUNT,
         ColumnType::Total => sys::KRAFT_TOTAL,
-        ColumnType::Seconds => sys::KRAFT_SECONDS,
+        ColumnType::Time => sys::KRAFT_SECONDS,
     }
 }
 
@@ -244,22 +245,23 @@ fn show_sections(table: u32, sections: Vec<TableSection>) {
                 section: section_index,
                 row: row_index,
             };
-            for (column, cell) in columns.iter().zip(cells) {
-                let Some(column) = *column else { continue };
-                let (_, column_type) = merged[column];
-                show_cell(&row, column as u32, column_type, cell);
+            for (index, cell) in cells.into_iter().enumerate() {
+                let Some(column) = columns[index] else { continue };
+                let (_, column_type) = section.columns[index];
+                let (_, merged_type) = merged[column];
+                let is_text = column_kind(merged_type) == sys::KRAFT_TEXT;
+                show_cell(&row, column as u32, column_type, is_text, cell);
             }
         }
     }
 }
 
-fn show_cell(row: &sys::kraft_row, column: u32, column_type: ColumnType, cell: Cell) {
+/// Shows one cell. `is_text` says that epan has a text column for it, so that a number has to be formatted here.
+fn show_cell(row: &sys::kraft_row, column: u32, column_type: ColumnType, is_text: bool, cell: Cell) {
     match cell {
         Cell::Unknown => {}
         Cell::Text(text) => show_text(row, column, &text),
-        Cell::Number(_) | Cell::Seconds(_) if column_type == ColumnType::Text => {
-            show_text(row, column, &cell.to_string());
-        }
+        Cell::Number(_) | Cell::Seconds(_) if is_text => show_text(row, column, &column_type.format(&cell)),
         // SAFETY: epan has created the table.
         Cell::Number(number) => unsafe { sys::kraft_show_number(row, column, number as f64) },
         // SAFETY: as above.

@@ -136,7 +136,7 @@ extern "C" fn kraft_srt_init(_: *mut sys::register_srt, tables: *mut sys::GArray
     for key in 0..SRT_ROWS {
         text.clear();
         let _ = match schema::api(key) {
-            _ if key == LONG_POLL_ROW => write!(text, "Wait for new records\0"),
+            _ if key == LONG_POLL_ROW => write!(text, "Long poll\0"),
             Some(api) => write!(text, "{}\0", api.name),
             None => write!(text, "API key {key}\0"),
         };

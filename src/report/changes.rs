@@ -98,7 +98,7 @@ fn describe_vote(round: ElectionRound, voter: Option<i32>, granted: bool) -> Sen
     };
     let does = if granted { "granted" } else { "rejected" };
     say!(
-        "{voter} {does} node {candidate} a {kind} in epoch {epoch}",
+        "{voter} {does} the {kind} request of node {candidate} in epoch {epoch}",
         voter,
         does,
         candidate = round.candidate,

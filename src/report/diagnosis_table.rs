@@ -9,7 +9,7 @@ use crate::bytes::name::{RedactableText, TextSink};
 use crate::bytes::time::Timestamp;
 
 const COLUMNS: [(&str, ColumnType); 6] = [
-    ("Time", ColumnType::Seconds),
+    ("Time", ColumnType::Time),
     ("Frame", ColumnType::Count),
     ("Count", ColumnType::Count),
     ("Last frame", ColumnType::Count),

@@ -69,7 +69,7 @@ pub struct EvidenceItem {
     /// The server of the connection.
     pub server: RedactableText,
     /// True if the client is the sender, false if the server is, and `None` if that is unknown.
-    pub is_of_client: Option<bool>,
+    pub is_from_client: Option<bool>,
     /// Whether this is an error response or a connection failure.
     pub is_error: bool,
     /// A short description: `Fetch v17 response: 64 records of orders`.

@@ -269,7 +269,7 @@ impl MessageDigest {
             frame: self.frame.frame,
             client: self.client_name(state),
             server: build_text(|out| state.names.write_endpoint(self.class.server, out)),
-            is_of_client: Some(self.class.is_request),
+            is_from_client: Some(self.class.is_request),
             is_error: self.class.error.is_some(),
             text: self.describe(state),
         }
@@ -350,7 +350,7 @@ fn event_item(
         frame: at.frame,
         client,
         server: build_text(|out| state.names.write_endpoint(subject.server, out)),
-        is_of_client: label.is_from_client,
+        is_from_client: label.is_from_client,
         is_error: true,
         text: label.text.to_owned().into(),
     }

@@ -29,8 +29,20 @@ pub enum ColumnType {
     Count,
     /// A count of bytes or records, or an offset. It may need more than 32 bits, and may be unknown.
     Total,
-    /// A number of seconds.
-    Seconds,
+    /// A point in time, in seconds since the first frame, like Wireshark's *Time* column.
+    Time,
+    /// A duration. Its cells hold seconds, and are shown in milliseconds if they are short.
+    Duration,
+}
+
+impl ColumnType {
+    /// Formats a cell of a column of this type.
+    pub(crate) fn format(self, cell: &Cell) -> String {
+        match (self, cell) {
+            (ColumnType::Duration, Cell::Seconds(seconds)) => DisplayDuration(*seconds).to_string(),
+            _ => cell.to_string(),
+        }
+    }
 }
 
 /// A table cell, or a named value of an entry. A cell can be compared with a number or a string.
@@ -76,7 +88,7 @@ impl Display for Cell {
             Cell::Unknown => Ok(()),
             Cell::Text(text) => f.write_str(text),
             Cell::Number(number) => write!(f, "{number}"),
-            Cell::Seconds(seconds) => write!(f, "{}", DisplayDuration(*seconds)),
+            Cell::Seconds(seconds) => write!(f, "{seconds:.3} s"),
         }
     }
 }
@@ -180,7 +192,8 @@ impl<R> Column<R> {
             CellSource::Number(_) => ColumnType::Number,
             CellSource::Count(_) => ColumnType::Count,
             CellSource::Total(_) => ColumnType::Total,
-            CellSource::Seconds(_) | CellSource::OptionalSeconds(_) | CellSource::Timestamp(_) => ColumnType::Seconds,
+            CellSource::Seconds(_) | CellSource::OptionalSeconds(_) => ColumnType::Duration,
+            CellSource::Timestamp(_) => ColumnType::Time,
         }
     }
 

@@ -141,7 +141,7 @@ fn the_longest_texts_everywhere_give_less_than_2_mb() {
     [report.problems, report.resolved, report.notes] = [(); 3].map(|()| vec![trouble.clone(); 60]);
     let text = page(&report);
     assert!(
-        text.len() < 2_000_000 && text.contains("(cut; JSON has all)") && text.contains("Not shown: "),
+        text.len() < 2_000_000 && text.contains("(truncated; see the JSON)") && text.contains("Not shown: "),
         "{} bytes",
         text.len()
     );

@@ -20,7 +20,7 @@ fn lanes(report: &Report) -> Vec<(&str, Vec<LaneState>)> {
 }
 
 fn proof(entry: &Entry) -> String {
-    let arrow = |is_of_client| if is_of_client == Some(true) { "->" } else { "<-" };
+    let arrow = |is_from_client| if is_from_client == Some(true) { "->" } else { "<-" };
     entry
         .proof
         .iter()
@@ -29,7 +29,7 @@ fn proof(entry: &Entry) -> String {
                 "{} {} {} {} {}\n",
                 it.frame,
                 it.client,
-                arrow(it.is_of_client),
+                arrow(it.is_from_client),
                 it.server,
                 it.text
             )

@@ -272,7 +272,7 @@ fn response_times(printed: &str) -> BTreeMap<i16, Times> {
         let words: Vec<&str> = line.split_whitespace().collect();
         let (title, numbers) = words.split_at(words.len() - numbers);
         let key = title[0].parse().expect("a row begins with its API key");
-        let name = if key == WAITS { "Wait for new records" } else { api(key) };
+        let name = if key == WAITS { "Long poll" } else { api(key) };
         assert_eq!(title[1..].join(" "), name, "{line}");
         let seconds = |word: &str| word.parse::<f64>().expect("a time is a number");
         let [least, most, average] = [1, 2, 3].map(|column| seconds(numbers[column]));

@@ -71,7 +71,7 @@ const BATCHES: &[Pair] = &[
         does_not_trigger: |scenario| fetches(scenario, "orders", [plain(), plain()].concat()),
         field: "Responses[0].Partitions[0].Records.RecordBatch",
         evidence_frame: None,
-        text: "cut by the broker, which is normal at the end of a response",
+        text: "truncated by the broker, which is normal at the end of a response",
     },
     Pair {
         rule: "wrong_crc",

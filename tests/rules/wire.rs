@@ -25,7 +25,7 @@ const REJECTED: &[Pair] = &[
         does_not_trigger: |scenario| asks_with(scenario, |bytes| with_length(bytes, "LogDirs", &[26])),
         field: "Undecoded",
         evidence_frame: None,
-        text: "counts 26 elements, but only 25 bytes are left in the message",
+        text: "declares 26 elements, but only 25 bytes are left in the message",
     },
     Pair {
         rule: "varint_too_long",

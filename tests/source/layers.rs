@@ -19,7 +19,11 @@ fn a_folder_imports_only_lower_layers() {
         let higher_layers = &layers[index + 1..];
         for file in rust_files(&in_repository("src").join(layer)) {
             for path in imported_paths(&file) {
-                assert!(!higher_layers.contains(&path[0].as_str()), "{} imports {path:?}", file.display());
+                assert!(
+                    !higher_layers.contains(&path[0].as_str()),
+                    "{} imports {path:?}",
+                    file.display()
+                );
             }
         }
     }
@@ -50,7 +54,11 @@ fn files_do_not_import_each_other_in_a_cycle() {
         };
         remaining.remove(leaf);
     }
-    assert!(remaining.is_empty(), "these are in a cycle, or import one: {:#?}", remaining.keys());
+    assert!(
+        remaining.is_empty(),
+        "these are in a cycle, or import one: {:#?}",
+        remaining.keys()
+    );
 }
 
 /// The folders of `src` in the order that `lib.rs` documents, lowest layer first.
@@ -72,7 +80,10 @@ fn module_of(file: &Path) -> ModulePath {
 /// The paths that a file names with `crate::` or `super::`, outside of comments and tests.
 fn imported_paths(file: &Path) -> Vec<ModulePath> {
     let text = without_tests(file);
-    let code: String = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+    let code: String = text
+        .lines()
+        .filter(|line| !line.trim_start().starts_with("//"))
+        .collect();
     let mut parent = module_of(file);
     parent.pop();
 

@@ -24,7 +24,8 @@ fn the_code_follows_the_rules_of_style() {
 
 #[test]
 fn each_rule_of_style_is_detected() {
-    let code = "/// It is late.\n/// It was early.\nlet (a, b) = (x, y);\nlet (a, b) = pair();\nlet c = a.filter(|_| b);";
+    let code =
+        "/// It is late.\n/// It was early.\nlet (a, b) = (x, y);\nlet (a, b) = pair();\nlet c = a.filter(|_| b);";
     let lines: Vec<usize> = violations(code).into_iter().map(|(line, _)| line).collect();
     assert_eq!(lines, [1, 3, 5]);
 }
@@ -37,7 +38,11 @@ fn each_type_name_is_defined_once() {
             files_by_name.entry(name.to_owned()).or_default().push(file.clone());
         }
     }
-    assert!(files_by_name.len() > 300, "only {} types were found", files_by_name.len());
+    assert!(
+        files_by_name.len() > 300,
+        "only {} types were found",
+        files_by_name.len()
+    );
     files_by_name.retain(|_, files| files.len() > 1);
     assert!(files_by_name.is_empty(), "{files_by_name:#?}");
 }
@@ -54,7 +59,10 @@ fn violations(code: &str) -> Vec<(usize, &'static str)> {
     let mut violations = Vec::new();
     let mut is_in_doc_comment = false;
     for (number, line) in (1..).zip(code.lines().map(str::trim)) {
-        let doc = line.strip_prefix("///").or(line.strip_prefix("//!")).map(str::trim_start);
+        let doc = line
+            .strip_prefix("///")
+            .or(line.strip_prefix("//!"))
+            .map(str::trim_start);
         let starts_with_pronoun = doc.is_some_and(|doc| PRONOUNS.iter().any(|word| doc.starts_with(word)));
         if starts_with_pronoun && !is_in_doc_comment {
             violations.push((number, "begin a doc comment with its subject"));

@@ -125,7 +125,7 @@ const EXTRA_FIELDS: [ExtraField; 16] = [
         title: "Error",
         filter: generated::ERROR,
         kind: ExtraFieldType::ErrorCode,
-        description: "An error code other than 0, in whatever field the message has it",
+        description: "A nonzero error code in any field of the message",
     },
     ExtraField {
         title: "Lag",

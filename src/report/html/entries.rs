@@ -91,7 +91,9 @@ fn sequence_diagram(proof: &[EvidenceItem], time_format: TimeFormat, limits: Pag
 
 /// The arrow for a message between two columns.
 fn arrow(item: &EvidenceItem, client: usize, server: usize, limits: PageLimits) -> Markup {
-    let is_rightward = item.is_of_client.map(|is_of_client| is_of_client == (client < server));
+    let is_rightward = item
+        .is_from_client
+        .map(|is_from_client| is_from_client == (client < server));
     html! {
         .lines.failed[item.is_error] style={ "--from:" (client.min(server)) ";--over:" (client.abs_diff(server)) } {
             p { span { (limits.truncate(&item.text)) } }

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::limits::{PageLimits, omitted_note};
 use crate::report::Report;
-use crate::report::rows::{Cell, Cells};
+use crate::report::rows::{Cell, Cells, ColumnType};
 
 const MAX_BARS: usize = 12;
 
@@ -121,12 +121,13 @@ fn busy_seconds(row: &Cells) -> f64 {
 }
 
 fn bar(row: &Cells, limits: PageLimits) -> Markup {
-    let cell = |key| limits.cell_text(row, key);
+    let cell = |key| limits.cell_text(row, key, ColumnType::Text);
+    let total_time = limits.cell_text(row, "time", ColumnType::Duration);
     html! {
         .breakdown {
             p {
                 b { (cell("client")) } " at " (cell("broker")) " "
-                span.faint { "(" (cell("role")) ", " (cell("time")) ", requests: " (cell("requests")) ")" }
+                span.faint { "(" (cell("role")) ", " (total_time) ", requests: " (cell("requests")) ")" }
             }
             .bar {
                 @for phase in &PHASES { (bar_segment(phase, percent(row, phase.name))) }

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use crate::bytes::text::truncate_utf8;
 use crate::report::entry::MAX_ENTRIES_SHOWN;
-use crate::report::rows::Cells;
+use crate::report::rows::{Cells, ColumnType};
 use crate::report::text::lines::{pluralize, sanitize};
 use crate::report::timeline::MAX_LANES;
 
@@ -49,15 +49,15 @@ impl PageLimits {
         let length = truncate_utf8(text.as_bytes(), self.text_bytes).len();
         let mut shown = sanitize(&text[..length]);
         if length < text.len() {
-            shown.push_str("... (cut; JSON has all)");
+            shown.push_str("... (truncated; see the JSON)");
         }
         shown
     }
 
     /// The [truncated](PageLimits::truncate) text of a cell. Empty if the row has no such key.
-    pub(super) fn cell_text(self, row: &Cells, key: &str) -> String {
+    pub(super) fn cell_text(self, row: &Cells, key: &str, column_type: ColumnType) -> String {
         match row.get(key) {
-            Some(cell) => self.truncate(&cell.to_string()),
+            Some(cell) => self.truncate(&column_type.format(cell)),
             None => String::new(),
         }
     }

@@ -36,7 +36,7 @@ struct HtmlColumn {
     name: &'static str,
     /// The key of the column's cells.
     key: String,
-    is_numeric: bool,
+    column_type: ColumnType,
 }
 
 fn table(layout: &TableSection, rows: &[Cells], limits: PageLimits) -> Markup {
@@ -53,13 +53,13 @@ fn table(layout: &TableSection, rows: &[Cells], limits: PageLimits) -> Markup {
             h2 { (layout.title) }
             .table {
                 table {
-                    thead { tr { @for column in &columns { th.number[column.is_numeric] { (column.name) } } } }
+                    thead { tr { @for column in &columns { th.number[column.column_type != ColumnType::Text] { (column.name) } } } }
                     tbody {
                         @for row in &shown {
                             tr {
                                 @for column in &columns {
-                                    @let text = limits.cell_text(row, &column.key);
-                                    td.number[column.is_numeric].long[text.len() > MAX_UNWRAPPED_BYTES] { (text) }
+                                    @let text = limits.cell_text(row, &column.key, column.column_type);
+                                    td.number[column.column_type != ColumnType::Text].long[text.len() > MAX_UNWRAPPED_BYTES] { (text) }
                                 }
                             }
                         }
@@ -83,7 +83,7 @@ fn visible_columns(layout: &TableSection, rows: &[&Cells]) -> Vec<HtmlColumn> {
         columns.push(HtmlColumn {
             name,
             key: key.clone(),
-            is_numeric: column_type != ColumnType::Text,
+            column_type,
         });
     }
     columns.sort_by_key(|column| column.name == PROBLEM_COLUMN);

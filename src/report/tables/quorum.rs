@@ -202,9 +202,9 @@ impl Row for LeaderRow {
     const TITLE: &'static str = "Leaders by epoch";
     const COLUMNS: &'static [Column<LeaderRow>] = &[
         number("Node", |row, _| Some(row.node)),
-        text("State", |_, _, out| out.text.push_str(QuorumRole::Leader.name())),
-        text("Problem", |row, analysis, out| {
-            out.text.push_str("First seen at ");
+        text("State", |row, analysis, out| {
+            out.text.push_str(QuorumRole::Leader.name());
+            out.text.push_str(", first seen at ");
             write_time_and_frame(row.at, analysis, out);
         }),
         number("Epoch", |row, _| Some(row.epoch)),

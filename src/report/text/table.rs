@@ -87,7 +87,11 @@ struct TextColumn {
 fn columns(layout: &TableSection, rows: &[Cells]) -> Vec<TextColumn> {
     let mut columns = Vec::new();
     for (&(name, column_type), key) in layout.columns.iter().zip(layout.keys().iter()) {
-        let cell_text = |row: &Cells| row.get(key).map(|cell| sanitize(&cell.to_string())).unwrap_or_default();
+        let cell_text = |row: &Cells| {
+            row.get(key)
+                .map(|cell| sanitize(&column_type.format(cell)))
+                .unwrap_or_default()
+        };
         let cells: Vec<String> = rows.iter().map(cell_text).collect();
         let widest_cell = cells.iter().map(|cell| width_of(cell)).max().unwrap_or(0);
         columns.push(TextColumn {
