@@ -4,20 +4,20 @@ use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, Partition
 use kafka_protocol::messages::{FetchResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
-/// The topic that is the metadata log.
+/// The topic of the KRaft metadata log.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
 
-/// A batch of records with these values, from this offset on.
+/// An uncompressed batch of already encoded records.
 pub fn batch(base_offset: i64, attributes: i16, records: &[Vec<u8>]) -> Vec<u8> {
     batch_with_payload(base_offset, attributes, records.len() as i32, &records.concat())
 }
 
-/// A batch whose payload, compressed or not, is given. It was written long before any conversation.
+/// A batch with the given payload, which may be compressed. Its timestamp is long before the start of any scenario.
 pub fn batch_with_payload(base_offset: i64, attributes: i16, count: i32, payload: &[u8]) -> Vec<u8> {
     batch_at_time(1_600_000_000_000, base_offset, attributes, count, payload)
 }
 
-/// A batch that was written at this time, in milliseconds since the epoch.
+/// A batch with the given timestamp, in milliseconds since the epoch.
 pub fn batch_at_time(time_ms: i64, base_offset: i64, attributes: i16, count: i32, payload: &[u8]) -> Vec<u8> {
     let after_crc = [
         &attributes.to_be_bytes()[..],
@@ -74,15 +74,15 @@ pub fn keyed_record(key: &[u8], value: &[u8]) -> Vec<u8> {
     [&varint(body.len() as i32)[..], &body].concat()
 }
 
-/// A signed varint.
+/// A signed (zigzag) varint.
 pub fn varint(value: i32) -> Vec<u8> {
-    let mut folded = (value << 1 ^ value >> 31) as u32;
+    let mut zigzag = (value << 1 ^ value >> 31) as u32;
     let mut out = Vec::new();
-    while folded > 0x7f {
-        out.push(folded as u8 | 0x80);
-        folded >>= 7;
+    while zigzag > 0x7f {
+        out.push(zigzag as u8 | 0x80);
+        zigzag >>= 7;
     }
-    out.push(folded as u8);
+    out.push(zigzag as u8);
     out
 }
 
@@ -134,7 +134,7 @@ pub fn register(broker: i32, incarnation: [u8; 16], epoch: i64) -> Vec<u8> {
     )
 }
 
-/// The same with a listener on port 9092 of this host.
+/// RegisterBrokerRecord v0 with one listener, on port 9092 of `host`.
 pub fn register_at(host: &str, broker: i32, incarnation: [u8; 16], epoch: i64) -> Vec<u8> {
     let listener = [
         &[1, host.len() as u8 + 1][..],
@@ -157,7 +157,7 @@ pub fn register_at(host: &str, broker: i32, incarnation: [u8; 16], epoch: i64) -
     )
 }
 
-/// A Fetch response that brings these bytes of a topic's partition 0.
+/// A Fetch response that returns `records` for partition 0 of `topic`.
 pub fn fetch_response(topic: &'static str, records: Vec<u8>) -> FetchResponse {
     let partition = PartitionData::default().with_records(Some(records.into()));
     let topic = FetchableTopicResponse::default()
@@ -181,11 +181,15 @@ pub fn control_batch(base_offset: i64, kind: i16, value: &[u8]) -> Vec<u8> {
     batch(base_offset, 1 << 5, &[[&varint(body.len() as i32)[..], &body].concat()])
 }
 
-/// A batch with a LeaderChangeMessage v0: who leads epoch 7, by the votes of whom.
+/// A control batch with a LeaderChangeMessage v0 for epoch 7. `granting` are the voters that voted for `leader`.
 pub fn leader_change_batch(base_offset: i64, leader: i32, voters: &[i32], granting: &[i32]) -> Vec<u8> {
     let list = |nodes: &[i32]| {
-        let each = nodes.iter().flat_map(|node| [&node.to_be_bytes()[..], &[0]].concat());
-        [nodes.len() as u8 + 1].into_iter().chain(each).collect::<Vec<u8>>()
+        let mut array = vec![nodes.len() as u8 + 1];
+        for node in nodes {
+            array.extend(node.to_be_bytes());
+            array.push(0); // No tagged fields.
+        }
+        array
     };
     let value = [&[0, 0][..], &leader.to_be_bytes(), &list(voters), &list(granting), &[0]].concat();
     control_batch(base_offset, 2, &value)

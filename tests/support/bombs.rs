@@ -4,24 +4,24 @@ use std::io::Write;
 
 use kraft::internals::decode::compression::Codec;
 
-/// A codec, and how its blocks stand in a payload.
+/// A codec together with the framing of its blocks in a payload.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Framing {
-    /// One member.
+    /// One gzip member.
     Gzip,
-    /// One block.
+    /// One snappy block without framing.
     SnappyRaw,
-    /// Java's framing of blocks.
+    /// Snappy blocks in the framing of snappy-java.
     SnappyJava,
-    /// A frame.
+    /// An LZ4 frame.
     Lz4,
-    /// A frame with the header checksum of old clients.
+    /// An LZ4 frame with the incorrect header checksum of old clients.
     OldLz4,
-    /// One frame, behind another one that holds nothing and may be of any length.
+    /// One zstd frame, optionally after a skippable frame of any length.
     Zstd,
 }
 
-/// All of them.
+/// All framings.
 pub const FRAMINGS: [Framing; 6] = [
     Framing::Gzip,
     Framing::SnappyRaw,
@@ -31,17 +31,17 @@ pub const FRAMINGS: [Framing; 6] = [
     Framing::Zstd,
 ];
 
-/// Bytes of a block, where the form has blocks.
+/// The uncompressed size of a block in bytes, for the framings that have blocks.
 pub const BLOCK_SIZE: usize = 64 << 10;
-/// The largest block of zstd.
+/// The maximum size of a zstd block.
 const ZSTD_BLOCK: usize = 128 << 10;
-/// Magic, no checksum, a window of 8 MiB.
+/// A zstd frame header: magic, no checksum, a window of 8 MiB.
 pub const ZSTD_HEADER: [u8; 6] = [0x28, 0xb5, 0x2f, 0xfd, 0, 0x68];
-/// What Java's framing of snappy begins with.
+/// The header of the snappy-java framing.
 pub const JAVA_HEADER: [u8; 16] = *b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
 
 impl Framing {
-    /// The codec.
+    /// The codec that this framing belongs to.
     pub fn codec(self) -> Codec {
         match self {
             Framing::Gzip => Codec::Gzip,
@@ -51,14 +51,15 @@ impl Framing {
         }
     }
 
-    /// Its number in the attributes of a batch.
+    /// The id of the codec in the attributes of a batch.
     pub fn codec_id(self) -> u8 {
         (1..=4)
             .find(|number| Codec::from_attributes(u16::from(*number)) == Some(self.codec()))
-            .expect("a codec has a number")
+            .expect("codec ids are 1 to 4")
     }
 
-    /// So many zeros, in bytes that are not so few that it is suspicious: no less than one of 255.
+    /// Compresses `count` zeros with a ratio of at most 255:1, so that the result does not look like a compression
+    /// bomb.
     pub fn zeros(self, count: usize) -> Vec<u8> {
         match self {
             Framing::Gzip => gzip(&vec![0; count], flate2::Compression::none()),
@@ -67,15 +68,18 @@ impl Framing {
         }
     }
 
-    /// These bytes.
+    /// Compresses `plain`.
     pub fn compress(self, plain: &[u8]) -> Vec<u8> {
         match self {
             Framing::Gzip => gzip(plain, flate2::Compression::default()),
             Framing::SnappyRaw => snappy(plain),
             Framing::SnappyJava => {
-                let blocks = plain.chunks(BLOCK_SIZE).map(snappy);
-                let framed = blocks.map(|block| [&(block.len() as u32).to_be_bytes()[..], &block].concat());
-                [JAVA_HEADER.to_vec(), framed.collect::<Vec<_>>().concat()].concat()
+                let mut framed = JAVA_HEADER.to_vec();
+                for block in plain.chunks(BLOCK_SIZE).map(snappy) {
+                    framed.extend((block.len() as u32).to_be_bytes());
+                    framed.extend(block);
+                }
+                framed
             }
             Framing::Lz4 => lz4(plain, 4),
             Framing::OldLz4 => lz4(plain, 0),
@@ -84,20 +88,20 @@ impl Framing {
     }
 }
 
-/// One member.
+/// Compresses `plain` into one gzip member.
 pub fn gzip(plain: &[u8], level: flate2::Compression) -> Vec<u8> {
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), level);
-    encoder.write_all(plain).expect("a vector takes all");
-    encoder.finish().expect("a vector takes all")
+    encoder.write_all(plain).expect("writing to a Vec should not fail");
+    encoder.finish().expect("writing to a Vec should not fail")
 }
 
 fn snappy(plain: &[u8]) -> Vec<u8> {
     snap::raw::Encoder::new()
         .compress_vec(plain)
-        .expect("it is short enough")
+        .expect("the input should fit into a snappy block")
 }
 
-/// A frame of blocks that do not know each other, whose header's checksum covers its bytes from here on.
+/// An LZ4 frame of independent blocks. The header checksum covers the header from offset `covered_from` on.
 fn lz4(plain: &[u8], covered_from: usize) -> Vec<u8> {
     let mut frame = vec![4, 0x22, 0x4d, 0x18, 0x60, 0x40];
     frame.push((twox_hash::XxHash32::oneshot(0, &frame[covered_from..]) >> 8) as u8);
@@ -110,7 +114,7 @@ fn lz4(plain: &[u8], covered_from: usize) -> Vec<u8> {
     frame
 }
 
-/// So many zeros in a frame, four bytes for a block of them.
+/// A zstd frame that decompresses to `zeros` zeros. Each run-length block takes four bytes.
 pub fn zstd_zeros(zeros: usize) -> Vec<u8> {
     let mut frame = ZSTD_HEADER.to_vec();
     let full = zeros / ZSTD_BLOCK;
@@ -124,7 +128,7 @@ pub fn zstd_zeros(zeros: usize) -> Vec<u8> {
     frame
 }
 
-/// A frame of zstd that is skipped, with so many bytes in it.
+/// A zstd skippable frame with `len` bytes of content.
 pub fn zstd_skippable_frame(len: usize) -> Vec<u8> {
     [
         &0x184d_2a50_u32.to_le_bytes()[..],

@@ -8,57 +8,53 @@ use pcap_file::pcapng::blocks::SECTION_HEADER_BLOCK;
 use pcap_file::pcapng::{Block, PcapNgParser};
 use pcap_file::{DataLink, Endianness};
 
-/// Bytes before the first packet of a pcap file.
+/// The length of the pcap file header in bytes.
 const PCAP_HEADER: usize = 24;
 
 /// One of the two ends of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// Who opens it.
+    /// The end that opens the connection.
     Client = 0,
-    /// Who listens.
+    /// The end that listens.
     Server = 1,
 }
 
-/// What a segment does to its connection.
+/// The TCP flag of a segment, other than ACK.
 #[derive(Clone, Copy, PartialEq)]
 enum Flag {
-    /// Nothing.
     None,
-    /// It asks for it, or accepts it.
     Syn,
-    /// It ends it.
     Fin,
-    /// It refuses it, or breaks it off.
     Rst,
 }
 
-/// A capture in the making.
+/// Builds a pcap file in memory. Consecutive frames are 1 ms apart.
 pub struct CaptureWriter {
     file: PcapWriter<Vec<u8>>,
     frames: u32,
     time: Duration,
-    /// Whether its first bytes were taken.
+    /// Whether [`CaptureWriter::take`] has already returned the file header.
     is_header_taken: bool,
 }
 
-/// One connection of it.
+/// A TCP connection in a [`CaptureWriter`].
 pub struct Connection {
-    /// By end.
+    /// The ports, indexed by [`End`].
     ports: [u16; 2],
-    /// By end, the sequence number of the byte that it sends next.
+    /// The next sequence number of each end, indexed by [`End`].
     next_seq: [u32; 2],
 }
 
 impl CaptureWriter {
-    /// A capture without packets, of the same kind as the bundled ones.
+    /// An empty capture in the same format as the bundled ones.
     pub fn new() -> CaptureWriter {
         let header = PcapHeader {
             snaplen: 1 << 18,
             endianness: Endianness::Little,
             ..PcapHeader::default()
         };
-        let file = PcapWriter::with_header(Vec::new(), header).expect("a vector takes all");
+        let file = PcapWriter::with_header(Vec::new(), header).expect("writing to a Vec should not fail");
         CaptureWriter {
             file,
             frames: 0,
@@ -67,7 +63,7 @@ impl CaptureWriter {
         }
     }
 
-    /// A connection from its first packet on.
+    /// Opens a connection with a three-way handshake.
     pub fn open(&mut self, client: u16, server: u16) -> Connection {
         let mut connection = Connection::midstream(client, server);
         connection.next_seq = [0, 0];
@@ -78,14 +74,15 @@ impl CaptureWriter {
         connection
     }
 
-    /// A segment that one end sends; gives the number of its frame.
+    /// Sends a segment and returns its frame number.
     pub fn send(&mut self, connection: &mut Connection, from: End, bytes: &[u8]) -> u32 {
         let sequence = connection.next_seq[from as usize];
         connection.lose(from, bytes.len());
         self.write_packet(connection, from, sequence, bytes, Flag::None)
     }
 
-    /// Sends once more what was sent before, from `back` bytes before its end on, and perhaps new bytes behind it.
+    /// Sends a segment that starts `back` bytes before the next sequence number, and returns its frame number. The
+    /// segment may also contain new bytes.
     pub fn retransmit(&mut self, connection: &mut Connection, from: End, back: u32, bytes: &[u8]) -> u32 {
         let next = &mut connection.next_seq[from as usize];
         let sequence = next.wrapping_sub(back);
@@ -93,17 +90,17 @@ impl CaptureWriter {
         self.write_packet(connection, from, sequence, bytes, Flag::None)
     }
 
-    /// One end ends a connection; gives the number of the frame.
+    /// Sends a FIN and returns its frame number.
     pub fn close(&mut self, connection: &Connection, from: End) -> u32 {
         self.write_packet(connection, from, connection.next_seq[from as usize], &[], Flag::Fin)
     }
 
-    /// One end breaks a connection off.
+    /// Sends an RST.
     pub fn reset(&mut self, connection: &Connection, from: End) {
         self.write_packet(connection, from, connection.next_seq[from as usize], &[], Flag::Rst);
     }
 
-    /// Somebody tries to connect, and the server refuses it.
+    /// Writes a refused connection attempt: a SYN, followed by an RST from the server.
     pub fn refuse(&mut self, client: u16, server: u16) {
         let mut connection = Connection {
             ports: [client, server],
@@ -114,30 +111,30 @@ impl CaptureWriter {
         self.write_packet(&connection, End::Server, 0, &[], Flag::Rst);
     }
 
-    /// Nothing happens for so long.
+    /// Advances the clock.
     pub fn pause(&mut self, time: Duration) {
         self.time += time;
     }
 
-    /// The bytes that were written since the last call. Only the first ones have a header.
+    /// Returns the bytes written since the last call. Only the result of the first call includes the file header.
     pub fn take(&mut self) -> Vec<u8> {
         let bytes = std::mem::replace(&mut self.file, CaptureWriter::new().file).into_writer();
-        bytes[if std::mem::replace(&mut self.is_header_taken, true) {
-            PCAP_HEADER
-        } else {
-            0
-        }..]
-            .to_vec()
+        if self.is_header_taken {
+            return bytes[PCAP_HEADER..].to_vec();
+        }
+        self.is_header_taken = true;
+        bytes
     }
 
-    /// The file.
+    /// Returns the pcap file.
     pub fn finish(self) -> Vec<u8> {
         self.file.into_writer()
     }
 
     fn write_packet(&mut self, connection: &Connection, from: End, sequence: u32, payload: &[u8], flag: Flag) -> u32 {
         let address = |end: usize| [10, 20, 0, 1 + end as u8];
-        let (from, to) = (from as usize, 1 - from as usize);
+        let from = from as usize;
+        let to = 1 - from;
         let builder = PacketBuilder::ethernet2([2, 0, 0, 0, 0, from as u8], [2, 0, 0, 0, 0, to as u8]);
         let builder = builder.ipv4(address(from), address(to), 64);
         let mut builder = builder.tcp(connection.ports[from], connection.ports[to], sequence, 64_000);
@@ -152,14 +149,20 @@ impl CaptureWriter {
             builder = builder.rst();
         }
         if !syn || from == End::Server as usize {
-            builder = builder.ack(connection.next_seq[to].wrapping_add(u32::from(syn)));
+            // A SYN takes one sequence number.
+            let syn_length = if syn { 1 } else { 0 };
+            builder = builder.ack(connection.next_seq[to].wrapping_add(syn_length));
         }
         let mut packet = Vec::new();
-        builder.write(&mut packet, payload).expect("a vector takes all");
+        builder
+            .write(&mut packet, payload)
+            .expect("writing to a Vec should not fail");
         self.frames += 1;
         self.time += Duration::from_millis(1);
         let packet = PcapPacket::new_owned(self.time, packet.len() as u32, packet);
-        self.file.write_packet(&packet).expect("a vector takes all");
+        self.file
+            .write_packet(&packet)
+            .expect("writing to a Vec should not fail");
         self.frames
     }
 }
@@ -173,14 +176,14 @@ impl Connection {
         }
     }
 
-    /// Bytes that were sent, but not captured.
+    /// Skips `count` bytes that were sent but not captured.
     pub fn lose(&mut self, from: End, count: usize) {
         let next = &mut self.next_seq[from as usize];
         *next = next.wrapping_add(count as u32);
     }
 }
 
-/// Several pcap files of the same kind as one, one after the other.
+/// Concatenates pcap files that have the same file header.
 pub fn concat_captures(captures: &[Vec<u8>]) -> Vec<u8> {
     let mut joined = Vec::new();
     for capture in captures {
@@ -191,35 +194,33 @@ pub fn concat_captures(captures: &[Vec<u8>]) -> Vec<u8> {
         assert_eq!(
             joined[..PCAP_HEADER],
             *header,
-            "captures of different kinds cannot be one"
+            "the captures have different file headers"
         );
         joined.extend(packets);
     }
     joined
 }
 
-/// A copy of a capture, pcap or pcapng, in which every TCP port is what `renamed` makes of it. All else stays, secrets and
-/// comments too, and the checksums: nobody looks at them.
-pub fn with_ports_mapped(capture: &[u8], renamed: impl Fn(u16) -> u16) -> Vec<u8> {
+/// Copies a pcap or pcapng capture and applies `map_port` to every TCP port. Everything else is unchanged, including
+/// secrets, comments and the checksums, which are never verified.
+pub fn with_ports_mapped(capture: &[u8], map_port: impl Fn(u16) -> u16) -> Vec<u8> {
     let mut copy = capture.to_vec();
     for (link, packet) in packets(capture) {
         let Some(tcp) = tcp(link, packet) else { continue };
         let at = tcp.slice().as_ptr().addr() - capture.as_ptr().addr();
-        copy[at..at + 2].copy_from_slice(&renamed(tcp.source_port()).to_be_bytes());
-        copy[at + 2..at + 4].copy_from_slice(&renamed(tcp.destination_port()).to_be_bytes());
+        copy[at..at + 2].copy_from_slice(&map_port(tcp.source_port()).to_be_bytes());
+        copy[at + 2..at + 4].copy_from_slice(&map_port(tcp.destination_port()).to_be_bytes());
     }
     copy
 }
 
-/// A capture in which a broker has another port: in the headers of TCP, and in the messages that advertise it.
+/// Copies a capture and moves a broker to another port, both in the TCP headers and in the messages that advertise it.
 pub fn with_broker_on_port(capture: &[u8], old: u16, new: u16) -> Vec<u8> {
     let mut copy = with_ports_mapped(capture, |port| if port == old { new } else { port });
     let [old, new] = [old, new].map(|port| i32::from(port).to_be_bytes());
-    for payload in packets(capture)
-        .into_iter()
-        .filter_map(|(link, packet)| Some(tcp(link, packet)?.payload()))
-    {
-        for advertised in payload.windows(4).filter(|bytes| *bytes == old) {
+    for (link, packet) in packets(capture) {
+        let Some(tcp) = tcp(link, packet) else { continue };
+        for advertised in tcp.payload().windows(4).filter(|bytes| *bytes == old) {
             let at = advertised.as_ptr().addr() - capture.as_ptr().addr();
             copy[at..at + 4].copy_from_slice(&new);
         }
@@ -237,7 +238,7 @@ pub fn syn_destination_ports(capture: &[u8]) -> impl Iterator<Item = u16> {
         .map(|tcp| tcp.destination_port())
 }
 
-/// The packets of a capture, as parts of it.
+/// The packets of a capture, as slices of `capture`.
 fn packets(capture: &[u8]) -> Vec<(DataLink, &[u8])> {
     if capture.starts_with(&SECTION_HEADER_BLOCK.to_be_bytes()) {
         pcapng_packets(capture)
@@ -247,29 +248,28 @@ fn packets(capture: &[u8]) -> Vec<(DataLink, &[u8])> {
 }
 
 fn pcap_packets(capture: &[u8]) -> Vec<(DataLink, &[u8])> {
-    let (mut rest, parser) = PcapParser::new(capture).expect("a pcap file");
+    let (mut rest, parser) = PcapParser::new(capture).expect("the capture should be a pcap file");
     let mut packets = Vec::new();
     while !rest.is_empty() {
-        let (after, packet) = parser.next_raw_packet(rest).expect("a sound file");
-        packets.push((
-            parser.header().datalink,
-            &rest[rest.len() - after.len() - packet.data.len()..][..packet.data.len()],
-        ));
+        let (after, packet) = parser.next_raw_packet(rest).expect("the pcap file should be valid");
+        let end = rest.len() - after.len();
+        let start = end - packet.data.len();
+        packets.push((parser.header().datalink, &rest[start..end]));
         rest = after;
     }
     packets
 }
 
 fn pcapng_packets(capture: &[u8]) -> Vec<(DataLink, &[u8])> {
-    /// Bytes from the beginning of an Enhanced Packet Block to the packet.
-    const BEFORE: usize = 28;
-    let (mut rest, mut parser) = PcapNgParser::new(capture).expect("a pcapng file");
+    /// The offset of the packet data in an Enhanced Packet Block.
+    const DATA_OFFSET: usize = 28;
+    let (mut rest, mut parser) = PcapNgParser::new(capture).expect("the capture should be a pcapng file");
     let mut packets = Vec::new();
     while !rest.is_empty() {
-        let (after, block) = parser.next_block(rest).expect("a sound file");
+        let (after, block) = parser.next_block(rest).expect("the pcapng file should be valid");
         if let Block::EnhancedPacket(packet) = block {
             let link = parser.interfaces()[packet.interface_id as usize].linktype;
-            packets.push((link, &rest[BEFORE..BEFORE + packet.data.len()]));
+            packets.push((link, &rest[DATA_OFFSET..DATA_OFFSET + packet.data.len()]));
         }
         rest = after;
     }
@@ -284,7 +284,7 @@ fn tcp(link: DataLink, packet: &[u8]) -> Option<TcpSlice<'_>> {
             let protocol = u16::from_be_bytes(*packet.first_chunk()?);
             LaxSlicedPacket::from_ether_type(EtherType(protocol), packet.get(20..)?)
         }
-        other => panic!("no capture here has packets of {other:?}"),
+        other => panic!("unsupported link type {other:?}"),
     };
     match layers.transport {
         Some(TransportSlice::Tcp(tcp)) => Some(tcp),

@@ -15,22 +15,22 @@ use kraft::{ReadStep, Reader};
 /// A PDU that owns its bytes.
 #[derive(Clone, Debug)]
 pub struct CapturedPdu {
-    /// The frame that completes it.
+    /// The frame that completes the PDU.
     pub frame: u32,
-    /// The time of that frame.
+    /// The time of `frame`.
     pub time: Timestamp,
     pub connection: ConnectionId,
     pub source: SocketAddr,
     pub destination: SocketAddr,
     /// The side that is known to be the server.
     pub server: Option<Side>,
-    /// Its bytes from the size prefix on, up to the first one that was not captured.
+    /// The bytes from the size prefix up to the first byte that was not captured.
     pub bytes: Vec<u8>,
-    /// Its length on the wire, with the size prefix.
+    /// The length on the wire in bytes, including the size prefix.
     pub length: u32,
 }
 
-/// The PDUs of the first pass, with their ids. Bytes that belong to no PDU are left out.
+/// Collects the PDUs of the first pass with their ids. Stray bytes that belong to no PDU are left out.
 struct Collector(Vec<(CapturedPdu, Option<PduId>)>);
 
 impl PduObserver for Collector {
@@ -38,34 +38,26 @@ impl PduObserver for Collector {
     const NEEDS_HISTORY: bool = true;
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, _: &Tape, analysis: &Analysis) {
-        let Pdu {
-            captured,
-            length,
-            frame: FrameRef { frame, time },
-            connection,
-            sender,
-            ..
-        } = *pdu;
-        let known = analysis.state.connection(connection);
-        let [source, destination] =
-            [sender, sender.other()].map(|side| address(known.endpoints[side as usize], analysis));
-        let server = pdu.server.or(known.client.map(Side::other));
-        let bytes = captured.to_vec();
-        let read = CapturedPdu {
-            frame,
-            time,
-            connection,
-            source,
-            destination,
-            server,
-            bytes,
-            length,
+        if pdu.is_stray {
+            return;
+        }
+        let connection = analysis.state.connection(pdu.connection);
+        let address_of = |side: Side| address(connection.endpoints[side as usize], analysis);
+        let captured = CapturedPdu {
+            frame: pdu.frame.frame,
+            time: pdu.frame.time,
+            connection: pdu.connection,
+            source: address_of(pdu.sender),
+            destination: address_of(pdu.sender.other()),
+            server: pdu.server.or(connection.client.map(Side::other)),
+            bytes: pdu.captured.to_vec(),
+            length: pdu.length,
         };
-        self.0.extend((!pdu.is_stray).then_some((read, summary.id)));
+        self.0.push((captured, summary.id));
     }
 }
 
-/// Reads captures. Returns their PDUs with the ids for a later look, and the analysis at the end.
+/// Runs the first pass. Returns the PDUs with their ids for later passes, and the final analysis.
 pub fn first_pass(captures: Reader) -> (Vec<(CapturedPdu, Option<PduId>)>, Analysis) {
     let mut run = captures
         .observe(Collector(Vec::new()))
@@ -74,30 +66,31 @@ pub fn first_pass(captures: Reader) -> (Vec<(CapturedPdu, Option<PduId>)>, Analy
     (run.processor.sink.observer.0, run.processor.sink.analysis)
 }
 
-/// Only the PDUs.
+/// The PDUs of [`first_pass`] without their ids.
 pub fn captured_pdus(captures: Reader) -> Vec<CapturedPdu> {
-    first_pass(captures).0.into_iter().map(|(read, _)| read).collect()
+    first_pass(captures).0.into_iter().map(|(pdu, _)| pdu).collect()
 }
 
-/// A PDU as `dissect` takes it.
-pub fn as_pdu(read: &CapturedPdu) -> Pdu<'_> {
+/// Borrows a captured PDU in the form that `Analysis::dissect` takes.
+pub fn as_pdu(pdu: &CapturedPdu) -> Pdu<'_> {
     Pdu {
-        captured: &read.bytes,
-        length: read.length,
+        captured: &pdu.bytes,
+        length: pdu.length,
         frame: FrameRef {
-            frame: read.frame,
-            time: read.time,
+            frame: pdu.frame,
+            time: pdu.time,
         },
-        connection: read.connection,
-        sender: side_of(read.source, read.destination),
-        server: read.server,
+        connection: pdu.connection,
+        sender: side_of(pdu.source, pdu.destination),
+        server: pdu.server,
         is_stray: false,
         wanted_records: || RecordsWanted::All,
     }
 }
 
-/// Side A is the end with the lower port, or with the lower address if both have the same.
-pub fn side_of(of: SocketAddr, other: SocketAddr) -> Side {
+/// The side of `endpoint` in its connection with `other`. Side A has the lower port or, if the ports are equal, the
+/// lower address.
+pub fn side_of(endpoint: SocketAddr, other: SocketAddr) -> Side {
     let rank = |end: SocketAddr| (end.port(), end.ip());
-    if rank(of) < rank(other) { Side::A } else { Side::B }
+    if rank(endpoint) < rank(other) { Side::A } else { Side::B }
 }

@@ -17,7 +17,7 @@ use kraft::internals::net::recognize::Side;
 use super::batches::fetch_response;
 use super::scenario::{ConnectionHandle, HOST_1, Scenario};
 
-/// The topic.
+/// The name of the topic that the consumer reads.
 pub fn orders() -> TopicName {
     TopicName("orders".into())
 }
@@ -26,14 +26,14 @@ fn billing() -> GroupId {
     GroupId("billing".into())
 }
 
-/// What consumers tell each other, in version 0.
+/// Encodes a message of the consumer protocol in version 0, with its version prefix.
 fn versioned(message: &impl Encodable) -> bytes::Bytes {
     let mut bytes = vec![0, 0];
     message.encode(&mut bytes, 0).expect("version 0 exists");
     bytes.into()
 }
 
-/// A member commits an offset, and gets this error.
+/// An OffsetCommit request of `member`, and a response with the error code `error`.
 pub fn offset_commit(member: &'static str, offset: i64, error: i16) -> (OffsetCommitRequest, OffsetCommitResponse) {
     let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset);
     let topic = OffsetCommitRequestTopic::default()
@@ -43,35 +43,35 @@ pub fn offset_commit(member: &'static str, offset: i64, error: i16) -> (OffsetCo
         .with_group_id(billing())
         .with_member_id(member.into());
     let partition = OffsetCommitResponsePartition::default().with_error_code(error);
-    let answer = OffsetCommitResponseTopic::default()
+    let response_topic = OffsetCommitResponseTopic::default()
         .with_name(orders())
         .with_partitions(vec![partition]);
     (
         request.with_topics(vec![topic]),
-        OffsetCommitResponse::default().with_topics(vec![answer]),
+        OffsetCommitResponse::default().with_topics(vec![response_topic]),
     )
 }
 
 /// The consumer `worker`, with one connection.
 pub struct Consumer<'t> {
-    /// The conversation.
+    /// The scenario that the consumer's messages are added to.
     pub scenario: &'t mut Scenario,
     connection: ConnectionHandle,
     generation: i32,
-    /// Whether it has `isolation.level=read_committed`.
+    /// Whether the consumer has `isolation.level=read_committed`.
     pub is_read_committed: bool,
-    /// The last stable offset that it is told, if a transaction is open.
+    /// The last stable offset in Fetch responses, if a transaction is open.
     pub last_stable_offset: Option<i64>,
 }
 
 impl<'t> Consumer<'t> {
-    /// It joins as the only member, and gets so many partitions of the topic.
+    /// Connects and joins the group as its only member. The consumer is assigned `partitions` partitions of the topic.
     pub fn join(scenario: &'t mut Scenario, partitions: i32) -> Consumer<'t> {
         scenario.client_id = "worker";
-        let line = scenario.connect(HOST_1);
+        let connection = scenario.connect(HOST_1);
         let mut consumer = Consumer {
-            scenario: scenario,
-            connection: line,
+            scenario,
+            connection,
             generation: 0,
             is_read_committed: false,
             last_stable_offset: None,
@@ -92,7 +92,7 @@ impl<'t> Consumer<'t> {
         self
     }
 
-    /// It asks to join.
+    /// Sends a JoinGroup request without a response.
     pub fn send_join_request(&mut self) -> &mut Self {
         let subscription = versioned(&ConsumerProtocolSubscription::default().with_topics(vec![orders().0]));
         let protocol = JoinGroupRequestProtocol::default()
@@ -109,7 +109,7 @@ impl<'t> Consumer<'t> {
         self
     }
 
-    /// It goes through a rebalance.
+    /// Completes a rebalance (JoinGroup and SyncGroup) that assigns `partitions` partitions.
     pub fn rejoin(&mut self, partitions: i32) -> &mut Self {
         self.generation += 1;
         self.send_join_request();
@@ -123,7 +123,7 @@ impl<'t> Consumer<'t> {
             .with_topic(orders())
             .with_partitions((0..partitions).collect());
         let bytes = versioned(&ConsumerProtocolAssignment::default().with_assigned_partitions(vec![topic]));
-        let own = SyncGroupRequestAssignment::default()
+        let assignment = SyncGroupRequestAssignment::default()
             .with_member_id("a".into())
             .with_assignment(bytes.clone());
         let request = SyncGroupRequest::default()
@@ -131,12 +131,12 @@ impl<'t> Consumer<'t> {
             .with_member_id("a".into());
         self.exchange(
             3,
-            &request.with_assignments(vec![own]),
+            &request.with_assignments(vec![assignment]),
             &SyncGroupResponse::default().with_assignment(bytes),
         )
     }
 
-    /// It learns that the cluster has so many brokers.
+    /// Requests metadata. The response lists `brokers` brokers.
     pub fn discover_brokers(&mut self, brokers: i32) -> &mut Self {
         let broker = |id| {
             MetadataResponseBroker::default()
@@ -151,7 +151,7 @@ impl<'t> Consumer<'t> {
         )
     }
 
-    /// It asks for the offset of its group.
+    /// Requests the committed offset of the group with OffsetFetch.
     pub fn fetch_committed_offset(&mut self, committed: Option<i64>) -> &mut Self {
         let partition = OffsetFetchResponsePartition::default().with_committed_offset(committed.unwrap_or(-1));
         let topic = OffsetFetchResponseTopic::default()
@@ -164,7 +164,7 @@ impl<'t> Consumer<'t> {
         )
     }
 
-    /// It asks for the end of the partition.
+    /// Requests the latest offset of the partition with ListOffsets.
     pub fn seek_to_end(&mut self) -> &mut Self {
         let partition = ListOffsetsPartition::default().with_timestamp(-1);
         let topic = ListOffsetsTopic::default()
@@ -177,12 +177,12 @@ impl<'t> Consumer<'t> {
         )
     }
 
-    /// It fetches at an offset, and gets these batches of a partition with this high watermark.
+    /// Fetches at `offset`. The response has `batches` and the high watermark `end`.
     pub fn fetch(&mut self, offset: i64, batches: Vec<u8>, end: i64) -> &mut Self {
         self.fetch_with_log_start(0, offset, batches, end)
     }
 
-    /// The same in a partition that has this first offset.
+    /// Like [`Self::fetch`], for a partition whose log start offset is `start`.
     pub fn fetch_with_log_start(&mut self, start: i64, offset: i64, batches: Vec<u8>, end: i64) -> &mut Self {
         let topic = FetchTopic::default()
             .with_topic(orders())
@@ -198,29 +198,32 @@ impl<'t> Consumer<'t> {
         self.exchange(12, &request, &response)
     }
 
-    /// It commits an offset.
+    /// Commits an offset successfully.
     pub fn commit(&mut self, offset: i64) -> &mut Self {
         let (request, response) = offset_commit("a", offset, 0);
         self.exchange(8, &request, &response)
     }
 
-    /// A side closes its connection.
+    /// Closes the connection from the given side.
     pub fn close(&mut self, side: Side) -> &mut Self {
         self.scenario.close(self.connection, side);
         self
     }
 
-    /// It sends a heartbeat after some seconds.
+    /// Waits for `seconds`, then sends a heartbeat.
     pub fn heartbeat_after(&mut self, seconds: i64) -> &mut Self {
         self.scenario.pause(seconds * 1000);
-        let beat = HeartbeatRequest::default()
+        let heartbeat = HeartbeatRequest::default()
             .with_group_id(billing())
             .with_member_id("a".into());
-        self.exchange(4, &beat, &HeartbeatResponse::default())
+        self.exchange(4, &heartbeat, &HeartbeatResponse::default())
     }
 
-    /// It does something so many times, each after a pause of some seconds.
-    pub fn repeat(&mut self, times: i64, seconds: i64, does: impl Fn(&mut Self, i64) -> &mut Self) -> &mut Self {
-        (0..times).fold(self, |consumer, time| does(consumer.heartbeat_after(seconds), time))
+    /// Runs `action` with the iteration number `times` times, each time after a pause of `seconds` and a heartbeat.
+    pub fn repeat(&mut self, times: i64, seconds: i64, action: impl Fn(&mut Self, i64) -> &mut Self) -> &mut Self {
+        for iteration in 0..times {
+            action(self.heartbeat_after(seconds), iteration);
+        }
+        self
     }
 }

@@ -1,5 +1,5 @@
-//! Lists the captures. `captures/ok/` contains valid messages of healthy and troubled clusters, `captures/bad/` contains
-//! malformed, unusual or incomplete ones.
+//! Lists the captures. `captures/ok/` contains valid messages of healthy and unhealthy clusters, `captures/bad/`
+//! contains malformed, unusual or incomplete ones.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::{env, fs, thread};
 
-/// Every file of both folders, in order of path.
+/// All files in `captures/ok/` and `captures/bad/`, sorted by path.
 pub fn files() -> Vec<PathBuf> {
     let captures = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
     let mut files: Vec<PathBuf> = ["ok", "bad"]
@@ -19,22 +19,23 @@ pub fn files() -> Vec<PathBuf> {
     files
 }
 
-/// The captures that can be read offline. One whose name says `tls` or `ssl` cannot: it takes Wireshark to decrypt it. Where
-/// only a broker that finds no way in speaks TLS, all else can be read.
+/// The captures that can be read offline. Those with `tls` or `ssl` in their name are excluded, because only Wireshark
+/// can decrypt them. The exception is a capture in which one broker fails to connect with TLS and the rest is
+/// plaintext.
 pub fn captures() -> Vec<PathBuf> {
     all_captures().into_iter().filter(|path| !is_encrypted(path)).collect()
 }
 
-/// All captures, also encrypted ones.
+/// All captures, including encrypted ones.
 pub fn all_captures() -> Vec<PathBuf> {
     files().into_iter().filter(|path| is_capture(path)).collect()
 }
 
-/// Captures on which the plugin was once wrong. They have no golden text.
+/// The captures that once revealed a bug in the plugin. They have no golden text.
 pub fn regression_captures() -> Vec<PathBuf> {
     list_folder(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases"))
         .into_iter()
-        .filter(|it| is_capture(it))
+        .filter(|path| is_capture(path))
         .collect()
 }
 
@@ -48,10 +49,10 @@ pub fn is_capture(path: &Path) -> bool {
 pub fn name(path: &Path) -> &str {
     path.file_name()
         .and_then(|name| name.to_str())
-        .expect("a capture has a plain name")
+        .expect("capture names should be UTF-8")
 }
 
-/// Something that is made once for each capture, by the first test that needs it.
+/// A value that is computed once for each capture, by the first test that needs it.
 pub struct PerCapture<T: 'static>(Mutex<BTreeMap<PathBuf, &'static OnceLock<T>>>);
 
 impl<T> PerCapture<T> {
@@ -59,12 +60,13 @@ impl<T> PerCapture<T> {
         PerCapture(Mutex::new(BTreeMap::new()))
     }
 
-    /// The value of a capture. While it is made, only tests that need the same capture wait.
+    /// Returns the value for `capture`. While `make` runs, it only blocks tests that need the same capture.
     pub fn get_or_init(&self, capture: &Path, make: impl FnOnce() -> T) -> &'static T {
-        let all = || self.0.lock().expect("nothing panics while it is locked");
-        let value = *all()
+        let mut cells = self.0.lock().expect("the lock should not be poisoned");
+        let value = *cells
             .entry(capture.to_owned())
             .or_insert_with(|| Box::leak(Box::default()));
+        drop(cells);
         value.get_or_init(make)
     }
 }
@@ -81,28 +83,29 @@ pub fn sample<T>(inputs: Vec<T>, first: usize) -> Vec<T> {
     inputs.into_iter().skip(first % step).step_by(step).collect()
 }
 
-/// What becomes of each of them, by all processors at once. If one fails, the others are still tested.
+/// Runs `work` on all captures, using all processors, and returns the results in no particular order. If it panics for
+/// one capture, the others are still tested.
 pub fn in_parallel<R: Send>(captures: &[PathBuf], work: impl Fn(&Path) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
-    let take = || {
-        let mut done = Vec::new();
+    let run_worker = || {
+        let mut results = Vec::new();
         while let Some(capture) = captures.get(next.fetch_add(1, Ordering::Relaxed)) {
-            done.push(catch_unwind(AssertUnwindSafe(|| work(capture))).map_err(|_| name(capture)));
+            results.push(catch_unwind(AssertUnwindSafe(|| work(capture))).map_err(|_| name(capture)));
         }
-        done
+        results
     };
-    let done: Vec<Result<R, &str>> = thread::scope(|scope| {
+    let results: Vec<Result<R, &str>> = thread::scope(|scope| {
         let workers: Vec<_> = (0..thread::available_parallelism().map_or(1, Into::into))
-            .map(|_| scope.spawn(take))
+            .map(|_| scope.spawn(run_worker))
             .collect();
         workers
             .into_iter()
-            .flat_map(|worker| worker.join().expect("it catches panics"))
+            .flat_map(|worker| worker.join().expect("workers should catch all panics"))
             .collect()
     });
-    let failed: Vec<_> = done.iter().filter_map(|result| result.as_ref().err()).collect();
+    let failed: Vec<_> = results.iter().filter_map(|result| result.as_ref().err()).collect();
     assert!(failed.is_empty(), "failed, see above: {failed:?}");
-    done.into_iter().flatten().collect()
+    results.into_iter().flatten().collect()
 }
 
 fn is_encrypted(path: &Path) -> bool {
@@ -113,11 +116,11 @@ fn is_encrypted(path: &Path) -> bool {
 fn list_folder(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     entries
-        .map(|entry| entry.expect("a folder can be listed to its end").path())
+        .map(|entry| entry.expect("the folder should be readable").path())
         .collect()
 }
 
-/// The recordings of real clusters that `frames` can take apart.
+/// The recordings of real clusters that `frames` can read: unencrypted pcap files with Ethernet frames.
 pub fn recordings() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
     let is_recorded = |path: &PathBuf| {
@@ -126,9 +129,10 @@ pub fn recordings() -> Vec<PathBuf> {
             .any(|start| name(path).starts_with(start))
     };
     let has_ethernet = |path: &PathBuf| fs::read(path).is_ok_and(|file| file.get(20..24) == Some(&[1, 0, 0, 0]));
-    let all = ["ok", "cases"]
+    let files = ["ok", "cases"]
         .into_iter()
         .flat_map(|name| list_folder(&folder.join(name)));
-    all.filter(|path| is_capture(path) && !is_encrypted(path) && is_recorded(path) && has_ethernet(path))
+    files
+        .filter(|path| is_capture(path) && !is_encrypted(path) && is_recorded(path) && has_ethernet(path))
         .collect()
 }

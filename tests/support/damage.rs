@@ -5,9 +5,9 @@ use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
 
 use super::random::Random;
 
-/// Bytes at the edges of what an encoding can say.
+/// Boundary values of the encodings.
 const EDGES: [u8; 6] = [0x00, 0x01, 0x7f, 0x80, 0xfe, 0xff];
-/// The largest counts and lengths: uvarint, int16 and int32, too long a uvarint.
+/// Extreme counts and lengths: the largest uvarint, int16 and int32, an overlong uvarint, and a padded one.
 const HUGE: [&[u8]; 5] = [
     &[0xff, 0xff, 0xff, 0xff, 0x0f],
     &[0x7f, 0xff],
@@ -23,7 +23,8 @@ const LENGTHS: [FieldId; 3] = [
     MESSAGE_SETS.id_of("RecordSet.MessageSize"),
 ];
 
-/// A damaged copy of a PDU, and the length of the frame it stands in: mostly that of the copy, at times more than that.
+/// Returns a damaged copy of a PDU and its length on the wire. The length is usually that of the copy, but larger if
+/// the copy was truncated as if by a snap length.
 pub fn damaged(pdu: &[u8], tape: &Tape, random: &mut Random) -> (Vec<u8>, u32) {
     let mut bytes = pdu.to_vec();
     for _ in 0..=random.below(3) {
@@ -33,53 +34,57 @@ pub fn damaged(pdu: &[u8], tape: &Tape, random: &mut Random) -> (Vec<u8>, u32) {
     if random.below(8) == 0 {
         bytes.truncate(random.below(sent + 1));
     }
-    if let (Some(size), false) = (bytes.first_chunk_mut(), random.below(16) == 0) {
-        *size = (sent as u32).saturating_sub(4).to_be_bytes();
+    // Usually keep the size prefix consistent, so that decoding gets further.
+    if random.below(16) != 0 {
+        if let Some(size) = bytes.first_chunk_mut() {
+            *size = (sent as u32).saturating_sub(4).to_be_bytes();
+        }
     }
     (bytes, sent as u32)
 }
 
-/// Damages one place.
+/// Applies one random mutation.
 fn damage(bytes: &mut Vec<u8>, tape: &Tape, random: &mut Random) {
     let at = random.below(bytes.len());
     let end = (at + 1 + random.below(8)).min(bytes.len());
     match random.below(7) {
-        0 => bytes
-            .iter_mut()
-            .skip(at)
-            .take(1)
-            .for_each(|byte| *byte ^= 1 << random.below(8)),
-        1 => bytes
-            .iter_mut()
-            .skip(at)
-            .take(1)
-            .for_each(|byte| *byte = EDGES[random.below(EDGES.len())]),
+        0 => {
+            if let Some(byte) = bytes.get_mut(at) {
+                *byte ^= 1 << random.below(8);
+            }
+        }
+        1 => {
+            if let Some(byte) = bytes.get_mut(at) {
+                *byte = EDGES[random.below(EDGES.len())];
+            }
+        }
         2 => bytes.truncate(at),
-        3 => drop(bytes.drain(at..end)),
+        3 => {
+            bytes.drain(at..end);
+        }
         4 => bytes.extend_from_within(at..end),
-        5 => drop(
-            bytes.splice(
-                at..at,
-                (0..random.below(8))
-                    .map(|_| random.below(256) as u8)
-                    .collect::<Vec<_>>(),
-            ),
-        ),
+        5 => {
+            let count = random.below(8);
+            let inserted: Vec<u8> = (0..count).map(|_| random.below(256) as u8).collect();
+            bytes.splice(at..at, inserted);
+        }
         _ => inflate_length(bytes, tape, random),
     }
 }
 
-/// Puts a huge number in the place of a count or a length.
+/// Replaces a random count or length with a huge number.
 fn inflate_length(bytes: &mut Vec<u8>, tape: &Tape, random: &mut Random) {
     let prefixes: Vec<(u32, u8)> = tape.events().iter().filter_map(prefix).collect();
     if let Some(&(at, len)) = prefixes.get(random.below(prefixes.len())) {
-        let (at, end) = (at as usize, at as usize + usize::from(len));
+        let at = at as usize;
+        let end = at + usize::from(len);
         if end <= bytes.len() {
             bytes.splice(at..end, HUGE[random.below(HUGE.len())].iter().copied());
         }
     }
 }
 
+/// The offset and size of the count or length in an event, if it has one.
 fn prefix(event: &TapeEvent) -> Option<(u32, u8)> {
     match *event {
         TapeEvent::Open { at, prefix, .. } if prefix > 0 => Some((at, prefix)),

@@ -22,11 +22,11 @@ use super::frames::frames;
 /// A capture whose connections begin with impossible sizes. They are only decoded with Wireshark's *Decode As*.
 pub const BAD_SIZE_PREFIX_CAPTURE: &str = "malformed-size-prefix.pcap";
 
-/// What a capture holds.
+/// The result of dissecting a capture.
 pub struct DissectedCapture {
-    /// All PDUs in the order of delivery, as a later look shows them: requests know their answers.
+    /// All PDUs in the order of delivery, as the second pass shows them: requests are linked to their responses.
     pub pdus: Vec<DissectedPdu>,
-    /// What is remembered of them.
+    /// The state after both passes.
     pub analysis: Analysis,
 }
 
@@ -34,9 +34,9 @@ pub struct DissectedCapture {
 pub struct DissectedPdu {
     /// The PDU as it was read.
     pub captured: CapturedPdu,
-    /// What it consists of.
+    /// The decoded fields.
     pub tape: Tape,
-    /// What it is.
+    /// The API, direction and pairing of the PDU.
     pub summary: Summary,
 }
 
@@ -46,24 +46,24 @@ pub fn pdus_of(path: &Path) -> &'static [DissectedPdu] {
     PDUS.get_or_init(path, || dissect_capture(path).pdus).as_slice()
 }
 
-/// Dissects a capture file anew, for tests that need the analysis, which threads cannot share.
+/// Dissects a capture file without caching, for tests that need the analysis, which threads cannot share.
 pub fn dissect_capture(path: &Path) -> DissectedCapture {
     let (pdus, mut analysis) = if name(path) == BAD_SIZE_PREFIX_CAPTURE {
         each_segment_as_a_pdu(path)
     } else {
         first_pass(Reader::new().file(path))
     };
-    let again = |(read, id)| {
+    let dissect_again = |(captured, id)| {
         let mut tape = Tape::new();
-        let summary = dissect_pdu(&read, Pass::Again(id), &mut analysis, &mut tape);
+        let summary = dissect_pdu(&captured, Pass::Again(id), &mut analysis, &mut tape);
         DissectedPdu {
-            captured: read,
+            captured,
             tape,
             summary,
         }
     };
     DissectedCapture {
-        pdus: pdus.into_iter().map(again).collect(),
+        pdus: pdus.into_iter().map(dissect_again).collect(),
         analysis,
     }
 }
@@ -71,10 +71,10 @@ pub fn dissect_capture(path: &Path) -> DissectedCapture {
 /// The first pass of *Decode As*, for a capture in which the server has the lower port.
 fn each_segment_as_a_pdu(path: &Path) -> (Vec<(CapturedPdu, Option<PduId>)>, Analysis) {
     let mut pdus = Vec::new();
-    let mut ticks = Vec::new();
+    let mut headers = Vec::new();
     let mut connections = BTreeMap::new();
     for (frame, (time, packet)) in iter::zip(1.., frames(path)) {
-        let packet = SlicedPacket::from_ethernet(&packet).expect("it is whole");
+        let packet = SlicedPacket::from_ethernet(&packet).expect("the frame should be complete");
         let (Some(NetSlice::Ipv4(ip)), Some(TransportSlice::Tcp(tcp))) = (packet.net, packet.transport) else {
             panic!("frame {frame} is not TCP in IPv4")
         };
@@ -86,41 +86,46 @@ fn each_segment_as_a_pdu(path: &Path) -> (Vec<(CapturedPdu, Option<PduId>)>, Ana
         let bytes = tcp.payload().to_vec();
         let server = Some(Side::A);
         let length = bytes.len() as u32;
-        let begin = tcp.sequence_number();
-        let data = Some(SeqRange {
-            start: begin,
-            end: begin.wrapping_add(length),
+        let seq = tcp.sequence_number();
+        let seq_range = Some(SeqRange {
+            start: seq,
+            end: seq.wrapping_add(length),
         });
-        let acknowledges = Some(tcp.acknowledgment_number());
-        let tick = TcpHeader {
+        let ack = Some(tcp.acknowledgment_number());
+        let header = TcpHeader {
             time,
             sender: side_of(source, destination),
-            seq_range: data,
-            ack: acknowledges,
+            seq_range,
+            ack,
             window: 1,
             scale: WindowScale::Off,
         };
-        ticks.extend((!tcp.syn()).then_some((frame, connection, tick)));
-        pdus.extend((length > 0).then_some(CapturedPdu {
-            frame,
-            time,
-            connection,
-            source,
-            destination,
-            server,
-            bytes,
-            length,
-        }));
-    }
-    let mut analysis = analysis_with_connections_of(&pdus);
-    let mut ticks = ticks.into_iter().peekable();
-    let first_look = |read: &CapturedPdu| {
-        while let Some((_, connection, tick)) = ticks.next_if(|(frame, ..)| *frame <= read.frame) {
-            analysis.on_tcp_header(connection, &tick);
+        if !tcp.syn() {
+            headers.push((frame, connection, header));
         }
-        dissect_pdu(read, Pass::First, &mut analysis, &mut Tape::new()).id
+        if length > 0 {
+            pdus.push(CapturedPdu {
+                frame,
+                time,
+                connection,
+                source,
+                destination,
+                server,
+                bytes,
+                length,
+            });
+        }
+    }
+
+    let mut analysis = analysis_with_connections_of(&pdus);
+    let mut headers = headers.into_iter().peekable();
+    let dissect_first = |captured: &CapturedPdu| {
+        while let Some((_, connection, header)) = headers.next_if(|(frame, ..)| *frame <= captured.frame) {
+            analysis.on_tcp_header(connection, &header);
+        }
+        dissect_pdu(captured, Pass::First, &mut analysis, &mut Tape::new()).id
     };
-    let ids: Vec<_> = pdus.iter().map(first_look).collect();
+    let ids: Vec<_> = pdus.iter().map(dissect_first).collect();
     (iter::zip(pdus, ids).collect(), analysis)
 }
 
@@ -133,10 +138,10 @@ pub fn analysis_with_connections_of<'a>(pdus: impl IntoIterator<Item = &'a Captu
             [other, one]
         }
     };
-    let ends = pdus
-        .into_iter()
-        .map(|read| (read.connection.0, in_order(read.source, read.destination)));
-    let ends = ends.collect::<BTreeMap<_, _>>();
+    let mut ends = BTreeMap::new();
+    for pdu in pdus {
+        ends.insert(pdu.connection.0, in_order(pdu.source, pdu.destination));
+    }
     let mut analysis = Analysis::new();
     for number in 0..ends.last_key_value().map_or(0, |(last, _)| last + 1) {
         analysis.state.add_connection(ends.get(&number).copied());
@@ -145,6 +150,6 @@ pub fn analysis_with_connections_of<'a>(pdus: impl IntoIterator<Item = &'a Captu
 }
 
 /// Dissects a PDU.
-pub fn dissect_pdu(read: &CapturedPdu, look: Pass, analysis: &mut Analysis, tape: &mut Tape) -> Summary {
-    analysis.dissect(&as_pdu(read), look, tape)
+pub fn dissect_pdu(captured: &CapturedPdu, pass: Pass, analysis: &mut Analysis, tape: &mut Tape) -> Summary {
+    analysis.dissect(&as_pdu(captured), pass, tape)
 }

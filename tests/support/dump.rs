@@ -25,7 +25,7 @@ const DATA_WIDTH: usize = 32;
 /// Writes the object tree of a PDU that was dissected with `Analysis::dissect`.
 pub fn tree(pdu: &Pdu, tape: &Tape, summary: &Summary, out: &mut String) {
     let _ = writeln!(out, "{} [0x0000, {}B]", title(summary), pdu.length);
-    let reads = Reads {
+    let versions = Versions {
         api: summary.api.unwrap_or((-1, -1)),
         version: summary.body_version,
     };
@@ -37,7 +37,7 @@ pub fn tree(pdu: &Pdu, tape: &Tape, summary: &Summary, out: &mut String) {
         last: Vec::new(),
         message: &FRAME,
         version: 0,
-        reads,
+        versions,
     };
     printer.nodes(tape.events(), false);
     if let Some(stop) = tape.stop() {
@@ -72,12 +72,12 @@ struct Printer<'p> {
     /// The message or header that contains the current node, and its version.
     message: &'static MessageSpec,
     version: i16,
-    reads: Reads,
+    versions: Versions,
 }
 
-/// Whether the messages are those of the PDU, or nested in it.
+/// The API and body version that apply to the current node: those of the PDU, or of a message nested in it.
 #[derive(Clone, Copy)]
-struct Reads {
+struct Versions {
     api: (i16, i16),
     version: i16,
 }
@@ -86,16 +86,19 @@ impl Printer<'_> {
     /// Writes the nodes in `events`, which are siblings. With `numbered`, values are elements of an array.
     fn nodes(&mut self, mut events: &[TapeEvent], numbered: bool) {
         let mut index = 0;
-        let outside = self.pdu;
+        let outer = self.pdu;
         while !events.is_empty() {
             let (node, rest) = events.split_at(node_events(events).len());
             self.last.push(rest.is_empty());
-            self.node(node, numbered.then_some(index));
+            let element_index = if numbered { Some(index) } else { None };
+            self.node(node, element_index);
             self.last.pop();
-            index += u32::from(!matches!(node[0], TapeEvent::Fault { .. } | TapeEvent::Buffer { .. }));
+            if !matches!(node[0], TapeEvent::Fault { .. } | TapeEvent::Buffer { .. }) {
+                index += 1;
+            }
             events = rest;
         }
-        self.pdu = outside;
+        self.pdu = outer;
     }
 
     fn node(&mut self, node: &[TapeEvent], index: Option<u32>) {
@@ -109,20 +112,20 @@ impl Printer<'_> {
                 ..
             } => {
                 let Some(field) = schema::field(id) else { return };
-                let outside = (self.message, self.version);
+                let outer = (self.message, self.version);
                 self.enter(id);
                 self.line(&self.open_text(id, field, count), at, len);
-                let below = &node[1..node.len() - 1];
+                let children = &node[1..node.len() - 1];
                 match field.kind {
-                    FieldType::Bytes => self.inside(below),
+                    FieldType::Bytes => self.nested_messages(children),
                     FieldType::Array(element) => {
-                        self.count_line(at, prefix, count, below.is_empty());
-                        self.nodes(below, !matches!(element.kind, FieldType::Struct(_)));
+                        self.count_line(at, prefix, count, children.is_empty());
+                        self.nodes(children, !matches!(element.kind, FieldType::Struct(_)));
                     }
-                    _ => self.nodes(below, false),
+                    _ => self.nodes(children, false),
                 }
                 if header::is_record_structure(id.message) {
-                    (self.message, self.version) = outside;
+                    (self.message, self.version) = outer;
                 }
             }
             TapeEvent::Leaf {
@@ -133,7 +136,10 @@ impl Printer<'_> {
             } => {
                 let Some(field) = schema::field(id) else { return };
                 let kind = self.type_name(field, value);
-                let name = index.map_or_else(|| self.name(field), |index| format!("{kind}[{index}]").into());
+                let name = match index {
+                    Some(index) => format!("{kind}[{index}]").into(),
+                    None => self.name(field),
+                };
                 let text = format!("{name} {kind} = {}", self.value(field, at, len, value));
                 self.line(&text, at, len);
             }
@@ -145,11 +151,8 @@ impl Printer<'_> {
             } => {
                 let name = schema::field(id).map_or("", |field| field.name);
                 let rule = fault.expert_info();
-                self.line(
-                    &format!("! {:?} {}: {name}: {fault}", rule.severity, rule.name),
-                    at,
-                    len,
-                );
+                let text = format!("! {:?} {}: {name}: {fault}", rule.severity, rule.name);
+                self.line(&text, at, len);
             }
             TapeEvent::Buffer { number, len } => {
                 self.pdu = self.tape.buffer(number);
@@ -160,10 +163,10 @@ impl Printer<'_> {
     }
 
     /// Writes messages that are nested in bytes.
-    fn inside(&mut self, below: &[TapeEvent]) {
-        let outside = (self.message, self.version, self.reads);
+    fn nested_messages(&mut self, children: &[TapeEvent]) {
+        let outer = (self.message, self.version, self.versions);
         // In an Envelope, the API determines the version. Otherwise, it is the first number.
-        let first = below.iter().find_map(|event| match event {
+        let first = children.iter().find_map(|event| match event {
             TapeEvent::Leaf {
                 value: FieldValue::Int(version),
                 ..
@@ -171,15 +174,18 @@ impl Printer<'_> {
             _ => None,
         });
         let version = first.unwrap_or(-1);
-        self.reads = match (self.summary.inner, below.first()) {
-            (Some(inner), Some(TapeEvent::Open { field, .. })) if field.message != VERSIONED.id => Reads {
+        self.versions = match (self.summary.inner, children.first()) {
+            (Some(inner), Some(TapeEvent::Open { field, .. })) if field.message != VERSIONED.id => Versions {
                 api: inner.api,
                 version: inner.api.1,
             },
-            _ => Reads { version, ..self.reads },
+            _ => Versions {
+                version,
+                ..self.versions
+            },
         };
-        self.nodes(below, false);
-        (self.message, self.version, self.reads) = outside;
+        self.nodes(children, false);
+        (self.message, self.version, self.versions) = outer;
     }
 
     /// Sets the message that the following nodes belong to.
@@ -187,13 +193,13 @@ impl Printer<'_> {
         if id.ord != 0 && !header::is_record_structure(id.message) {
             return;
         }
-        let (key, version) = self.reads.api;
+        let (key, version) = self.versions.api;
         self.message = schema::message(id.message).unwrap_or(&FRAME);
         self.version = match id.message {
             id if id == FRAME.id => 0,
             id if id == REQUEST_HEADER.id => header::request_version(key, version),
             id if id == RESPONSE_HEADER.id => header::response_version(key, version),
-            _ => self.reads.version,
+            _ => self.versions.version,
         };
     }
 
@@ -311,7 +317,7 @@ impl Printer<'_> {
     }
 }
 
-/// `CorrelationId` as `correlation_id`.
+/// Converts `CorrelationId` to `correlation_id`.
 fn snake(name: &str) -> String {
     let mut out = String::with_capacity(name.len() + 4);
     for (i, c) in name.char_indices() {

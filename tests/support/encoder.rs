@@ -2,12 +2,12 @@
 
 use kraft::internals::schema::{FieldSpec, FieldType, MessageSpec};
 
-/// Chooses the value of a field: its bytes, for text and bytes without their length. `None` stands for zeros, an empty text,
-/// or an empty list of bytes.
+/// Chooses the encoded value of a field; for strings and bytes without the length prefix. `None` selects zeros, an
+/// empty string or empty bytes.
 pub type ValueChooser<'c> = dyn Fn(&'static FieldSpec) -> Option<Vec<u8>> + 'c;
 
-/// The bytes of a message. Every array has one element, nothing is null, and all tagged fields are there. `unknown` is the value
-/// of an unknown tagged field in each section.
+/// Encodes a message. Every array has one element, nothing is null, and all tagged fields are present. `unknown` is the
+/// value of an unknown tagged field that is added to each section.
 pub fn encode_message(message: &'static MessageSpec, version: i16, choose: &ValueChooser, unknown: &[u8]) -> Vec<u8> {
     let flexible = message.flexible.contains(version);
     let mut encoder = Encoder {
@@ -45,10 +45,12 @@ struct Encoder<'e> {
 
 impl Encoder<'_> {
     fn fields(&mut self, fields: &'static [FieldSpec]) {
-        let present = || fields.iter().filter(|field| field.versions.contains(self.version));
-        let (plain, mut tagged): (Vec<&FieldSpec>, Vec<&FieldSpec>) = present().partition(|field| field.tag.is_none());
+        let present = fields.iter().filter(|field| field.versions.contains(self.version));
+        let (plain, mut tagged): (Vec<&FieldSpec>, Vec<&FieldSpec>) = present.partition(|field| field.tag.is_none());
         tagged.sort_by_key(|field| field.tag);
-        plain.into_iter().for_each(|field| self.value(field));
+        for field in plain {
+            self.value(field);
+        }
         if !self.flexible {
             return;
         }
@@ -95,17 +97,19 @@ impl Encoder<'_> {
             | FieldType::Varlong
             | FieldType::Rest
             | FieldType::Tags => {
-                panic!("{} is in no message of Kafka", field.name)
+                panic!("{} has a type that Kafka's messages do not use", field.name)
             }
         };
         self.out.extend((self.choose)(field).unwrap_or(vec![0; width]));
     }
 
     fn length(&mut self, length: usize, is_text: bool, is_classic: bool) {
-        match () {
-            () if self.flexible && !is_classic => self.out.extend(varint(length as u32 + 1)),
-            () if is_text => self.out.extend((length as i16).to_be_bytes()),
-            () => self.out.extend((length as i32).to_be_bytes()),
+        if self.flexible && !is_classic {
+            self.out.extend(varint(length as u32 + 1));
+        } else if is_text {
+            self.out.extend((length as i16).to_be_bytes());
+        } else {
+            self.out.extend((length as i32).to_be_bytes());
         }
     }
 }

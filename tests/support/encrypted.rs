@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use super::capture_writer::{CaptureWriter, Connection, End};
 
-/// A record of this type.
+/// A TLS record with the content type `kind`.
 pub fn record(kind: u8, body: &[u8]) -> Vec<u8> {
     [&[kind, 3, 3], &(body.len() as u16).to_be_bytes()[..], body].concat()
 }
 
-/// A hello of this type, with what follows the id of its session.
+/// A ClientHello or ServerHello record. `rest` is the part after the session id.
 fn hello_record(kind: u8, rest: &[u8]) -> Vec<u8> {
     record(
         22,
@@ -17,7 +17,7 @@ fn hello_record(kind: u8, rest: &[u8]) -> Vec<u8> {
     )
 }
 
-/// The hello of a client that may offer an application protocol (ALPN).
+/// A ClientHello that optionally offers an application protocol (ALPN).
 pub fn client_hello(protocol: Option<&str>) -> Vec<u8> {
     let extensions = protocol.map_or(Vec::new(), |name| {
         let length = name.len() as u8;
@@ -29,7 +29,7 @@ pub fn client_hello(protocol: Option<&str>) -> Vec<u8> {
     )
 }
 
-/// A connection between these ports whose handshake has worked.
+/// Opens a connection between these ports and completes a TLS handshake.
 pub fn handshake(writer: &mut CaptureWriter, (client, server): (u16, u16), protocol: Option<&str>) -> Connection {
     let mut connection = writer.open(client, server);
     writer.send(&mut connection, End::Client, &client_hello(protocol));
@@ -40,14 +40,14 @@ pub fn handshake(writer: &mut CaptureWriter, (client, server): (u16, u16), proto
     connection
 }
 
-/// A request and its answer, both of this length.
-pub fn exchange(writer: &mut CaptureWriter, connection: &mut Connection, length: usize, takes: Duration) {
+/// Writes an encrypted request and its response, both of `length` bytes.
+pub fn exchange(writer: &mut CaptureWriter, connection: &mut Connection, length: usize, latency: Duration) {
     writer.send(connection, End::Client, &record(23, &vec![0; length]));
-    writer.pause(takes);
+    writer.pause(latency);
     writer.send(connection, End::Server, &record(23, &vec![0; length]));
 }
 
-/// A connection that ends as a broker ends it after a wrong password.
+/// Writes a connection that the broker closes as it does after SASL authentication with a wrong password.
 pub fn failed_authentication(writer: &mut CaptureWriter, port: u16, protocol: Option<&str>, length: usize) {
     let mut connection = handshake(writer, (40_000, port), protocol);
     for millis in [0, 0, 300] {

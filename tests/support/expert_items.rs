@@ -9,22 +9,22 @@ use kraft::internals::bytes::tape::ByteRange;
 use kraft::internals::findings::problem::{Finding, Site};
 use kraft::internals::findings::rule::Evidence;
 
-/// One remark on a PDU.
+/// One expert item of a PDU or connection.
 pub struct ExpertItem {
-    /// The rule that speaks.
+    /// The rule that raised the item.
     pub rule: &'static ExpertInfo,
-    /// What it says.
+    /// The text of the item.
     pub text: String,
-    /// The bytes it speaks of.
+    /// The bytes that the item refers to.
     pub place: ByteRange,
-    /// What proves it: what that is to the message, and its frame.
+    /// The kind and frame number of the evidence.
     pub evidence: Option<(Evidence, u32)>,
-    /// How often the same was found, if more than once.
+    /// The number of occurrences, if there is more than one.
     #[allow(dead_code, reason = "fuzz targets do not need it")]
     pub occurrences: Option<u32>,
 }
 
-/// What the rules of its message say of a recorded PDU.
+/// The expert items that rules have raised for a recorded PDU.
 pub fn pdu_expert_items(analysis: &Analysis, pdu: PduId) -> Vec<ExpertItem> {
     analysis
         .journal
@@ -34,7 +34,7 @@ pub fn pdu_expert_items(analysis: &Analysis, pdu: PduId) -> Vec<ExpertItem> {
         .collect()
 }
 
-/// What is said of connections, each with its frame.
+/// The expert items about connections, each with its frame number.
 #[allow(dead_code, reason = "not all tests look at connections")]
 pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
     let with_frame = |finding: &Finding| match finding.site {
@@ -55,20 +55,23 @@ fn expert_item(analysis: &Analysis, finding: &Finding) -> ExpertItem {
     let evidence = analysis
         .evidence_frame(finding)
         .map(|frame| (finding.rule.evidence, frame));
-    assert!(evidence.is_some() || finding.evidence.is_none(), "evidence is recorded");
-    let times = analysis.occurrences(finding).map(|streak| streak.count);
+    assert!(
+        evidence.is_some() || finding.evidence.is_none(),
+        "the evidence should be recorded"
+    );
+    let occurrences = analysis.occurrences(finding).map(|occurrences| occurrences.count);
     ExpertItem {
         rule: &finding.rule.info,
         text,
         place: finding.place,
         evidence,
-        occurrences: times,
+        occurrences,
     }
 }
 
 impl Display for ExpertItem {
-    /// `[Warn level_not_supported at 0x0065, 22B: text (evidence: frame 105)]`; what is said of the PDU as a whole has no
-    /// bytes.
+    /// Formats the item like `[Warn level_not_supported at 0x0065, 22B: text (evidence: frame 105)]`. An item about the
+    /// whole PDU has no byte range.
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let ExpertItem {
             rule,

@@ -7,13 +7,13 @@ use kafka_protocol::protocol::Encodable;
 use super::batches;
 use super::work::FETCH_VERSION;
 
-/// Records in a batch, and batches in a response.
 const RECORDS_PER_BATCH: i32 = 1000;
+/// The number of batches in a response.
 const BATCHES: i64 = 10;
-/// Records in a response.
+/// The number of records in a response.
 pub const RECORDS: u64 = BATCHES as u64 * RECORDS_PER_BATCH as u64;
 
-/// 10 topics with 10 partitions each, without new records.
+/// A response for 10 topics with 10 partitions each, without new records.
 pub fn partitions() -> Vec<u8> {
     let partitions = |_| {
         (0..10)
@@ -29,12 +29,12 @@ pub fn partitions() -> Vec<u8> {
     framed(&FetchResponse::default().with_responses(topics.collect()))
 }
 
-/// A topic with 1 MB of records.
+/// A response for one topic with 1 MB of records.
 pub fn records() -> Vec<u8> {
     batches_of("orders", |number| batches::record(number, &[b'v'; 98]))
 }
 
-/// Partition changes in the metadata log: each one has a new leader and an ISR of three.
+/// A response with partition changes from the metadata log. Each one has a new leader and an ISR of three.
 pub fn metadata_log() -> Vec<u8> {
     let isr = [&[4][..], &1i32.to_be_bytes(), &2i32.to_be_bytes(), &3i32.to_be_bytes()].concat();
     batches_of(batches::METADATA_TOPIC, |number| {

@@ -2,16 +2,17 @@
 
 use super::capture_writer::{CaptureWriter, End};
 
-/// The most that Kafka accepts by default.
+/// The largest request that Kafka accepts by default (`socket.request.max.bytes`).
 pub const SIZE: usize = 100 << 20;
 /// A message of 100 MiB.
 pub struct Flood {
-    /// What is special about it.
+    /// A description for failure messages.
     pub description: &'static str,
-    /// Of an answer: key and version of what was asked.
+    /// For a response, the API key and version of its request.
     pub response_to: Option<[u8; 2]>,
-    /// How it begins behind its size prefix, and what it goes on with, again and again. In hex.
+    /// The first bytes after the size prefix, in hex.
     pub prefix: &'static str,
+    /// The bytes that are repeated to fill the message, in hex.
     pub pattern: &'static str,
 }
 
@@ -34,20 +35,26 @@ impl Flood {
     }
 }
 
-const fn request(what: &'static str, beginning: &'static str, pattern: &'static str) -> Flood {
+const fn request(description: &'static str, prefix: &'static str, pattern: &'static str) -> Flood {
     Flood {
-        description: what,
+        description,
         response_to: None,
-        prefix: beginning,
+        prefix,
         pattern,
     }
 }
 
-const fn response(what: &'static str, key: u8, version: u8, beginning: &'static str, pattern: &'static str) -> Flood {
+const fn response(
+    description: &'static str,
+    key: u8,
+    version: u8,
+    prefix: &'static str,
+    pattern: &'static str,
+) -> Flood {
     Flood {
-        description: what,
+        description,
         response_to: Some([key, version]),
-        prefix: beginning,
+        prefix,
         pattern,
     }
 }
@@ -91,7 +98,7 @@ pub const FLOODS: &[Flood] = &[
         "8180808000 8180808000 0000 0000 8080808000",
     ),
     request(
-        "listeners of texts that are none",
+        "listeners with invalid UTF-8",
         BEFORE_LISTENERS_V4,
         "02ff 02fe 0000 0000 00",
     ),
@@ -110,7 +117,7 @@ pub const FLOODS: &[Flood] = &[
     request("a size of 2^32 - 1 in a tag", BEFORE_TAGS_V4, "00 ffffffff0f"),
     request("directories of a heartbeat", BEFORE_OFFLINE_V1, "00"),
     request(
-        "known tags of a heartbeat, again and again",
+        "known tags of a heartbeat, repeated",
         BEFORE_HEARTBEAT_TAGS_V1,
         "00 01 01",
     ),
@@ -148,16 +155,16 @@ pub const FLOODS: &[Flood] = &[
         "00",
     ),
     request("a client id that is shorter than null", "003e0004 00000001 8000", "00"),
-    response("tags of the header of an answer", 62, 4, "00000001 ffffffff0f", "0000"),
+    response("tags of the header of a response", 62, 4, "00000001 ffffffff0f", "0000"),
     response(
-        "tags of an answer to a registration",
+        "tags of a response to a registration",
         62,
         4,
         "00000001 00 00000000 0000 0000000000000001 ffffffff0f",
         "0000",
     ),
     response(
-        "tags of an answer to a heartbeat",
+        "tags of a response to a heartbeat",
         63,
         2,
         "00000001 00 00000000 0000 00 01 00 ffffffff0f",
@@ -171,7 +178,7 @@ pub const FLOODS: &[Flood] = &[
         "0012 0000 0005",
     ),
     response(
-        "as many, of a count in a varint",
+        "as many supported APIs with a varint count",
         18,
         3,
         "00000001 0000 8080800 7",
@@ -180,13 +187,7 @@ pub const FLOODS: &[Flood] = &[
     response("a count of 2^31 - 1 APIs", 18, 0, "00000001 0000 7fffffff", "00"),
     response("a count of -2^31 APIs", 18, 0, "00000001 0000 80000000", "00"),
     response("a count of -2^31 APIs, in v1", 18, 1, "00000001 0000 80000000", "00"),
-    response(
-        "features in tags, again and again",
-        18,
-        3,
-        BEFORE_FEATURE_TAGS_V3,
-        "00 01 01",
-    ),
+    response("features in tags, repeated", 18, 3, BEFORE_FEATURE_TAGS_V3, "00 01 01"),
     response("features of one tag", 18, 3, SUPPORTED_FEATURES_V3, "0241 0001 0002 00"),
     response(
         "finalized features that are all null",
@@ -195,58 +196,58 @@ pub const FLOODS: &[Flood] = &[
         FINALIZED_FEATURES_V3,
         "00 0001 0002 00",
     ),
-    response("an answer to what is not known", 99, 0, "00000001", "00"),
+    response("a response of an unknown API", 99, 0, "00000001", "00"),
 ];
 
-/// A heartbeat up to its tagged field of directories, of which there are 6 million.
+/// A BrokerHeartbeat request up to its offline log directories, of which it claims 6 million.
 pub const BEFORE_OFFLINE_V1: &str =
     "003f0001 00000001 0000 00 00000001 0000000000000000 0000000000000000 00 00 01 00 80808030 8192f401";
-/// A heartbeat up to its tagged fields, of which there are as many as can be.
+/// A BrokerHeartbeat request up to its tagged fields, of which it claims the maximum number.
 pub const BEFORE_HEARTBEAT_TAGS_V1: &str =
     "003f0001 00000001 0000 00 00000001 0000000000000000 0000000000000000 00 00 ffffffff0f";
-/// An answer to ApiVersions that offers nothing, up to its tagged fields.
+/// An ApiVersions response without APIs, up to its tagged fields.
 pub const BEFORE_FEATURE_TAGS_V3: &str = "00000001 0000 01 00000000 ffffffff0f";
-/// The same, up to the elements of its first one, which is as long as a message is: some 14 million.
+/// An ApiVersions response up to its supported features, of which it claims about 14 million to fill the message.
 pub const SUPPORTED_FEATURES_V3: &str = "00000001 0000 01 00000000 01 00 8080802f 81c0d606";
-/// Likewise of the one that holds the finalized features.
+/// Like [`SUPPORTED_FEATURES_V3`], for the finalized features.
 pub const FINALIZED_FEATURES_V3: &str = "00000001 0000 01 00000000 01 02 8080802f 81c0d606";
 
-/// A registration up to its listeners, of which there are some 60 million.
+/// A BrokerRegistration request up to its listeners, of which it claims about 60 million.
 pub const BEFORE_LISTENERS_V4: &str = "003e0004 00000001 0000 00 00000001 01 00000000000000000000000000000001 8080801e";
-/// The same with counts that no 32 bits with a sign hold, or just hold.
+/// BrokerRegistration requests up to their listeners, with counts at or beyond the limit of an `i32`.
 pub const COUNT_OF_2_31_LESS_1: &str =
     "003e0004 00000001 0000 00 00000001 01 00000000000000000000000000000000 8080808008";
 pub const COUNT_OF_2_31: &str = "003e0004 00000001 0000 00 00000001 01 00000000000000000000000000000000 8180808008";
 pub const COUNT_OF_2_32_LESS_2: &str =
     "003e0004 00000001 0000 00 00000001 01 00000000000000000000000000000000 ffffffff0f";
-/// The same up to its features.
+/// A BrokerRegistration request up to its features.
 pub const BEFORE_FEATURES_V4: &str =
     "003e0004 00000001 0000 00 00000001 01 00000000000000000000000000000001 01 8080801e";
-/// The same up to its directories, of which there are 6 million.
+/// A BrokerRegistration request up to its log directories, of which it claims 6 million.
 pub const BEFORE_DIRECTORIES_V4: &str =
     "003e0004 00000001 0000 00 00000001 01 00000000000000000000000000000001 01 01 00 00 81c0ee02";
 
-/// The same up to its own tagged fields, of which there are as many as can be.
+/// A BrokerRegistration request up to its tagged fields, of which it claims the maximum number.
 pub const BEFORE_TAGS_V4: &str = "003e0004 00000001 0000 00 00000001 01 00000000000000000000000000000001 01 01 00 00 01 \
     0000000000000001 ffffffff0f";
 
-/// A message of so many bytes that begins so and goes on so.
+/// A message of at most `size` bytes: `prefix`, followed by repetitions of `pattern`. Both are in hex.
 #[cfg(feature = "plugin")]
-pub fn flood(beginning: &str, pattern: &str, size: usize) -> Vec<u8> {
+pub fn flood(prefix: &str, pattern: &str, size: usize) -> Vec<u8> {
     let mut message = Vec::new();
-    write_flood(beginning, pattern, size, &mut message);
+    write_flood(prefix, pattern, size, &mut message);
     message
 }
 
-/// The same in a used buffer: to get new memory takes longer than to decode it.
-pub fn write_flood(beginning: &str, pattern: &str, size: usize, message: &mut Vec<u8>) {
-    let beginning = from_hex(beginning);
+/// Like `flood`, but reuses a buffer, because allocating the memory takes longer than decoding it.
+pub fn write_flood(prefix: &str, pattern: &str, size: usize, message: &mut Vec<u8>) {
+    let prefix = from_hex(prefix);
     let pattern = from_hex(pattern);
-    let size = size - (size - beginning.len()) % pattern.len();
-    let start = 4 + beginning.len();
+    let size = size - (size - prefix.len()) % pattern.len();
+    let start = 4 + prefix.len();
     let end = 4 + size;
     message.clear();
-    message.extend([&(size as u32).to_be_bytes()[..], &beginning, &pattern].concat());
+    message.extend([&(size as u32).to_be_bytes()[..], &prefix, &pattern].concat());
     while message.len() < end {
         message.extend_from_within(start..message.len().min(start + end - message.len()));
     }
@@ -255,7 +256,7 @@ pub fn write_flood(beginning: &str, pattern: &str, size: usize, message: &mut Ve
 pub fn from_hex(hex: &str) -> Vec<u8> {
     data_encoding::HEXLOWER
         .decode(hex.replace(' ', "").as_bytes())
-        .expect("bytes in hex")
+        .expect("the text should be hex")
 }
 
 pub fn with_size_prefix(body: Vec<u8>) -> Vec<u8> {

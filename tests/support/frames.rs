@@ -1,4 +1,4 @@
-//! Takes bundled captures apart into their frames, and makes other files of those.
+//! Splits bundled captures into frames, and writes frames to new files.
 
 use std::fs::File;
 use std::path::Path;
@@ -7,44 +7,44 @@ use std::time::Duration;
 use pcap_file::DataLink;
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapReader, PcapWriter};
 
-/// A frame: its time since 1970, and its bytes.
+/// A frame: its time since the epoch, and its bytes.
 pub type Frame = (Duration, Vec<u8>);
 
-/// The length of the header of Ethernet.
+/// The length of an Ethernet header in bytes.
 pub const ETHERNET_HEADER_LEN: usize = 14;
 
-/// The frames of a pcap file of Ethernet.
+/// The frames of a pcap file with the Ethernet link type.
 pub fn frames(path: impl AsRef<Path>) -> Vec<Frame> {
     let path = path.as_ref();
-    let mut file = PcapReader::new(File::open(path).expect("it is bundled")).expect("it is a pcap file");
+    let file = File::open(path).expect("the capture should exist");
+    let mut file = PcapReader::new(file).expect("the capture should be a pcap file");
     assert_eq!(file.header().datalink, DataLink::ETHERNET, "{}", path.display());
-    let next = || {
-        Some(
-            file.next_packet()?
-                .map(|it| (it.timestamp, it.data.into_owned()))
-                .expect("it is whole"),
-        )
-    };
-    std::iter::from_fn(next).collect()
+
+    let mut frames = Vec::new();
+    while let Some(packet) = file.next_packet() {
+        let packet = packet.expect("the pcap file should be complete");
+        frames.push((packet.timestamp, packet.data.into_owned()));
+    }
+    frames
 }
 
-/// A pcap file of Ethernet.
+/// Writes frames to a pcap file with the Ethernet link type.
 pub fn pcap(frames: &[Frame]) -> Vec<u8> {
     pcap_with_link_type(DataLink::ETHERNET, frames, <[u8]>::to_vec)
 }
 
-/// A pcap file of any link type, with each frame changed.
+/// Writes frames to a pcap file with any link type, after applying `change` to each one.
 pub fn pcap_with_link_type(datalink: DataLink, frames: &[Frame], change: impl Fn(&[u8]) -> Vec<u8>) -> Vec<u8> {
     let header = PcapHeader {
         datalink,
         snaplen: 1 << 18,
         ..PcapHeader::default()
     };
-    let mut file = PcapWriter::with_header(Vec::new(), header).expect("a vector takes all");
+    let mut file = PcapWriter::with_header(Vec::new(), header).expect("writing to a Vec should not fail");
     for (time, bytes) in frames {
         let bytes = change(bytes);
         file.write_packet(&PcapPacket::new(*time, bytes.len() as u32, &bytes))
-            .expect("a vector takes all");
+            .expect("writing to a Vec should not fail");
     }
     file.into_writer()
 }

@@ -1,6 +1,6 @@
 //! The code of the fuzz targets, for tests with fixed inputs.
 
-#[allow(dead_code, reason = "fuzz targets need more of it")]
+#[allow(dead_code, reason = "fuzz targets use more of this module")]
 #[path = "../../fuzz/src/batches.rs"]
 pub mod batches;
 #[path = "../../fuzz/src/capture.rs"]

@@ -13,9 +13,10 @@ use std::process::{self, Command};
 use std::sync::Mutex;
 use std::{env, fs, thread};
 
-/// More than this many times the instructions in the file are a regression. Fewer than one divided by it: the line is out of date.
+/// A count that exceeds the recorded one by this factor is a regression. If it is lower by this factor, the recorded
+/// count is out of date.
 const TOLERANCE: f64 = 1.2;
-/// The file with the numbers.
+/// The file with the recorded counts.
 const COUNTS_FILE: &str = "tests/instructions.txt";
 const FILE_HEADER: &str = "\
 # Instructions per message, as the tests named `cost` count them: where, what, how many.
@@ -23,31 +24,33 @@ const FILE_HEADER: &str = "\
 ";
 
 /// Compares counts with those in the file, or writes them if `UPDATE_EXPECT` is set.
-pub fn compare(place: &str, counts: &[(&str, u64)]) {
-    let place = format!("{}-{place}", env::consts::ARCH);
+pub fn compare(environment: &str, counts: &[(&str, u64)]) {
+    let environment = format!("{}-{environment}", env::consts::ARCH);
     let is_ci = env::var_os("CI").is_some();
     if env::var_os("UPDATE_EXPECT").is_some() {
-        assert!(!is_ci, "counts are blessed by people, not by CI");
-        return update_counts(&place, counts);
+        assert!(!is_ci, "CI must not update the instruction counts");
+        return update_counts(&environment, counts);
     }
-    let known = read_counts();
-    let judged = counts.iter().map(|&(what, count)| {
-        let (verdict, why) = classify_count(count, known.get(&(place.clone(), what.to_owned())).copied());
-        (verdict, format!("{place} {what} {count}: {why}\n"))
-    });
-    let judged: Vec<(CountChange, String)> = judged.collect();
-    let all = |wanted| {
-        judged
-            .iter()
-            .filter(|(verdict, _)| *verdict == wanted)
-            .map(|(_, line)| &**line)
-            .collect::<String>()
-    };
-    let [grown, fallen, unknown] = [CountChange::Grown, CountChange::Fallen, CountChange::Unknown].map(all);
+
+    let recorded = read_counts();
+    let mut grown = String::new();
+    let mut fallen = String::new();
+    let mut unknown = String::new();
+    for &(work, count) in counts {
+        let previous = recorded.get(&(environment.clone(), work.to_owned())).copied();
+        let (change, explanation) = classify_count(count, previous);
+        let line = format!("{environment} {work} {count}: {explanation}\n");
+        match change {
+            CountChange::Same => {}
+            CountChange::Grown => grown.push_str(&line),
+            CountChange::Fallen => fallen.push_str(&line),
+            CountChange::Unknown => unknown.push_str(&line),
+        }
+    }
     print_uncaptured(&format!("{fallen}{unknown}"));
     assert!(
         grown.is_empty(),
-        "\n{grown}Find out why; if it must be so, UPDATE_EXPECT=1 cargo test cost"
+        "\n{grown}Find the cause. If the increase is justified, run UPDATE_EXPECT=1 cargo test cost"
     );
     assert!(
         unknown.is_empty() || !is_ci,
@@ -55,7 +58,7 @@ pub fn compare(place: &str, counts: &[(&str, u64)]) {
     );
 }
 
-/// What a count is beside the one taken down.
+/// How a count compares with the recorded one.
 #[derive(Clone, Copy, PartialEq)]
 pub enum CountChange {
     Same,
@@ -64,61 +67,61 @@ pub enum CountChange {
     Unknown,
 }
 
-pub fn classify_count(count: u64, before: Option<u64>) -> (CountChange, String) {
-    let Some(before) = before else {
+/// Compares a count with the recorded one. Also returns an explanation for the test output.
+pub fn classify_count(count: u64, recorded: Option<u64>) -> (CountChange, String) {
+    let Some(recorded) = recorded else {
         return (
             CountChange::Unknown,
             format!("NOT COMPARED, because {COUNTS_FILE} has no such line"),
         );
     };
-    let ratio = count as f64 / before as f64;
-    let why = format!("{ratio:.2} times the {before} instructions of {COUNTS_FILE}");
+    let ratio = count as f64 / recorded as f64;
+    let explanation = format!("{ratio:.2} times the {recorded} instructions of {COUNTS_FILE}");
     if ratio > TOLERANCE {
-        (CountChange::Grown, why)
+        (CountChange::Grown, explanation)
     } else if ratio < 1.0 / TOLERANCE {
         (
             CountChange::Fallen,
-            format!("{why}; well done, UPDATE_EXPECT=1 cargo test cost updates the file"),
+            format!("{explanation}; well done, UPDATE_EXPECT=1 cargo test cost updates the file"),
         )
     } else {
-        (CountChange::Same, why)
+        (CountChange::Same, explanation)
     }
 }
 
-/// The file has one writer at a time.
+/// Serializes updates of [`COUNTS_FILE`].
 static WRITING: Mutex<()> = Mutex::new(());
 
-fn update_counts(place: &str, counts: &[(&str, u64)]) {
+fn update_counts(environment: &str, counts: &[(&str, u64)]) {
     let _writing = WRITING.lock();
-    let mut all = read_counts();
-    all.extend(
-        counts
-            .iter()
-            .map(|(what, count)| ((place.to_owned(), (*what).to_owned()), *count)),
-    );
-    let lines = all.iter().fold(FILE_HEADER.to_owned(), |text, ((place, what), count)| {
-        format!("{text}{place} {what} {count}\n")
-    });
+    let mut recorded = read_counts();
+    for &(work, count) in counts {
+        recorded.insert((environment.to_owned(), work.to_owned()), count);
+    }
+    let mut lines = FILE_HEADER.to_owned();
+    for ((environment, work), count) in &recorded {
+        lines.push_str(&format!("{environment} {work} {count}\n"));
+    }
     fs::write(COUNTS_FILE, lines).unwrap_or_else(|error| panic!("{COUNTS_FILE}: {error}"));
 }
 
-/// What was taken down: by place and work.
+/// Reads the recorded counts, keyed by environment and work.
 fn read_counts() -> BTreeMap<(String, String), u64> {
     let text = fs::read_to_string(COUNTS_FILE).unwrap_or_default();
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     let parse = |line: &str| {
-        let [place, what, count] = line.split(' ').collect::<Vec<_>>()[..] else {
+        let [environment, work, count] = line.split(' ').collect::<Vec<_>>()[..] else {
             panic!("{COUNTS_FILE}: {line}")
         };
         (
-            (place.to_owned(), what.to_owned()),
+            (environment.to_owned(), work.to_owned()),
             count.parse().unwrap_or_else(|_| panic!("{COUNTS_FILE}: {line}")),
         )
     };
     lines.map(parse).collect()
 }
 
-/// Says something of a test that passes, which the harness would keep to itself.
+/// Writes to stderr directly, because the test harness hides the output of passing tests.
 fn print_uncaptured(text: &str) {
     let _ = std::io::stderr().write_all(text.as_bytes());
 }
@@ -149,7 +152,7 @@ pub fn instructions_in(stderr: &str) -> u64 {
         panic!("valgrind has counted nothing:\n{stderr}");
     };
     let number = rest.split_whitespace().next().unwrap_or_default();
-    number.replace(',', "").parse().expect("a number follows")
+    number.replace(',', "").parse().expect("a number should follow `refs:`")
 }
 
 /// A valgrind that counts instructions, and the folder for its files.
@@ -166,7 +169,7 @@ impl Valgrind {
         }
     }
 
-    /// The words before a program whose instructions are counted.
+    /// The command prefix that runs a program under callgrind.
     pub fn callgrind(&self) -> [String; 3] {
         [
             "valgrind".into(),
@@ -182,44 +185,49 @@ impl Valgrind {
     /// The number of instructions in one function of a program, including the functions that it calls.
     pub fn instructions_in_function(&self, function: &str, program: &Command) -> u64 {
         let [valgrind, options @ ..] = self.callgrind();
-        let mut under = Command::new(valgrind);
-        under.args(options).arg(format!("--toggle-collect={function}"));
-        let output = under
+        let mut command = Command::new(valgrind);
+        command.args(options).arg(format!("--toggle-collect={function}"));
+        let output = command
             .arg(program.get_program())
             .args(program.get_args())
             .output()
-            .expect("valgrind runs");
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{said}");
-        let total = said
+            .expect("valgrind should start");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{stderr}");
+        let total = stderr
             .lines()
             .find_map(|line| line.split_once("Collected :")?.1.trim().parse().ok());
         total
             .filter(|total| *total > 0)
-            .unwrap_or_else(|| panic!("valgrind has counted nothing. It says:\n{said}"))
+            .unwrap_or_else(|| panic!("valgrind has counted nothing:\n{stderr}"))
     }
 
     /// The number of instructions of each function in the process that has ended last, including the functions that it calls.
     #[cfg(feature = "plugin")]
     pub fn instructions_by_function(&self) -> impl Fn(&str) -> u64 {
-        let listed = Command::new("callgrind_annotate")
+        let listing = Command::new("callgrind_annotate")
             .args(["--auto=no", "--inclusive=yes", "--threshold=100"])
             .arg(self.file())
             .output();
-        let listed = String::from_utf8_lossy(&listed.expect("it comes with valgrind").stdout).into_owned();
-        // The next process must not be judged by these numbers.
-        fs::remove_file(self.file()).expect("valgrind produced its counts");
+        let listing = String::from_utf8_lossy(
+            &listing
+                .expect("callgrind_annotate should be installed with valgrind")
+                .stdout,
+        )
+        .into_owned();
+        // Remove the file, so that it cannot be mistaken for that of the next process.
+        fs::remove_file(self.file()).expect("valgrind should have written its counts");
         move |function| {
             // `1,234 (5.67%)  file.c:function [library]`
             let name = format!(":{function}");
-            let is_it = |line: &&str| line.split_whitespace().any(|word| word.ends_with(&name));
-            let counts = listed
+            let mentions_function = |line: &&str| line.split_whitespace().any(|word| word.ends_with(&name));
+            let counts = listing
                 .lines()
-                .filter(is_it)
+                .filter(mentions_function)
                 .filter_map(|line| line.split_whitespace().next()?.replace(',', "").parse().ok());
             counts
                 .max()
-                .unwrap_or_else(|| panic!("valgrind has not seen {function}:\n{listed}"))
+                .unwrap_or_else(|| panic!("valgrind has not seen {function}:\n{listing}"))
         }
     }
 }
@@ -230,8 +238,8 @@ pub struct TempFolder(pub PathBuf);
 impl TempFolder {
     pub fn new() -> TempFolder {
         let path = env::temp_dir().join(format!("kraft-cost-{}-{:?}", process::id(), thread::current().id()));
-        fs::create_dir_all(&path).expect("there is room for temporary files");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o777)).expect("a folder of ours");
+        fs::create_dir_all(&path).expect("the temporary folder should be writable");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o777)).expect("permissions should be changeable");
         TempFolder(path)
     }
 }
@@ -242,14 +250,14 @@ impl Drop for TempFolder {
     }
 }
 
-/// `1.85` of `rustc 1.85.0 (...)`.
+/// The major and minor version of rustc, such as `1.85`.
 pub fn rust_version() -> String {
     let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     let output = Command::new(rustc)
         .arg("--version")
         .output()
-        .expect("cargo needs it, too");
+        .expect("rustc should be installed");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    let version = text.split_whitespace().nth(1).expect("rustc tells its version");
+    let version = text.split_whitespace().nth(1).expect("rustc should print its version");
     version.split('.').take(2).collect::<Vec<_>>().join(".")
 }

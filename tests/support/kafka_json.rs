@@ -1,7 +1,6 @@
 //! Compares a decoded message with Kafka's JSON. The JSON has all fields in the order of their definition. In the message,
 //! tagged fields are at the end of their struct.
 
-use std::mem;
 use std::vec;
 
 use data_encoding::{BASE64, BASE64URL_NOPAD, HEXLOWER};
@@ -9,7 +8,7 @@ use serde_json::{Map, Value};
 
 use super::rows::{Row, RowValue};
 
-/// Fields of a batch in the order of the wire, as the JSON calls them.
+/// The JSON keys of the fields of a batch, in wire order.
 const BATCH_FIELDS: [&str; 12] = [
     "baseOffset",
     "batchLength",
@@ -24,28 +23,28 @@ const BATCH_FIELDS: [&str; 12] = [
     "producerEpoch",
     "baseSequence",
 ];
-/// Bytes of a batch that its length does not count.
+/// The bytes of a batch that its length field does not count.
 const LOG_OVERHEAD: u64 = 12;
-/// How the JSON names records, which it does not hold: by their size.
+/// The JSON only has the size of a records field, under the field's name with this suffix.
 const SIZE_SUFFIX: &str = "SizeInBytes";
 
-/// Why a message is not as Kafka says.
+/// The result of a comparison. The error describes the first difference.
 type Comparison = Result<(), String>;
 
-/// Compares a message, header and body, with what Kafka says of it; the first difference is the error.
-pub fn compare(told: &Value, rows: Vec<Row>) -> Comparison {
-    let mut walk = Comparer::new(rows);
-    walk.batches = told["batches"].as_array().cloned().unwrap_or_default().into_iter();
-    walk.header(told)?;
-    walk.object("", told["body"].as_object().ok_or("no body")?)?;
-    walk.finish()
+/// Compares the header and body of a message with Kafka's JSON for it.
+pub fn compare(expected: &Value, rows: Vec<Row>) -> Comparison {
+    let mut comparer = Comparer::new(rows);
+    comparer.batches = expected["batches"].as_array().cloned().unwrap_or_default().into_iter();
+    comparer.header(expected)?;
+    comparer.object("", expected["body"].as_object().ok_or("no body")?)?;
+    comparer.finish()
 }
 
-/// Compares the fields of a struct alone.
-pub fn compare_fields(told: &Value, rows: Vec<Row>) -> Comparison {
-    let mut walk = Comparer::new(rows);
-    walk.object("", told.as_object().ok_or("no struct")?)?;
-    walk.finish()
+/// Compares only the fields of a struct.
+pub fn compare_fields(expected: &Value, rows: Vec<Row>) -> Comparison {
+    let mut comparer = Comparer::new(rows);
+    comparer.object("", expected.as_object().ok_or("no struct")?)?;
+    comparer.finish()
 }
 
 struct Comparer {
@@ -55,7 +54,7 @@ struct Comparer {
 
 impl Comparer {
     fn new(rows: Vec<Row>) -> Comparer {
-        // What is told of other values, or follows from them, has no bytes.
+        // Derived values have no bytes and do not appear in the JSON.
         let rows = rows
             .into_iter()
             .filter(|row| row.len > 0 || row.value == RowValue::Struct);
@@ -71,66 +70,65 @@ impl Comparer {
         }
     }
 
-    /// Nothing is left, neither shown nor told.
+    /// Checks that no rows and no expected batches are left.
     fn finish(mut self) -> Comparison {
         match (self.rows.next(), self.batches.next()) {
             (None, None) => Ok(()),
-            (Some(row), _) => Err(format!("nothing is told of {row:?}")),
-            (_, Some(batch)) => Err(format!("not shown: {batch}")),
+            (Some(row), _) => Err(format!("unexpected {row:?}")),
+            (_, Some(batch)) => Err(format!("missing batch: {batch}")),
         }
     }
 
-    fn header(&mut self, told: &Value) -> Comparison {
+    fn header(&mut self, expected: &Value) -> Comparison {
         self.take("size")?;
-        let name = if told["direction"] == "request" {
+        let name = if expected["direction"] == "request" {
             "requestHeader"
         } else {
             "responseHeader"
         };
         if name == "requestHeader" {
-            self.value(&join(name, "requestApiKey"), &told["apiKey"])?;
-            self.value(&join(name, "requestApiVersion"), &told["version"])?;
+            self.value(&join(name, "requestApiKey"), &expected["apiKey"])?;
+            self.value(&join(name, "requestApiVersion"), &expected["version"])?;
         }
-        self.value(&join(name, "correlationId"), &told["correlationId"])?;
+        self.value(&join(name, "correlationId"), &expected["correlationId"])?;
         while self.peek().is_some_and(|path| path.starts_with(name)) {
             self.rows.next();
         }
         Ok(())
     }
 
-    /// A struct: its fields in order, then those that are tagged.
+    /// Compares a struct: first its regular fields in order, then its tagged fields.
     fn object(&mut self, path: &str, object: &Map<String, Value>) -> Comparison {
         let mut tagged = Vec::new();
         for (key, value) in object {
             let (name, is_records) = name_of(key);
             let path = join(path, name);
-            match self.peek() == Some(&path) {
-                true if is_records => self.records(&path, value)?,
-                true => self.value(&path, value)?,
-                false => tagged.push((path, value)),
+            if self.peek() != Some(&path) {
+                tagged.push((path, value));
+            } else if is_records {
+                self.records(&path, value)?;
+            } else {
+                self.value(&path, value)?;
             }
         }
         let section = join(path, "taggedFields");
         if self.peek() == Some(&section) {
             let RowValue::Tags(count) = self.take(&section)?.value else {
-                return Err(format!("{section} is no section"));
+                return Err(format!("{section} is not a tagged field section"));
             };
-            let mut before = -1;
+            let mut previous_tag = -1;
             for index in 0..count {
-                before = self.tagged(&format!("{section}[{index}]"), before, &mut tagged)?;
+                previous_tag = self.tagged(&format!("{section}[{index}]"), previous_tag, &mut tagged)?;
             }
         }
         match tagged.first() {
             None => Ok(()),
-            Some((path, value)) => Err(format!(
-                "{path} is {value}, and is not shown; what comes is {:?}",
-                self.rows.next()
-            )),
+            Some((path, value)) => Err(format!("expected {path} = {value}, found {:?}", self.rows.next())),
         }
     }
 
-    /// One tagged field, behind its tag and its size; gives the tag.
-    fn tagged(&mut self, path: &str, before: i64, fields: &mut Vec<(String, &Value)>) -> Result<i64, String> {
+    /// Compares one tagged field, including its tag and size. Returns the tag.
+    fn tagged(&mut self, path: &str, previous_tag: i64, fields: &mut Vec<(String, &Value)>) -> Result<i64, String> {
         let tag = self.take(&join(path, "tag"))?;
         let size = self.take(&join(path, "size"))?;
         let (RowValue::Int(tag), RowValue::Int(size)) = (tag.value, size.value) else {
@@ -140,99 +138,99 @@ impl Comparer {
             return Err(format!("{path} has no value"));
         };
         let Some(at) = fields.iter().position(|(path, _)| *path == row.path) else {
-            return Err(format!("nothing is told of {row:?}"));
+            return Err(format!("unexpected {row:?}"));
         };
-        if tag <= before || size != i64::from(row.len) {
-            return Err(format!("tag {tag} behind {before}, {size} bytes of {row:?}"));
+        if tag <= previous_tag || size != i64::from(row.len) {
+            return Err(format!("tag {tag} after tag {previous_tag}, {size} bytes for {row:?}"));
         }
         let (path, value) = fields.remove(at);
-        self.value(&path, value).map(|()| tag)
+        self.value(&path, value)?;
+        Ok(tag)
     }
 
-    fn value(&mut self, path: &str, told: &Value) -> Comparison {
+    fn value(&mut self, path: &str, expected: &Value) -> Comparison {
         let row = self.take(path)?;
-        match (told, &row.value) {
+        match (expected, &row.value) {
             (Value::Null, RowValue::Null) => Ok(()),
-            (Value::Array(told), RowValue::Array(count)) if told.len() == *count as usize => told
-                .iter()
-                .enumerate()
-                .try_for_each(|(index, told)| self.value(&format!("{path}[{index}]"), told)),
-            (Value::Object(told), RowValue::Struct) => self.object(path, told),
-            _ if is_same(told, &row.value) => Ok(()),
-            _ => Err(format!("told is {told}, shown is {row:?}")),
+            (Value::Array(elements), RowValue::Array(count)) if elements.len() == *count as usize => {
+                for (index, element) in elements.iter().enumerate() {
+                    self.value(&format!("{path}[{index}]"), element)?;
+                }
+                Ok(())
+            }
+            (Value::Object(expected), RowValue::Struct) => self.object(path, expected),
+            _ if is_same(expected, &row.value) => Ok(()),
+            _ => Err(format!("expected {expected}, found {row:?}")),
         }
     }
 
-    /// Records, of which the message's JSON has the size: the batches in them stand beside it.
-    fn records(&mut self, path: &str, told: &Value) -> Comparison {
+    /// Compares a records field. The JSON of the message only has its size; the batches are listed separately.
+    fn records(&mut self, path: &str, expected: &Value) -> Comparison {
         let row = self.take(path)?;
-        let Some(size) = told
-            .as_u64()
-            .filter(|size| *size == u64::from(row.len) - u64::from(row.prefix))
-        else {
-            return Err(format!("{told} bytes are told, shown is {row:?}"));
-        };
-        let mut done = 0;
-        while done < size {
-            let batch = self
-                .batches
-                .next()
-                .ok_or_else(|| format!("{path}: no batch is told of"))?;
-            done += LOG_OVERHEAD + batch["batchLength"].as_u64().ok_or("a batch without length")?;
+        let size = u64::from(row.len) - u64::from(row.prefix);
+        if expected.as_u64() != Some(size) {
+            return Err(format!("expected {expected} bytes, found {row:?}"));
+        }
+        let mut offset = 0;
+        while offset < size {
+            let batch = self.batches.next().ok_or_else(|| format!("{path}: unexpected batch"))?;
+            offset += LOG_OVERHEAD + batch["batchLength"].as_u64().ok_or("a batch without length")?;
             self.batch(&join(path, "recordBatch"), &batch)?;
         }
         Ok(())
     }
 
-    fn batch(&mut self, path: &str, told: &Value) -> Comparison {
+    fn batch(&mut self, path: &str, expected: &Value) -> Comparison {
         self.take(path)?;
         for key in BATCH_FIELDS {
-            self.value(&join(path, key), &told[key])?;
+            self.value(&join(path, key), &expected[key])?;
         }
-        let records = told["records"].as_array().ok_or("a batch without records")?;
+        let records = expected["records"].as_array().ok_or("a batch without records")?;
         let path = join(path, "records");
         let row = self.take(&path)?;
-        if row.value != RowValue::Array(records.len() as u32) || told["recordsCount"] != records.len() {
-            return Err(format!("{} records are told, shown is {row:?}", records.len()));
+        if row.value != RowValue::Array(records.len() as u32) || expected["recordsCount"] != records.len() {
+            return Err(format!("expected {} records, found {row:?}", records.len()));
         }
-        records
-            .iter()
-            .enumerate()
-            .try_for_each(|(index, told)| self.record(&format!("{path}[{index}]"), told))
+        for (index, record) in records.iter().enumerate() {
+            self.record(&format!("{path}[{index}]"), record)?;
+        }
+        Ok(())
     }
 
-    fn record(&mut self, path: &str, told: &Value) -> Comparison {
+    fn record(&mut self, path: &str, expected: &Value) -> Comparison {
         self.take(path)?;
-        self.value(&join(path, "length"), &told["length"])?;
+        self.value(&join(path, "length"), &expected["length"])?;
         self.value(&join(path, "attributes"), &Value::from(0))?;
-        self.value(&join(path, "timestampDelta"), &told["timestampDelta"])?;
-        self.value(&join(path, "offsetDelta"), &told["offsetDelta"])?;
+        self.value(&join(path, "timestampDelta"), &expected["timestampDelta"])?;
+        self.value(&join(path, "offsetDelta"), &expected["offsetDelta"])?;
         let key = join(path, "key");
         let value = join(path, "value");
-        let inside = &told["record"];
-        match inside["control"].is_i64() {
-            true => self.control(&key, &inside["control"])?,
-            false => self.hex(&key, &told["key"])?,
+        let content = &expected["record"];
+        if content["control"].is_i64() {
+            self.control(&key, &content["control"])?;
+        } else {
+            self.hex(&key, &expected["key"])?;
         }
-        match inside["data"].as_object() {
-            None => self.hex(&value, &told["value"])?,
-            Some(data) => self.embedded_message(&value, inside, data)?,
+        match content["data"].as_object() {
+            None => self.hex(&value, &expected["value"])?,
+            Some(data) => self.embedded_message(&value, content, data)?,
         }
-        let headers = told["headers"].as_array().ok_or("a record without headers")?;
+        let headers = expected["headers"].as_array().ok_or("a record without headers")?;
         let path = join(path, "headers");
         let row = self.take(&path)?;
         if row.value != RowValue::Array(headers.len() as u32) {
-            return Err(format!("{} headers are told, shown is {row:?}", headers.len()));
+            return Err(format!("expected {} headers, found {row:?}", headers.len()));
         }
-        headers.iter().enumerate().try_for_each(|(index, told)| {
+        for (index, header) in headers.iter().enumerate() {
             let path = format!("{path}[{index}]");
             self.take(&path)?;
-            self.value(&join(&path, "key"), &told["key"])?;
-            self.hex(&join(&path, "value"), &told["value"])
-        })
+            self.value(&join(&path, "key"), &header["key"])?;
+            self.hex(&join(&path, "value"), &header["value"])?;
+        }
+        Ok(())
     }
 
-    /// The key of a control record.
+    /// Compares the key of a control record.
     fn control(&mut self, path: &str, kind: &Value) -> Comparison {
         self.take(path)?;
         let path = join(path, "controlRecord");
@@ -241,32 +239,32 @@ impl Comparer {
         self.value(&join(&path, "type"), kind)
     }
 
-    /// A value that is a message: of the metadata log behind its type and version, or of a control record.
-    fn embedded_message(&mut self, path: &str, told: &Value, data: &Map<String, Value>) -> Comparison {
+    /// Compares a record value that is a message: a metadata record with its type and version, or a control record.
+    fn embedded_message(&mut self, path: &str, expected: &Value, data: &Map<String, Value>) -> Comparison {
         self.take(path)?;
-        if !told["type"].is_i64() {
+        if !expected["type"].is_i64() {
             return self.object(&join(path, ""), data);
         }
         let path = join(path, "metadataRecord");
         self.take(&path)?;
         self.value(&join(&path, "frameVersion"), &Value::from(1))?;
-        self.value(&join(&path, "type"), &told["type"])?;
-        self.value(&join(&path, "version"), &told["version"])?;
+        self.value(&join(&path, "type"), &expected["type"])?;
+        self.value(&join(&path, "version"), &expected["version"])?;
         self.object(&join(&path, ""), data)
     }
 
-    /// Bytes that are told in hex, or null.
-    fn hex(&mut self, path: &str, told: &Value) -> Comparison {
+    /// Compares bytes that the JSON has in hex, or null.
+    fn hex(&mut self, path: &str, expected: &Value) -> Comparison {
         let row = self.take(path)?;
-        let is_same = match (told, &row.value) {
+        let is_same = match (expected, &row.value) {
             (Value::Null, RowValue::Null) => true,
-            (Value::String(told), RowValue::Bytes(bytes)) => *told == HEXLOWER.encode(bytes),
+            (Value::String(expected), RowValue::Bytes(bytes)) => *expected == HEXLOWER.encode(bytes),
             _ => false,
         };
         if is_same {
             Ok(())
         } else {
-            Err(format!("told is {told}, shown is {row:?}"))
+            Err(format!("expected {expected}, found {row:?}"))
         }
     }
 
@@ -274,7 +272,7 @@ impl Comparer {
     fn take(&mut self, path: &str) -> Result<Row, String> {
         match self.rows.next() {
             Some(row) if row.path == path => Ok(row),
-            other => Err(format!("{path} must come, but what comes is {other:?}")),
+            other => Err(format!("expected {path}, found {other:?}")),
         }
     }
 
@@ -283,37 +281,38 @@ impl Comparer {
     }
 }
 
-fn is_same(told: &Value, shown: &RowValue) -> bool {
-    match (told, shown) {
-        (Value::Number(told), RowValue::Int(shown)) if told.is_f64() => {
-            told.as_f64().is_some_and(|told| told.to_bits() == *shown as u64)
-        }
-        (Value::Number(told), RowValue::Int(shown)) => told.as_i64() == Some(*shown),
-        (Value::Bool(told), RowValue::Bool(shown)) => u8::from(*told) == *shown,
-        (Value::String(told), RowValue::Text(shown)) => told.as_bytes() == shown,
-        (Value::String(told), RowValue::Uuid(shown)) => *told == BASE64URL_NOPAD.encode(shown),
-        (Value::String(told), RowValue::Bytes(shown)) => *told == BASE64.encode(shown),
+fn is_same(expected: &Value, decoded: &RowValue) -> bool {
+    match (expected, decoded) {
+        (Value::Number(expected), RowValue::Int(decoded)) if expected.is_f64() => expected
+            .as_f64()
+            .is_some_and(|expected| expected.to_bits() == *decoded as u64),
+        (Value::Number(expected), RowValue::Int(decoded)) => expected.as_i64() == Some(*decoded),
+        (Value::Bool(expected), RowValue::Bool(decoded)) => u8::from(*expected) == *decoded,
+        (Value::String(expected), RowValue::Text(decoded)) => expected.as_bytes() == decoded,
+        (Value::String(expected), RowValue::Uuid(decoded)) => *expected == BASE64URL_NOPAD.encode(decoded),
+        (Value::String(expected), RowValue::Bytes(decoded)) => *expected == BASE64.encode(decoded),
         _ => false,
     }
 }
 
-/// The field that the JSON means by a key, and whether it is records.
+/// The field name for a JSON key, and whether the field holds records.
 fn name_of(key: &str) -> (&str, bool) {
     key.strip_suffix(SIZE_SUFFIX).map_or((key, false), |stem| (stem, true))
 }
 
-/// A path as the JSON writes its names, `brokerId` for `BrokerId`.
+/// Converts the names in a path to JSON keys: `BrokerId` becomes `brokerId`.
 fn as_key(path: &str) -> String {
-    let mut is_first = true;
-    path.chars()
-        .map(|c| {
-            if mem::replace(&mut is_first, c == '.') {
-                c.to_ascii_lowercase()
-            } else {
-                c
-            }
-        })
-        .collect()
+    let mut key = String::with_capacity(path.len());
+    let mut starts_name = true;
+    for character in path.chars() {
+        if starts_name {
+            key.push(character.to_ascii_lowercase());
+        } else {
+            key.push(character);
+        }
+        starts_name = character == '.';
+    }
+    key
 }
 
 fn join(path: &str, name: &str) -> String {

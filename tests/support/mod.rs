@@ -1,10 +1,10 @@
-//! What tests share.
+//! Helpers that the tests share.
 
 pub mod batches;
 pub mod bombs;
 #[cfg_attr(
     not(feature = "plugin"),
-    allow(dead_code, reason = "the tests of the plugin need more of it")
+    allow(dead_code, reason = "the tests of the plugin use more of this module")
 )]
 pub mod capture_writer;
 pub mod captured;
@@ -16,7 +16,7 @@ pub mod dump;
 pub mod encoder;
 pub mod encrypted;
 pub mod expert_items;
-#[allow(dead_code, reason = "benchmarks need more of it")]
+#[allow(dead_code, reason = "benchmarks use more of this module")]
 pub mod fetch_responses;
 pub mod floods;
 pub mod frames;
@@ -42,6 +42,6 @@ pub mod uniform_names;
 pub mod work;
 #[cfg_attr(
     not(feature = "plugin"),
-    allow(dead_code, reason = "the tests of the plugin need more of it")
+    allow(dead_code, reason = "the tests of the plugin use more of this module")
 )]
 pub mod worst_cases;

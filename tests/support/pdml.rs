@@ -1,4 +1,4 @@
-//! Reads tshark's XML output (PDML), as far as it is about this protocol.
+//! Reads the parts of tshark's XML output (PDML) that belong to this protocol.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -6,7 +6,7 @@ use std::iter::successors;
 
 use roxmltree::{Document, Node};
 
-/// Arguments of tshark for the PDML of this protocol alone, which is a quarter of all.
+/// The tshark arguments that print PDML for this protocol only, which is a quarter of the full output.
 pub const KRAFT_ONLY: [&str; 4] = ["-T", "pdml", "-J", "kraft"];
 
 /// The last line of PDML. Statistics follow it.
@@ -15,19 +15,19 @@ pub const END: &str = "</pdml>\n";
 /// An item of the protocol tree.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Item {
-    /// Its filter name.
+    /// The filter name.
     pub filter: String,
-    /// Offset of its first byte from the beginning of the PDU.
+    /// The offset of the first byte from the start of the PDU.
     pub at: u32,
-    /// Bytes it covers; 0 for a generated one.
+    /// The length in bytes; 0 for a generated item.
     pub len: u32,
-    /// Its value.
+    /// The displayed value.
     pub show: String,
-    /// Whether its offset is one in decompressed bytes, or others that Wireshark shows beside the packet.
+    /// Whether the offset refers to a data source other than the packet, such as decompressed bytes.
     pub is_decompressed: bool,
 }
 
-/// The items of each PDU, by the frame that shows it; within a frame in the order of the PDUs.
+/// The items of each PDU, keyed by frame number. The PDUs of a frame are in order.
 pub type Pdus = BTreeMap<u32, Vec<Vec<Item>>>;
 
 /// The PDUs in a PDML.
@@ -37,39 +37,38 @@ pub fn pdus(pdml: &str) -> Pdus {
     pdus
 }
 
-/// Adds those of a packet. PDUs have bytes; what is said of a connection has none.
+/// Adds the PDUs of a packet. Protocol items without bytes describe the connection and are skipped.
 pub fn add_pdus(packet: Node, pdus: &mut Pdus) {
-    let ours = packet
+    let protocols = packet
         .children()
         .filter(|node| node.attribute("name") == Some("kraft"))
         .map(Element::parse);
-    for protocol in ours.filter(|protocol| protocol.size > 0) {
+    for protocol in protocols.filter(|protocol| protocol.size > 0) {
         let mut items = Vec::new();
         protocol.add_items(protocol.pos, false, &mut items);
         pdus.entry(frame_number(packet)).or_default().push(items);
     }
 }
 
-/// Parses a PDML.
-pub fn for_each_packet(pdml: &str, each: impl FnMut(Node)) {
-    // tshark writes control characters as they are, which XML does not allow. They are rare, and it takes long to look for them.
+/// Parses PDML and calls `visit` for each packet.
+pub fn for_each_packet(pdml: &str, mut visit: impl FnMut(Node)) {
+    // tshark does not escape control characters, which XML forbids. They are rare and slow to search for, so they are
+    // only removed if parsing fails.
     let clean = LazyCell::new(|| pdml.replace(|c: char| c.is_control() && !c.is_ascii_whitespace(), ""));
     let document = Document::parse(pdml)
         .or_else(|_| Document::parse(&clean))
-        .expect("PDML is XML");
-    document
-        .root_element()
-        .children()
-        .filter(Node::is_element)
-        .for_each(each);
+        .expect("PDML should be valid XML");
+    for packet in document.root_element().children().filter(Node::is_element) {
+        visit(packet);
+    }
 }
 
-/// The number of a packet.
+/// The frame number of a packet.
 pub fn frame_number(packet: Node) -> u32 {
     let number = packet.descendants().find(|node| node.attribute("name") == Some("num"));
     number
         .and_then(|node| node.attribute("show")?.parse().ok())
-        .expect("a packet has a number")
+        .expect("a packet should have a frame number")
 }
 
 /// A protocol or a field. Its attributes are read once, because there are millions.
@@ -100,42 +99,43 @@ impl<'a> Element<'a> {
         element
     }
 
-    /// Adds what stands below it; `start` is where the bytes of the PDU begin.
-    fn add_items(&self, start: u32, unpacked: bool, items: &mut Vec<Item>) {
-        let unpacked = unpacked || self.has_own_data_source();
+    /// Adds the descendants of this element. `start` is the position of the PDU in its packet.
+    fn add_items(&self, start: u32, is_decompressed: bool, items: &mut Vec<Item>) {
+        let is_decompressed = is_decompressed || self.has_own_data_source();
         for field in &self.children {
             if field.name.starts_with("kraft.") {
+                let at = if field.size == 0 {
+                    // The position of an item without bytes is meaningless.
+                    0
+                } else if is_decompressed {
+                    field.pos
+                } else {
+                    field.pos.saturating_sub(start)
+                };
                 items.push(Item {
                     filter: field.name.to_owned(),
-                    // What covers nothing stands nowhere.
-                    at: if field.size == 0 {
-                        0
-                    } else {
-                        field.pos.saturating_sub(if unpacked { 0 } else { start })
-                    },
+                    at,
                     len: field.size,
                     show: show(field.show),
-                    is_decompressed: unpacked,
+                    is_decompressed,
                 });
             }
-            field.add_items(start, unpacked, items);
+            field.add_items(start, is_decompressed, items);
         }
     }
 
-    /// Whether what stands below it is in other bytes than itself: those begin anew. Wireshark moves an item that would begin before
-    /// the one that it stands below, but not what is below that item.
+    /// Whether the children refer to another data source, whose positions restart at 0. Wireshark moves a child that
+    /// would start before its parent, but not the descendants of that child, so both levels are checked.
     fn has_own_data_source(&self) -> bool {
-        let begins_anew = |element: &Element| element.first_descendant_pos().is_some_and(|first| first < element.pos);
-        self.size > 0
-            && (begins_anew(self)
-                || self
-                    .children
-                    .iter()
-                    .find(|field| field.size > 0)
-                    .is_some_and(begins_anew))
+        if self.size == 0 {
+            return false;
+        }
+        let restarts = |element: &Element| element.first_descendant_pos().is_some_and(|first| first < element.pos);
+        let first_child = self.children.iter().find(|field| field.size > 0);
+        restarts(self) || first_child.is_some_and(restarts)
     }
 
-    /// The position of the first field below it that covers bytes.
+    /// The position of the first descendant that covers bytes.
     fn first_descendant_pos(&self) -> Option<u32> {
         self.children.iter().find_map(|field| {
             if field.size > 0 {
@@ -147,7 +147,7 @@ impl<'a> Element<'a> {
     }
 }
 
-/// Booleans are numbers in Wireshark 4.0 and words later.
+/// Normalizes a displayed value: booleans are numbers in Wireshark 4.0 and words in later versions.
 fn show(text: &str) -> String {
     match text {
         "True" => "1".to_owned(),

@@ -7,7 +7,7 @@ use kafka_protocol::protocol::{Encodable, HeaderVersion};
 
 use super::batches::{batch, record};
 
-/// A request of a version up to 12, with one record of this many bytes.
+/// A request in a version up to 12, with one record whose value has `bytes` bytes.
 pub fn request(version: i16, id: i32, client: &'static str, bytes: usize) -> Vec<u8> {
     let header = RequestHeader::default()
         .with_request_api_version(version)
@@ -24,7 +24,7 @@ pub fn request(version: i16, id: i32, client: &'static str, bytes: usize) -> Vec
     framed(&header, &body, version)
 }
 
-/// Its response, for this many partitions.
+/// The response to [`request`], with `partitions` partitions.
 pub fn response(version: i16, id: i32, partitions: i32) -> Vec<u8> {
     let partitions = (0..partitions).map(|index| PartitionProduceResponse::default().with_index(index));
     let topic = TopicProduceResponse::default()
@@ -36,9 +36,10 @@ pub fn response(version: i16, id: i32, partitions: i32) -> Vec<u8> {
 
 fn framed<B: Encodable + HeaderVersion>(header: &impl Encodable, body: &B, version: i16) -> Vec<u8> {
     let mut message = Vec::new();
-    let encoded = header.encode(&mut message, B::header_version(version));
-    encoded
-        .and_then(|()| body.encode(&mut message, version))
-        .expect("kafka-protocol has this version");
+    header
+        .encode(&mut message, B::header_version(version))
+        .expect("kafka-protocol should support this version");
+    body.encode(&mut message, version)
+        .expect("kafka-protocol should support this version");
     [&(message.len() as u32).to_be_bytes()[..], &message].concat()
 }

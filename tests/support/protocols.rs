@@ -2,17 +2,18 @@
 
 use super::random::Random;
 
-/// Makes the first segment of a connection.
+/// Generates the first segment of a connection.
 pub type FirstSegment = fn(&mut Random) -> Vec<u8>;
 
-/// Every protocol here, by name. First the text protocols, then those whose first bytes may pass for a size prefix.
+/// All generators, by protocol name. The text protocols come first, then those whose first bytes may look like a size
+/// prefix.
 pub const PROTOCOLS: [(&str, FirstSegment); 41] = [
     ("HTTP/1.1", http),
     ("HTTP/2 and gRPC", http2),
     ("HTTP/2 and gRPC, joined later", http2_frames),
     ("Redis", redis),
     ("SSH", ssh),
-    ("SMTP and FTP", greeting),
+    ("SMTP and FTP", banner),
     ("NATS", nats),
     ("TLS", tls),
     ("DNS over TCP", dns),
@@ -35,7 +36,7 @@ pub const PROTOCOLS: [(&str, FirstSegment); 41] = [
     ("length-prefixed JSON", json),
     ("length-prefixed protobuf", protobuf),
     ("ZooKeeper, first connection", zookeeper),
-    ("ZooKeeper, reconnection", zookeeper_again),
+    ("ZooKeeper, reconnection", zookeeper_reconnect),
     ("Gearman", gearman),
     ("Aerospike", aerospike),
     ("iSCSI", iscsi),
@@ -70,7 +71,7 @@ fn http2_settings(random: &mut Random) -> Vec<u8> {
     parts(&[&be32(settings.len() << 8 | 4), &[0], &be32(0), &settings])
 }
 
-/// Frames that follow the preface: settings, a window update, a ping, or that the connection ends.
+/// Frames that follow the preface: SETTINGS, WINDOW_UPDATE, PING or GOAWAY.
 fn http2_frames(random: &mut Random) -> Vec<u8> {
     let number = be32(random.below(1 << 20));
     match random.below(4) {
@@ -94,7 +95,7 @@ fn ssh(random: &mut Random) -> Vec<u8> {
     format!("SSH-2.0-{}_{}\r\n", word(random, 3, 12), random.below(100)).into_bytes()
 }
 
-fn greeting(random: &mut Random) -> Vec<u8> {
+fn banner(random: &mut Random) -> Vec<u8> {
     format!("220 {} {}\r\n", word(random, 4, 30), word(random, 4, 30)).into_bytes()
 }
 
@@ -135,11 +136,9 @@ fn dns(random: &mut Random) -> Vec<u8> {
         message.extend(label.bytes());
     }
     message.extend([0, 0, 1, 0, 1]);
-    message.extend_from_slice(if edns == 1 {
-        &[0, 0, 41, 0x10, 0, 0, 0, 0, 0, 0, 0]
-    } else {
-        &[]
-    });
+    if edns == 1 {
+        message.extend([0, 0, 41, 0x10, 0, 0, 0, 0, 0, 0, 0]);
+    }
     parts(&[&be16(message.len()), &message])
 }
 
@@ -368,8 +367,8 @@ fn zookeeper(random: &mut Random) -> Vec<u8> {
     zookeeper_connect(random, 0, 0)
 }
 
-/// A client that comes back names the last transaction that it has seen: the leader's epoch and a counter.
-fn zookeeper_again(random: &mut Random) -> Vec<u8> {
+/// A reconnecting client sends the last transaction id that it has seen: the leader's epoch and a counter.
+fn zookeeper_reconnect(random: &mut Random) -> Vec<u8> {
     let epoch = random.below(300);
     let counter = random.below(1 << 21);
     zookeeper_connect(random, epoch, counter)
@@ -546,7 +545,7 @@ fn fastcgi(random: &mut Random) -> Vec<u8> {
     }
 }
 
-/// Little-endian numbers of eight bytes: type, length, then what the type says.
+/// All numbers are little-endian and have eight bytes: the type, the length, then a body that depends on the type.
 fn dqlite(random: &mut Random) -> Vec<u8> {
     let le64 = |value: usize| (value as u64).to_le_bytes();
     let address = format!("127.0.0.1:{}", 1000 + random.below(9000));
@@ -579,17 +578,17 @@ fn be32(value: usize) -> [u8; 4] {
     (value as u32).to_be_bytes()
 }
 
-fn pick<'a>(random: &mut Random, of: &[&'a str]) -> &'a str {
-    of[random.below(of.len())]
+fn pick<'a>(random: &mut Random, choices: &[&'a str]) -> &'a str {
+    choices[random.below(choices.len())]
 }
 
 fn bytes(random: &mut Random, count: usize) -> Vec<u8> {
     (0..count).map(|_| random.below(256) as u8).collect()
 }
 
-/// Lower-case letters, as many as `least` to `most`.
-fn word(random: &mut Random, least: usize, most: usize) -> String {
-    (0..least + random.below(most - least + 1))
+/// A word of `min_len` to `max_len` lower-case letters.
+fn word(random: &mut Random, min_len: usize, max_len: usize) -> String {
+    (0..min_len + random.below(max_len - min_len + 1))
         .map(|_| char::from(b'a' + random.below(26) as u8))
         .collect()
 }

@@ -1,10 +1,10 @@
 //! A random number generator with the same results in every run.
 
-/// A small generator of numbers that are random enough (xorshift64).
+/// A small pseudo-random number generator (xorshift64).
 pub struct Random(u64);
 
 impl Random {
-    /// The generator at its beginning.
+    /// A generator with a fixed seed.
     pub fn new() -> Random {
         Random(0x9e37_79b9_7f4a_7c15)
     }

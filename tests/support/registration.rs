@@ -10,17 +10,17 @@ use uuid::Uuid;
 
 /// The version of both messages.
 pub const VERSION: i16 = 4;
-/// The versions of their headers.
+/// The version of the request header.
 pub const REQUEST_HEADER: i16 = 2;
-/// See [`REQUEST_HEADER`].
+/// The version of the response header.
 pub const RESPONSE_HEADER: i16 = 1;
 
-/// Bytes of a request, its size prefix included.
+/// The length of the request in bytes, including the size prefix.
 pub const REQUEST_BYTES: usize = 289;
-/// Bytes of a response.
+/// The length of the response in bytes, including the size prefix.
 pub const RESPONSE_BYTES: usize = 24;
 
-/// A registration, with its size prefix.
+/// A BrokerRegistration request with its size prefix.
 pub fn request() -> Vec<u8> {
     let header = RequestHeader::default()
         .with_request_api_key(ApiKey::BrokerRegistration as i16)
@@ -46,7 +46,7 @@ pub fn request() -> Vec<u8> {
     })
 }
 
-/// Its answer: the broker is accepted.
+/// The successful response to [`request`].
 pub fn response() -> Vec<u8> {
     let header = ResponseHeader::default().with_correlation_id(1);
     let body = BrokerRegistrationResponse::default().with_broker_epoch(100_007);
@@ -78,10 +78,10 @@ fn listener(number: u16) -> Listener {
         .with_security_protocol(number as i16 % 4)
 }
 
-/// A size prefix, and what `encode` writes.
+/// Encodes a message with `encode` and prepends the size prefix.
 ///
 /// # Panics
-/// If that is not as long as figures are told for.
+/// If the result does not have `length` bytes, which the published benchmark results assume.
 fn framed<E: std::fmt::Debug>(length: usize, encode: impl Fn(&mut BytesMut) -> Result<(), E>) -> Vec<u8> {
     let mut message = BytesMut::new();
     encode(&mut message).expect("kafka-protocol encodes the messages of its versions");
@@ -89,7 +89,7 @@ fn framed<E: std::fmt::Debug>(length: usize, encode: impl Fn(&mut BytesMut) -> R
     assert_eq!(
         framed.len(),
         length,
-        "the load has messages of other lengths than its figures are told for"
+        "the benchmark results assume another message length"
     );
     framed
 }

@@ -5,22 +5,22 @@ use kraft::internals::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
 use kraft::internals::schema::messages::FRAME;
 use kraft::internals::schema::{self, FieldSpec, FieldType, header};
 
-/// One value, or the beginning of something that holds values.
+/// One value, or the start of an array, struct or tagged field section.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
-    /// Which: names as in Kafka's message definitions, indexes in square brackets.
+    /// The path of the field: names as in Kafka's message definitions, indexes in square brackets.
     pub path: String,
-    /// Offset of its first byte.
+    /// The offset of the first byte.
     pub at: u32,
-    /// Bytes it takes, or what is inside it.
+    /// The length in bytes, including nested values.
     pub len: u32,
-    /// Bytes of its length or count.
+    /// The size of the length or count prefix in bytes.
     pub prefix: u8,
-    /// What it is.
+    /// The decoded value.
     pub value: RowValue,
 }
 
-/// What a [`Row`] is.
+/// The value of a [`Row`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum RowValue {
     /// An integer.
@@ -29,29 +29,30 @@ pub enum RowValue {
     Bool(u8),
     /// A UUID.
     Uuid([u8; 16]),
-    /// Text without its length, which need not be UTF-8.
+    /// A string without its length prefix. The bytes need not be UTF-8.
     Text(Vec<u8>),
-    /// Bytes without their length.
+    /// Bytes without their length prefix.
     Bytes(Vec<u8>),
     /// Null.
     Null,
-    /// An array, by the number of its elements.
+    /// An array, with the number of its elements.
     Array(u32),
-    /// A tagged field section, by the number of its fields.
+    /// A tagged field section, with the number of its fields.
     Tags(u32),
     /// A struct, or a tagged field.
     Struct,
 }
 
-/// What is open around an event: its path, and how many elements of it have passed if it numbers them.
+/// A container that encloses the current event.
 struct Level<'a> {
     path: String,
-    numbered: Option<u32>,
-    /// What it stands in: the PDU, or decompressed bytes.
+    /// The index of the next element, if this is an array or a tagged field section.
+    next_index: Option<u32>,
+    /// The bytes that offsets refer to: the PDU, or decompressed bytes.
     bytes: &'a [u8],
 }
 
-/// The rows of a tape; messages and headers as a whole have none.
+/// Converts a tape to rows. Messages and headers themselves have no row.
 pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
     let mut levels: Vec<Level> = Vec::new();
     let mut rows = Vec::new();
@@ -66,14 +67,17 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
                 count,
                 ..
             } => {
-                let field = schema::field(id).expect("events are about fields");
+                let field = schema::field(id).expect("the field should be in the schema");
                 let path = path(&mut levels, id, field);
-                let is = container_value(field, count);
-                let numbered = matches!(is, RowValue::Array(_) | RowValue::Tags(_)).then_some(0);
+                let value = container_value(field, count);
+                let next_index = match value {
+                    RowValue::Array(_) | RowValue::Tags(_) => Some(0),
+                    _ => None,
+                };
                 let bytes = levels.last().map_or(pdu, |level| level.bytes);
                 levels.push(Level {
                     path: path.clone(),
-                    numbered,
+                    next_index,
                     bytes,
                 });
                 if id.ord > 0 {
@@ -82,7 +86,7 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
                         at,
                         len,
                         prefix,
-                        value: is,
+                        value,
                     });
                 }
             }
@@ -92,7 +96,7 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
                 len,
                 value,
             } => {
-                let field = schema::field(id).expect("events are about fields");
+                let field = schema::field(id).expect("the field should be in the schema");
                 let source = levels.last().map_or(pdu, |level| level.bytes);
                 let bytes = &source[at as usize..(at + len) as usize];
                 rows.push(Row {
@@ -105,7 +109,7 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
             }
             TapeEvent::Close => drop(levels.pop()),
             TapeEvent::Buffer { number, .. } => {
-                levels.last_mut().expect("a buffer stands in something").bytes = tape.buffer(number);
+                levels.last_mut().expect("a buffer should be inside a container").bytes = tape.buffer(number);
             }
             TapeEvent::Fault { .. } => {}
         }
@@ -113,39 +117,36 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
     rows
 }
 
-/// The path of the field that comes next; the elements of an array are numbered, a message has no name but a header has.
+/// The path of the next field. Array elements are numbered. A header has a name in the path, but a message does not.
 fn path(levels: &mut [Level], id: FieldId, field: &FieldSpec) -> String {
     let is_message = !header::is_framing(id.message) || id.message == FRAME.id;
     let name = if id.ord == 0 && is_message { "" } else { field.name };
-    match levels.last_mut() {
-        // A tagged field that the schema knows has no node of its own: its tag, its size and its value follow each other.
-        Some(Level {
-            path,
-            numbered: Some(index),
-            ..
-        }) if matches!(id, header::TAG | header::TAG_SIZE) => {
-            let path = format!("{path}[{index}].{name}");
-            *index += u32::from(id == header::TAG_SIZE);
-            path
-        }
-        Some(Level {
-            path,
-            numbered: Some(_),
-            ..
-        }) if path.ends_with("TaggedFields") && id != header::TAGGED_FIELD => {
-            format!("{}{name}", path.trim_end_matches("TaggedFields"))
-        }
-        Some(Level {
-            path,
-            numbered: Some(index),
-            ..
-        }) => {
+    let Some(Level { path, next_index, .. }) = levels.last_mut() else {
+        return name.to_owned();
+    };
+    let Some(index) = next_index else {
+        return if path.is_empty() {
+            name.to_owned()
+        } else {
+            format!("{path}.{name}")
+        };
+    };
+
+    // A known tagged field has no node of its own: its tag, size and value are siblings.
+    if matches!(id, header::TAG | header::TAG_SIZE) {
+        let path = format!("{path}[{index}].{name}");
+        if id == header::TAG_SIZE {
             *index += 1;
-            format!("{path}[{}]", *index - 1)
         }
-        Some(Level { path, .. }) if !path.is_empty() => format!("{path}.{name}"),
-        _ => name.to_owned(),
+        return path;
     }
+    if path.ends_with("TaggedFields") && id != header::TAGGED_FIELD {
+        return format!("{}{name}", path.trim_end_matches("TaggedFields"));
+    }
+
+    let path = format!("{path}[{index}]");
+    *index += 1;
+    path
 }
 
 fn container_value(field: &FieldSpec, count: u32) -> RowValue {

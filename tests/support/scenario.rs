@@ -1,4 +1,4 @@
-//! Artificial conversations: dissects messages from an independent encoder (kafka-protocol) in order, like Wireshark, and
+//! Synthetic traffic: dissects messages from an independent encoder (kafka-protocol) in order, like Wireshark, and
 //! collects the findings.
 
 use std::net::{Ipv6Addr, SocketAddr};
@@ -17,39 +17,39 @@ use kraft::internals::report::selection::TappedPdu;
 
 use super::expert_items::{ExpertItem, pdu_expert_items};
 
-/// A machine, by the last bytes of its IPv6 address.
+/// A host, identified by the last bytes of its IPv6 address.
 pub type Address = u64;
 
-/// The machine of the controller.
+/// The host of the controller.
 pub const CONTROLLER: Address = 0;
-/// A machine of a broker.
+/// The host of a broker or client.
 pub const HOST_1: Address = 1;
-/// Another one.
+/// The host of a second broker or client.
 pub const HOST_2: Address = 2;
-/// The machine of another controller.
+/// The host of a second controller.
 pub const CONTROLLER_2: Address = 3;
 
-/// When conversations begin, in nanoseconds since 1970.
+/// The start time of every scenario, in nanoseconds since the epoch.
 const START_NS: i64 = 1_700_000_000_000_000_000;
 
-/// A conversation in the making. Every message has a frame of its own, the first of them 1; time stands still but for
+/// A sequence of messages that a test builds. Each message has its own frame, numbered from 1. Time only advances with
 /// [`Scenario::pause`].
 pub struct Scenario {
-    /// What is remembered of it.
+    /// The state after all messages so far.
     pub analysis: Analysis,
     /// All messages so far.
     pub messages: Vec<SentMessage>,
-    /// What clients call themselves from now on.
+    /// The client id of subsequent requests.
     pub client_id: &'static str,
     connections: Vec<Connection>,
     time_ns: i64,
 }
 
-/// A connection of a client to the controller.
+/// Identifies a connection in a [`Scenario`].
 #[derive(Clone, Copy)]
 pub struct ConnectionHandle(usize);
 
-/// What is known of a line: who the client is, and what it asked last.
+/// The endpoints of a connection, and the correlation id and version of its last request.
 struct Connection {
     id: ConnectionId,
     client: Address,
@@ -58,20 +58,20 @@ struct Connection {
     version: i16,
 }
 
-/// One message, as it was dissected at first.
+/// One message, with the result of its first pass.
 pub struct SentMessage {
     /// The bytes that were captured.
     pub bytes: Vec<u8>,
-    /// What they consist of.
+    /// The decoded fields.
     pub tape: Tape,
-    /// What they are.
+    /// The API, direction and pairing of the message.
     pub summary: Summary,
-    /// All else that `dissect` is told.
+    /// The PDU that was passed to `Analysis::dissect`, without its bytes.
     template: Pdu<'static>,
 }
 
 impl Scenario {
-    /// Silence.
+    /// An empty scenario.
     pub fn new() -> Scenario {
         Scenario {
             analysis: Analysis::new(),
@@ -82,12 +82,12 @@ impl Scenario {
         }
     }
 
-    /// A connection from a machine.
+    /// Opens a connection from `client` to [`CONTROLLER`].
     pub fn connect(&mut self, client: Address) -> ConnectionHandle {
         self.connect_to(client, CONTROLLER)
     }
 
-    /// A connection from a machine to that of a controller.
+    /// Opens a connection from `client` to port 9093 of `server`.
     pub fn connect_to(&mut self, client: Address, server: Address) -> ConnectionHandle {
         let id = self.analysis.state.add_connection(Some(endpoints(client, server)));
         self.connections.push(Connection {
@@ -100,64 +100,69 @@ impl Scenario {
         ConnectionHandle(self.connections.len() - 1)
     }
 
-    /// One side ends a connection.
-    pub fn close(&mut self, line: ConnectionHandle, by: Side) {
+    /// Closes a connection from the given side.
+    pub fn close(&mut self, handle: ConnectionHandle, by: Side) {
         self.analysis
             .state
-            .connection_mut(self.connections[line.0].id)
+            .connection_mut(self.connections[handle.0].id)
             .close(by);
     }
 
-    /// TCP sees a frame without a message. `bits` tell what was seen of the connection up to it; `unacknowledged` is the number of bytes
-    /// of the client that the server has not received.
-    pub fn tcp_frame(&mut self, line: ConnectionHandle, bits: u8, sender: Side, unacknowledged: u32) {
-        self.tcp_frame_with_loss(line, bits, sender, unacknowledged, [0; 2]);
+    /// Adds a TCP frame without a message. `completeness` has the [`seen`] bits of the connection so far.
+    /// `unacknowledged` is the number of the client's bytes that the server has not received.
+    pub fn tcp_frame(&mut self, handle: ConnectionHandle, completeness: u8, sender: Side, unacknowledged: u32) {
+        self.tcp_frame_with_loss(handle, completeness, sender, unacknowledged, [0; 2]);
     }
 
-    /// The same. Client and server each repeat a segment of this size, because it is never acknowledged.
+    /// Like [`Self::tcp_frame`], with retransmissions. `lost` has the sizes of the segments that the client and the
+    /// server retransmit because they are never acknowledged.
     pub fn tcp_frame_with_loss(
         &mut self,
-        line: ConnectionHandle,
-        bits: u8,
+        handle: ConnectionHandle,
+        completeness: u8,
         sender: Side,
         unacknowledged: u32,
         lost: [u32; 2],
     ) {
-        self.record_tcp_frame(line, bits, sender, (unacknowledged, lost), SeqAnalysis::default());
+        self.record_tcp_frame(
+            handle,
+            completeness,
+            sender,
+            unacknowledged,
+            lost,
+            SeqAnalysis::default(),
+        );
     }
 
-    /// The server acknowledges a request that the capture lacks.
-    pub fn lose_request(&mut self, line: ConnectionHandle) {
-        self.record_tcp_frame(
-            line,
-            seen::DATA,
-            Side::B,
-            (0, [0; 2]),
-            SeqAnalysis {
-                acks_unseen: true,
-                ..SeqAnalysis::default()
-            },
-        );
+    /// Adds a frame in which the server acknowledges a request that was not captured.
+    pub fn lose_request(&mut self, handle: ConnectionHandle) {
+        let seq_analysis = SeqAnalysis {
+            acks_unseen: true,
+            ..SeqAnalysis::default()
+        };
+        self.record_tcp_frame(handle, seen::DATA, Side::B, 0, [0; 2], seq_analysis);
     }
 
     fn record_tcp_frame(
         &mut self,
-        line: ConnectionHandle,
-        bits: u8,
+        handle: ConnectionHandle,
+        completeness: u8,
         sender: Side,
-        (unacknowledged, lost): (u32, [u32; 2]),
-        fit: SeqAnalysis,
+        unacknowledged: u32,
+        lost: [u32; 2],
+        seq_analysis: SeqAnalysis,
     ) {
-        let Connection { id, client, server, .. } = self.connections[line.0];
-        let sight = TcpFrame {
+        let Connection { id, client, server, .. } = self.connections[handle.0];
+        let has_syn = completeness & seen::SYN != 0;
+        let frame = TcpFrame {
             stream: id.0,
-            completeness: bits,
+            completeness,
             frame_ref: FrameRef {
                 frame: self.messages.len() as u32,
                 time: Timestamp(self.time_ns),
             },
             sender,
-            client: (bits & seen::SYN != 0).then_some(Side::A),
+            client: if has_syn { Some(Side::A) } else { None },
             addresses: endpoints(client, server),
             is_controller_port: false,
             is_tls: false,
@@ -165,11 +170,11 @@ impl Scenario {
             sent: [Some(100); 2],
             unacknowledged: [Some(unacknowledged), Some(0)],
             lost_segment_size: lost,
-            seq_analysis: fit,
+            seq_analysis,
             last_ack: None,
         };
-        self.analysis.on_frame(sight.frame_ref, Timestamp(START_NS));
-        self.analysis.on_tcp_frame(&sight, Some(id));
+        self.analysis.on_frame(frame.frame_ref, Timestamp(START_NS));
+        self.analysis.on_tcp_frame(&frame, Some(id));
     }
 
     /// The last message.
@@ -177,7 +182,7 @@ impl Scenario {
         &self.messages[self.messages.len() - 1]
     }
 
-    /// Nobody says anything for a time.
+    /// Advances the clock.
     pub fn pause(&mut self, milliseconds: i64) {
         self.time_ns += milliseconds * 1_000_000;
     }
@@ -187,53 +192,53 @@ impl Scenario {
         self.time_ns / 1_000_000
     }
 
-    /// A request.
-    pub fn request<R: Request>(&mut self, line: ConnectionHandle, version: i16, request: &R) {
-        self.request_with(line, version, request, |bytes| bytes);
+    /// Sends a request.
+    pub fn request<R: Request>(&mut self, handle: ConnectionHandle, version: i16, request: &R) {
+        self.request_with(handle, version, request, |bytes| bytes);
     }
 
-    /// A request that is another one than its encoder made of it.
+    /// Sends a request after applying `change` to its encoded bytes.
     pub fn request_with<R: Request>(
         &mut self,
-        line: ConnectionHandle,
+        handle: ConnectionHandle,
         version: i16,
         request: &R,
         change: impl Fn(Vec<u8>) -> Vec<u8>,
     ) {
-        let bytes = change(self.encode_request(line, version, request));
-        self.client_bytes(line, bytes);
+        let bytes = change(self.encode_request(handle, version, request));
+        self.client_bytes(handle, bytes);
     }
 
-    /// Bytes of the client.
-    pub fn client_bytes(&mut self, line: ConnectionHandle, bytes: Vec<u8>) {
-        self.dissect(bytes, self.pdu_template(line, Side::A));
+    /// Sends raw bytes from the client as one PDU.
+    pub fn client_bytes(&mut self, handle: ConnectionHandle, bytes: Vec<u8>) {
+        self.dissect(bytes, self.pdu_template(handle, Side::A));
     }
 
-    /// Bytes of the server.
-    pub fn server_bytes(&mut self, line: ConnectionHandle, bytes: Vec<u8>) {
-        self.dissect(bytes, self.pdu_template(line, Side::B));
+    /// Sends raw bytes from the server as one PDU.
+    pub fn server_bytes(&mut self, handle: ConnectionHandle, bytes: Vec<u8>) {
+        self.dissect(bytes, self.pdu_template(handle, Side::B));
     }
 
-    /// A request of which the capture holds only the beginning that `cut` leaves of it.
+    /// Sends a request of which only the prefix that `cut` returns is captured.
     pub fn truncated_request<R: Request>(
         &mut self,
-        line: ConnectionHandle,
+        handle: ConnectionHandle,
         version: i16,
         request: &R,
         cut: impl Fn(&[u8]) -> &[u8],
     ) {
-        let bytes = self.encode_request(line, version, request);
+        let bytes = self.encode_request(handle, version, request);
         self.dissect(
             cut(&bytes).to_vec(),
             Pdu {
                 length: bytes.len() as u32,
-                ..self.pdu_template(line, Side::A)
+                ..self.pdu_template(handle, Side::A)
             },
         );
     }
 
-    /// The beginning of an answer with this number of bytes, which does not end.
-    pub fn begin_response(&mut self, line: ConnectionHandle, size: u32) {
+    /// Sends only the size prefix of a response of `size` bytes.
+    pub fn begin_response(&mut self, handle: ConnectionHandle, size: u32) {
         let captured = &size.to_be_bytes();
         let sequence = Some(SeqRange { start: 1, end: 5 });
         let segment = Segment {
@@ -244,31 +249,31 @@ impl Scenario {
         };
         self.analysis
             .state
-            .connection_mut(self.connections[line.0].id)
+            .connection_mut(self.connections[handle.0].id)
             .first_pdu(Side::B, &segment);
     }
 
-    /// The answer to the last request of the line, in the version of that.
-    pub fn respond<R: Encodable + HeaderVersion>(&mut self, line: ConnectionHandle, response: &R) {
-        self.respond_in_version(line, self.connections[line.0].version, response);
+    /// Sends the response to the last request of the connection, in the version of that request.
+    pub fn respond<R: Encodable + HeaderVersion>(&mut self, handle: ConnectionHandle, response: &R) {
+        self.respond_in_version(handle, self.connections[handle.0].version, response);
     }
 
-    /// The answer to the last request of the line, in another version.
+    /// Sends the response to the last request of the connection, in the given version.
     pub fn respond_in_version<R: Encodable + HeaderVersion>(
         &mut self,
-        line: ConnectionHandle,
+        handle: ConnectionHandle,
         version: i16,
         response: &R,
     ) {
-        let header = ResponseHeader::default().with_correlation_id(self.connections[line.0].correlation_id);
+        let header = ResponseHeader::default().with_correlation_id(self.connections[handle.0].correlation_id);
         let bytes = framed(&header, R::header_version(version), response, version);
-        self.dissect(bytes, self.pdu_template(line, Side::B));
+        self.dissect(bytes, self.pdu_template(handle, Side::B));
     }
 
-    /// The answer to the last request of the line, that is another one than its encoder made of it.
+    /// Like [`Self::respond`], but applies `change` to the encoded bytes.
     pub fn respond_with<R: Encodable + HeaderVersion>(
         &mut self,
-        line: ConnectionHandle,
+        handle: ConnectionHandle,
         response: &R,
         change: impl Fn(Vec<u8>) -> Vec<u8>,
     ) {
@@ -276,38 +281,39 @@ impl Scenario {
             correlation_id,
             version,
             ..
-        } = self.connections[line.0];
+        } = self.connections[handle.0];
         let header = ResponseHeader::default().with_correlation_id(correlation_id);
         let bytes = change(framed(&header, R::header_version(version), response, version));
-        self.dissect(bytes, self.pdu_template(line, Side::B));
+        self.dissect(bytes, self.pdu_template(handle, Side::B));
     }
 
-    /// Bytes of the client of which nobody knows to which message they belong.
-    pub fn stray_client_bytes(&mut self, line: ConnectionHandle, bytes: Vec<u8>) {
+    /// Sends bytes from the client that cannot be assigned to a message.
+    pub fn stray_client_bytes(&mut self, handle: ConnectionHandle, bytes: Vec<u8>) {
         self.dissect(
             bytes,
             Pdu {
                 is_stray: true,
-                ..self.pdu_template(line, Side::A)
+                ..self.pdu_template(handle, Side::A)
             },
         );
     }
 
-    /// Bytes of the server that are no message.
-    pub fn stray_server_bytes(&mut self, line: ConnectionHandle, bytes: Vec<u8>) {
+    /// Sends bytes from the server that cannot be assigned to a message.
+    pub fn stray_server_bytes(&mut self, handle: ConnectionHandle, bytes: Vec<u8>) {
         self.dissect(
             bytes,
             Pdu {
                 is_stray: true,
-                ..self.pdu_template(line, Side::B)
+                ..self.pdu_template(handle, Side::B)
             },
         );
     }
 
-    /// What is said of a message: of its bytes, and by its rules.
-    pub fn expert_items(&self, said: &SentMessage) -> Vec<ExpertItem> {
-        let id = said.summary.id.expect("every message is recorded");
-        said.tape
+    /// The expert items of a message: first the decoding faults, then the findings of rules.
+    pub fn expert_items(&self, message: &SentMessage) -> Vec<ExpertItem> {
+        let id = message.summary.id.expect("every message is recorded");
+        message
+            .tape
             .events()
             .iter()
             .filter_map(fault_item)
@@ -315,37 +321,29 @@ impl Scenario {
             .collect()
     }
 
-    /// A message as tables take it.
-    pub fn tapped(&self, said: &SentMessage) -> TappedPdu {
+    /// A message in the form in which taps receive it.
+    pub fn tapped(&self, message: &SentMessage) -> TappedPdu {
         let pdu = Pdu {
-            captured: &said.bytes,
-            ..said.template
+            captured: &message.bytes,
+            ..message.template
         };
-        TappedPdu::new(&said.summary, &pdu, &said.tape, &self.analysis.state).expect("every message is recorded")
+        TappedPdu::new(&message.summary, &pdu, &message.tape, &self.analysis.state).expect("every message is recorded")
     }
 
-    /// Looks again at the message at this place.
+    /// Dissects the message at `index` again, as Wireshark does after the first pass.
     pub fn redissect(&mut self, index: usize) -> Tape {
-        let SentMessage {
-            bytes,
-            summary,
-            template: about,
-            ..
-        } = &self.messages[index];
+        let message = &self.messages[index];
+        let pdu = Pdu {
+            captured: &message.bytes,
+            ..message.template
+        };
         let mut tape = Tape::new();
-        self.analysis.dissect(
-            &Pdu {
-                captured: bytes,
-                ..*about
-            },
-            Pass::Again(summary.id),
-            &mut tape,
-        );
+        self.analysis.dissect(&pdu, Pass::Again(message.summary.id), &mut tape);
         tape
     }
 
-    fn encode_request<R: Request>(&mut self, line: ConnectionHandle, version: i16, request: &R) -> Vec<u8> {
-        let connection = &mut self.connections[line.0];
+    fn encode_request<R: Request>(&mut self, handle: ConnectionHandle, version: i16, request: &R) -> Vec<u8> {
+        let connection = &mut self.connections[handle.0];
         connection.correlation_id += 1;
         connection.version = version;
         let header = RequestHeader::default()
@@ -356,8 +354,8 @@ impl Scenario {
         framed(&header, R::header_version(version), request, version)
     }
 
-    /// The next message of a line, without its bytes and its length.
-    fn pdu_template(&self, line: ConnectionHandle, sender: Side) -> Pdu<'static> {
+    /// The next PDU of a connection, without its bytes and length.
+    fn pdu_template(&self, handle: ConnectionHandle, sender: Side) -> Pdu<'static> {
         Pdu {
             captured: &[],
             length: 0,
@@ -365,7 +363,7 @@ impl Scenario {
                 frame: self.messages.len() as u32 + 1,
                 time: Timestamp(self.time_ns),
             },
-            connection: self.connections[line.0].id,
+            connection: self.connections[handle.0].id,
             sender,
             server: Some(Side::B),
             is_stray: false,
@@ -373,38 +371,35 @@ impl Scenario {
         }
     }
 
-    /// Puts bytes on the line; they are all that was sent, unless `about` has a length already.
-    fn dissect(&mut self, bytes: Vec<u8>, about: Pdu<'static>) {
-        let about = Pdu {
-            length: about.length.max(bytes.len() as u32),
-            ..about
+    /// Dissects and stores a message. Its length on the wire is that of `bytes`, unless `template` has a larger one.
+    fn dissect(&mut self, bytes: Vec<u8>, template: Pdu<'static>) {
+        let template = Pdu {
+            length: template.length.max(bytes.len() as u32),
+            ..template
         };
         let mut tape = Tape::new();
-        self.analysis.on_frame(about.frame, Timestamp(START_NS));
-        let summary = self.analysis.dissect(
-            &Pdu {
-                captured: &bytes,
-                ..about
-            },
-            Pass::First,
-            &mut tape,
-        );
+        self.analysis.on_frame(template.frame, Timestamp(START_NS));
+        let pdu = Pdu {
+            captured: &bytes,
+            ..template
+        };
+        let summary = self.analysis.dissect(&pdu, Pass::First, &mut tape);
         self.messages.push(SentMessage {
             bytes,
             tape,
             summary,
-            template: about,
+            template,
         });
     }
 }
 
 /// The addresses of a client and a server.
 fn endpoints(client: Address, server: Address) -> [SocketAddr; 2] {
-    let end = |of: Address, port| SocketAddr::from((Ipv6Addr::from(u128::from(of)), port));
+    let end = |host: Address, port| SocketAddr::from((Ipv6Addr::from(u128::from(host)), port));
     [end(client, 40_000), end(server, 9093)]
 }
 
-/// A header and a body as one PDU.
+/// Encodes a header and a body, and prepends the size prefix.
 fn framed(header: &impl Encodable, header_version: i16, body: &impl Encodable, version: i16) -> Vec<u8> {
     let mut message = BytesMut::new();
     header
@@ -415,7 +410,7 @@ fn framed(header: &impl Encodable, header_version: i16, body: &impl Encodable, v
     [&(message.len() as u32).to_be_bytes()[..], &message].concat()
 }
 
-/// What the decoder says of the bytes.
+/// The expert item for an event, if it is a decoding fault.
 fn fault_item(event: &TapeEvent) -> Option<ExpertItem> {
     match *event {
         TapeEvent::Fault { at, len, fault, .. } => Some(ExpertItem {

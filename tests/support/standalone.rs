@@ -1,4 +1,4 @@
-//! A message that a test has made, without a capture around it.
+//! PDUs that tests create without a capture.
 
 use kraft::internals::analysis::Pdu;
 use kraft::internals::bytes::pdu::{ConnectionId, FrameRef};
@@ -6,7 +6,7 @@ use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::recognize::Side;
 
-/// A message that one side of a connection sends. It was captured completely. The server is side B.
+/// A completely captured PDU from `sender`. The server is side B.
 pub fn pdu(captured: &[u8], connection: ConnectionId, sender: Side, frame: u32) -> Pdu<'_> {
     Pdu {
         captured,

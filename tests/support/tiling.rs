@@ -2,14 +2,14 @@
 
 use kraft::internals::bytes::tape::TapeEvent;
 
-/// Walks over a tape and gives the offset at which it ends.
+/// Checks that the values of a tape are contiguous, and returns the offset at which the tape ends.
 ///
-/// Length prefixes of what is opened, and leaves, lie end to end: each begins where the one before it ends. So offsets never
-/// go back, no byte belongs to two values, and none before the end belongs to no value. What is closed was opened, and its
-/// range is that of what lies between.
+/// Each leaf and each length prefix of a container must start where the previous one ends. So offsets never decrease,
+/// and every byte before the end belongs to exactly one value. Every `Close` must match an `Open` whose range covers
+/// the events between them.
 ///
 /// # Panics
-/// If it is not so.
+/// If the tape violates one of these conditions.
 pub fn assert_contiguous(events: &[TapeEvent]) -> u32 {
     let mut open = Vec::new();
     let mut end = 0;
@@ -24,18 +24,18 @@ pub fn assert_contiguous(events: &[TapeEvent]) -> u32 {
                 assert_eq!(at, end, "{event:?} does not begin where the value before it ends");
                 end += len;
             }
-            // What was decompressed has offsets of its own, and stands for all that is left of what is open.
+            // Decompressed bytes have their own offsets, and replace the rest of the enclosing container.
             TapeEvent::Buffer { .. } => {
-                open.last_mut().expect("a buffer stands in something").1 = true;
+                open.last_mut().expect("a buffer should be inside a container").1 = true;
                 end = 0;
             }
             TapeEvent::Close => {
-                let (opened, in_buffer) = open.pop().expect("what closes was opened");
+                let (expected_end, in_buffer) = open.pop().expect("a Close event should match an Open event");
                 assert!(
-                    in_buffer || opened == end,
-                    "what closes at {end} was opened with end {opened}"
+                    in_buffer || expected_end == end,
+                    "a container that should end at {expected_end} is closed at {end}"
                 );
-                end = opened;
+                end = expected_end;
             }
             TapeEvent::Fault { .. } => {}
         }

@@ -11,16 +11,17 @@ use std::{env, process};
 use kraft::internals::report::taps::{REPORT_TAP, Tap};
 use serde_json::{Value, json};
 
-/// Nobody: Debian's Wireshark, like others, loads no personal plugins for root.
+/// The id of the user `nobody`. Debian's Wireshark, like others, does not load personal plugins for root.
 const NOBODY: &str = "65534";
 
 const NO_TSHARK: &str = "tshark cannot be run. Install it: ./install.sh, or the package tshark (wireshark-cli)";
 const NO_SHARKD: &str = "sharkd cannot be run. Install it: ./install.sh --test, or the package wireshark-common";
 
-/// The name of a home folder, before the number of its process and a name of its own.
+/// The prefix of a home folder's name. The process id and the name of the instance follow.
 const HOME_PREFIX: &str = "kraft-tshark-";
 
-/// Other plugins, capture programs, and dictionaries of other protocols. Without them, tshark starts in less than half the time.
+/// The variables that locate other plugins, extcap programs and the dictionaries of other protocols. Without those,
+/// tshark starts in less than half the time.
 const UNUSED_FOLDERS: [&str; 3] = ["WIRESHARK_PLUGIN_DIR", "WIRESHARK_EXTCAP_DIR", "WIRESHARK_DATA_DIR"];
 
 /// A tshark, with a home folder of its own that holds the plugin.
@@ -33,21 +34,22 @@ pub struct Tshark {
 /// The tshark of this test run.
 ///
 /// # Panics
-/// Where there is none, or it does not load the plugin: a test that cannot run has failed.
+/// If tshark is not installed or does not load the plugin. A test that cannot run must fail.
 pub fn tshark() -> &'static Tshark {
     static TSHARK: OnceLock<Tshark> = OnceLock::new();
     TSHARK.get_or_init(|| {
         let tshark = Tshark::with_plugin("ours", &plugin());
-        let (plugins, said) = tshark.output(&["-G", "plugins"]);
+        let (plugins, stderr) = tshark.output(&["-G", "plugins"]);
         let is_loaded = plugins
             .lines()
             .any(|line| line.ends_with("/kraft.so") && line.contains(HOME_PREFIX));
-        assert!(is_loaded, "tshark does not load the plugin. It says:\n{plugins}{said}");
+        assert!(is_loaded, "tshark does not load the plugin:\n{plugins}{stderr}");
         tshark
     })
 }
 
-/// All statistics of the plugin, as arguments of tshark. It prints the last one first, so the story and the events come last.
+/// The tshark arguments for all statistics of the plugin. tshark prints them in reverse order, so the report and the
+/// events come last.
 pub fn statistics() -> Vec<String> {
     let tables = (0..REPORT_TAP).map(|number| Tap::new(number).names().0);
     let names = ["events", "report", "tree", "srt"].into_iter().chain(tables);
@@ -57,7 +59,7 @@ pub fn statistics() -> Vec<String> {
 }
 
 impl Tshark {
-    /// A tshark that finds this plugin in a home folder of this name, be it one that it will load or not.
+    /// Creates a home folder named `name` and installs `plugin` there, whether or not tshark can load it.
     pub fn with_plugin(name: &str, plugin: &[u8]) -> Tshark {
         let tshark = Tshark {
             home: home(name),
@@ -72,15 +74,15 @@ impl Tshark {
         tshark
     }
 
-    /// What tshark prints with these arguments.
+    /// Runs tshark and returns its standard output.
     ///
     /// # Panics
-    /// If it fails.
+    /// If tshark fails.
     pub fn run(&self, arguments: &[&str]) -> String {
         self.output(arguments).0
     }
 
-    /// A folder with the command `kraftshark` that its user can read.
+    /// A folder with a copy of `kraftshark` that tshark's user can run.
     pub fn commands(&self) -> &Path {
         self.commands.get_or_init(|| {
             // A file cannot be run while a process has it open for writing, and other tests start processes. So `cp` writes it.
@@ -97,24 +99,24 @@ impl Tshark {
         })
     }
 
-    /// What `kraftshark` prints for the user of this tshark.
+    /// Runs `kraftshark` as tshark's user and returns its standard output.
     ///
     /// # Panics
-    /// If it fails.
+    /// If the command fails.
     pub fn run_command(&self, arguments: &[&str]) -> String {
         let program = self.commands().join("kraftshark");
         let output = self
             .with_home(&[&[&*program.to_string_lossy()], arguments].concat())
             .output();
-        stdout_and_stderr(output.expect("it can be run"), arguments).0
+        stdout_and_stderr(output.expect("kraftshark should start"), arguments).0
     }
 
-    /// A run that may fail.
+    /// Runs tshark without checking its exit status.
     pub fn try_run(&self, arguments: &[&str]) -> Output {
         self.try_run_under(&[], arguments)
     }
 
-    /// A copy of a file where the user of tshark can read it.
+    /// Copies a file to where tshark's user can read it, and returns the new path.
     pub fn readable_copy(&self, path: &Path) -> String {
         let name = path.file_name().expect("a capture has a name");
         self.write(
@@ -123,39 +125,40 @@ impl Tshark {
         )
     }
 
-    /// A file of its own that tshark can read.
+    /// Writes a file that tshark can read, and returns its path.
     pub fn write(&self, name: &str, content: &[u8]) -> String {
         let path = self.home.join(name);
         // A file that is already there may be in use by another test with the same content.
         if fs::read(&path).ok().as_deref() != Some(content) {
-            let draft = self.home.join(format!("{name}.{:?}", std::thread::current().id()));
-            fs::write(&draft, content).expect("the home folder can be written");
-            fs::set_permissions(&draft, fs::Permissions::from_mode(0o644)).expect("a file of ours");
-            fs::rename(&draft, &path).expect("a file of ours");
+            let temporary = self.home.join(format!("{name}.{:?}", std::thread::current().id()));
+            fs::write(&temporary, content).expect("the home folder can be written");
+            fs::set_permissions(&temporary, fs::Permissions::from_mode(0o644))
+                .expect("permissions should be changeable");
+            fs::rename(&temporary, &path).expect("the home folder should be writable");
         }
         path.to_string_lossy().into_owned()
     }
 
-    /// A folder in its home, where what it runs can write.
+    /// Creates a folder in the home folder that tshark's user can write to.
     pub fn folder(&self, name: &str) -> PathBuf {
         let folder = self.home.join(name);
         fs::create_dir_all(&folder).expect("the home folder can be written");
-        fs::set_permissions(&folder, fs::Permissions::from_mode(0o777)).expect("a folder of ours");
+        fs::set_permissions(&folder, fs::Permissions::from_mode(0o777)).expect("permissions should be changeable");
         folder
     }
 
-    /// What tshark prints, and what it says on stderr.
+    /// Runs tshark and returns its standard output and standard error.
     ///
     /// # Panics
-    /// If it fails.
+    /// If tshark fails.
     pub fn output(&self, arguments: &[&str]) -> (String, String) {
         self.output_under(&[], arguments)
     }
 
-    /// The same, run by another program: by valgrind, say.
+    /// Like [`Self::output`], but runs tshark under another program such as valgrind.
     ///
     /// # Panics
-    /// If it fails.
+    /// If the program fails.
     pub fn output_under(&self, program: &[&str], arguments: &[&str]) -> (String, String) {
         stdout_and_stderr(
             self.try_run_under(program, arguments),
@@ -183,7 +186,7 @@ impl Tshark {
     /// The results of sharkd, Wireshark's server, for these methods with their parameters.
     ///
     /// # Panics
-    /// If there is no sharkd, or it refuses a request.
+    /// If sharkd is not installed, or rejects a request.
     pub fn sharkd<const N: usize>(&self, requests: [(&str, Value); N]) -> [Value; N] {
         self.sharkd_under(&[], requests).0
     }
@@ -197,29 +200,30 @@ impl Tshark {
             .stderr(Stdio::piped())
             .spawn();
         let mut sharkd = started.unwrap_or_else(|error| panic!("{NO_SHARKD} ({error})"));
-        let mut input = sharkd.stdin.take().expect("it was piped");
+        let mut input = sharkd.stdin.take().expect("stdin should be piped");
         for (method, params) in requests {
             let request = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
             writeln!(input, "{request}").expect(NO_SHARKD);
         }
         drop(input);
-        let (answers, said) = stdout_and_stderr(sharkd.wait_with_output().expect("it was started"), &["sharkd"]);
-        let answers: Vec<Value> = answers
+        let (responses, stderr) =
+            stdout_and_stderr(sharkd.wait_with_output().expect("sharkd should finish"), &["sharkd"]);
+        let responses: Vec<Value> = responses
             .lines()
             .filter_map(|line| serde_json::from_str(line).ok())
             .collect();
-        let results: Vec<Value> = answers
+        let results: Vec<Value> = responses
             .iter()
-            .filter_map(|answer| answer.get("result").cloned())
+            .filter_map(|response| response.get("result").cloned())
             .collect();
         let Ok(results) = results.try_into() else {
-            panic!("sharkd returned {answers:?}\n{said}");
+            panic!("sharkd returned {responses:?}\n{stderr}");
         };
-        (results, said)
+        (results, stderr)
     }
 
-    /// A command of the user whose home folder has the plugin.
-    fn with_home(&self, words: &[&str]) -> Command {
+    /// Builds a command that runs as the user whose home folder has the plugin.
+    fn with_home(&self, command_line: &[&str]) -> Command {
         let user = format!("--reuid={NOBODY}");
         let group = format!("--regid={NOBODY}");
         let as_nobody: &[&str] = if self.as_nobody {
@@ -227,10 +231,10 @@ impl Tshark {
         } else {
             &[]
         };
-        let words = [as_nobody, words].concat();
-        let mut command = Command::new(words[0]);
+        let command_line = [as_nobody, command_line].concat();
+        let mut command = Command::new(command_line[0]);
         command
-            .args(&words[1..])
+            .args(&command_line[1..])
             .env("HOME", &self.home)
             .env("XDG_CONFIG_HOME", self.home.join(".config"));
         command
@@ -240,26 +244,26 @@ impl Tshark {
     }
 }
 
-/// What a run with these words has written to stdout and stderr.
+/// The standard output and standard error of a finished command. `command_line` is for the failure message.
 ///
 /// # Panics
-/// If it has failed.
-pub fn stdout_and_stderr(output: Output, words: &[&str]) -> (String, String) {
+/// If the command has failed.
+pub fn stdout_and_stderr(output: Output, command_line: &[&str]) -> (String, String) {
     let text =
         |bytes| String::from_utf8(bytes).unwrap_or_else(|other| String::from_utf8_lossy(other.as_bytes()).into());
-    let said = text(output.stderr);
-    assert!(output.status.success(), "{words:?}: {}\n{said}", output.status);
-    (text(output.stdout), said)
+    let stderr = text(output.stderr);
+    assert!(output.status.success(), "{command_line:?}: {}\n{stderr}", output.status);
+    (text(output.stdout), stderr)
 }
 
-/// The plugin that cargo has built: it lies beside the test program.
+/// The bytes of the plugin that cargo has built next to the test program.
 pub fn plugin() -> Vec<u8> {
     let program = env::current_exe().expect("the test program has a path");
     let path = program.with_file_name("libkraft.so");
     fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// A folder that anyone may read, new for this test program. Those of programs that have ended are removed.
+/// Creates a new world-readable home folder for this test program. Also removes those of programs that have exited.
 fn home(name: &str) -> PathBuf {
     for entry in fs::read_dir(env::temp_dir()).into_iter().flatten().flatten() {
         let folder = entry.file_name();
@@ -272,8 +276,8 @@ fn home(name: &str) -> PathBuf {
     }
     let home = env::temp_dir().join(format!("{HOME_PREFIX}{}-{name}", process::id()));
     let _ = fs::remove_dir_all(&home);
-    fs::create_dir_all(&home).expect("there is room for temporary files");
-    fs::set_permissions(&home, fs::Permissions::from_mode(0o755)).expect("a folder of ours");
+    fs::create_dir_all(&home).expect("the temporary folder should be writable");
+    fs::set_permissions(&home, fs::Permissions::from_mode(0o755)).expect("permissions should be changeable");
     home
 }
 
@@ -281,11 +285,15 @@ fn is_root() -> bool {
     fs::metadata("/proc/self").is_ok_and(|this| this.uid() == 0)
 }
 
-/// `4.0` of `TShark (Wireshark) 4.0.17 ...`.
+/// Extracts `4.0` from `TShark (Wireshark) 4.0.17 ...`.
 pub fn minor_version(text: &str) -> String {
     let version = text
         .split_whitespace()
         .find(|word| word.starts_with(|c: char| c.is_ascii_digit()));
-    let parts: Vec<&str> = version.expect("tshark tells its version").split('.').take(2).collect();
+    let parts: Vec<&str> = version
+        .expect("tshark should print its version")
+        .split('.')
+        .take(2)
+        .collect();
     parts.join(".")
 }

@@ -1,5 +1,5 @@
-//! What tshark prints of a bundled capture. Tests share two runs for each: the cheapest way to get all tables, and
-//! the one that asks for everything.
+//! The output of tshark for the bundled captures. Tests share two runs for each capture: the cheapest one that prints
+//! all tables, and one that prints everything.
 
 use std::path::Path;
 
@@ -7,11 +7,11 @@ use super::corpus::PerCapture;
 use super::pdml::{self, Pdus};
 use super::tshark::{statistics, tshark};
 
-/// What tshark prints after the last packet.
+/// The output of tshark after the last packet.
 pub struct Totals {
-    /// What `-z expert` prints of this protocol.
+    /// The output of `-z expert` for this protocol.
     pub findings: String,
-    /// What all [`statistics`] print.
+    /// The output of all [`statistics`].
     pub statistics: String,
 }
 
@@ -21,12 +21,12 @@ pub struct TwoPassOutput {
     pub totals: Totals,
 }
 
-/// One pass that prints no packets: `tshark -q`.
+/// The totals of one pass that prints no packets: `tshark -q`.
 pub fn totals(capture: &Path) -> &'static Totals {
     &quiet(capture).0
 }
 
-/// What `-z kraft,json` prints in the same run.
+/// The output of `-z kraft,json` in the run of [`totals`].
 pub fn json_of(capture: &Path) -> &'static str {
     &quiet(capture).1
 }
@@ -53,7 +53,7 @@ pub fn two_pass_output(capture: &Path) -> &'static TwoPassOutput {
     })
 }
 
-/// A run of its own that also prints the totals. The last `-z` is printed first.
+/// Runs tshark without caching, with `options` and the options for all totals. The last `-z` is printed first.
 pub fn with_totals(capture: &Path, options: &[&str]) -> String {
     let file = tshark().readable_copy(capture);
     let statistics = statistics();
@@ -64,7 +64,10 @@ pub fn with_totals(capture: &Path, options: &[&str]) -> String {
 impl Totals {
     fn parse(text: &str) -> Totals {
         // The lines under the headings of `-z expert` are shorter.
-        let (findings, statistics) = text.split_at(text.find("\n====================").expect("there are tables"));
+        let (findings, statistics) = text.split_at(
+            text.find("\n====================")
+                .expect("the output should contain tables"),
+        );
         Totals {
             findings: findings.to_owned(),
             statistics: statistics.to_owned(),
@@ -72,7 +75,7 @@ impl Totals {
     }
 }
 
-/// The lines of a table among printed statistics: its head, its sections and their rows.
+/// The lines of the table `title` in printed statistics: its header, sections and rows.
 pub fn table(statistics: &str, title: &str) -> Vec<String> {
     let mut lines = statistics
         .lines()

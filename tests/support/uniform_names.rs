@@ -1,4 +1,4 @@
-//! A capture in which every text is the same name.
+//! A capture in which all strings have the same value.
 
 use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::internals::schema::{APIS, Api, Direction, FieldContent, FieldSpec, FieldType, METADATA_RECORDS, header};
@@ -7,23 +7,23 @@ use super::batches;
 use super::capture_writer::{CaptureWriter, End};
 use super::encoder::{encode_message, varint};
 
-/// A request and a response of each API in its oldest and newest version, and the metadata log. Every text is this name, and
-/// every error code this one.
+/// A capture with a request and a response of each API in its oldest and newest version, and the metadata log. Every
+/// string is `name`, and every error code is `error`.
 pub fn capture(name: &str, error: i16) -> Vec<u8> {
     let mut writer = CaptureWriter::new();
-    let calls = APIS
+    let api_versions = APIS
         .iter()
         .flat_map(|api| [(api, api.versions().first), (api, api.versions().last)]);
-    for (port, (api, version)) in (1024..).zip(calls) {
+    for (port, (api, version)) in (1024..).zip(api_versions) {
         let mut connection = writer.open(port, 9093);
         for (end, direction) in [(End::Client, Direction::Request), (End::Server, Direction::Response)] {
-            writer.send(&mut connection, end, &message(api, direction, version, (name, error)));
+            writer.send(&mut connection, end, &message(api, direction, version, name, error));
         }
     }
     writer.finish()
 }
 
-fn message(api: &'static Api, direction: Direction, version: i16, (name, error): (&str, i16)) -> Vec<u8> {
+fn message(api: &'static Api, direction: Direction, version: i16, name: &str, error: i16) -> Vec<u8> {
     let (header, header_version) = match direction {
         Direction::Request => (&REQUEST_HEADER, header::request_version(api.request.key, version)),
         Direction::Response => (&RESPONSE_HEADER, header::response_version(api.request.key, version)),
@@ -59,7 +59,7 @@ fn value(field: &FieldSpec, name: &str) -> Option<Vec<u8>> {
     }
 }
 
-/// A record of each type.
+/// A batch with one metadata record of each type.
 fn metadata_log(name: &str) -> Vec<u8> {
     let records = METADATA_RECORDS.iter().flatten().map(|record| {
         let fields = encode_message(record, record.versions.last, &|field| value(field, name), b"");

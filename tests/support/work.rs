@@ -17,47 +17,50 @@ use kraft::internals::schema::{self, Direction};
 
 /// The version of the Fetch responses in [`decode_fetch_response`].
 pub const FETCH_VERSION: i16 = 12;
-/// Bytes of the size prefix.
+/// The length of the size prefix in bytes.
 const SIZE_PREFIX: u64 = 4;
 /// The default of the preference `kraft.max_message_size`.
 const MAX_SIZE: u32 = 100 * 1024 * 1024;
-/// Where a load begins, in nanoseconds since 1970, and what lies between two messages.
+/// The start time of a load, in nanoseconds since the epoch.
 const START_NS: i64 = 1_760_000_000_000_000_000;
+/// The time between two messages in nanoseconds.
 const PAUSE_NS: i64 = 100_000;
 
-/// Where in a request its correlation id and its broker id stand; in a response, correlation id, error code and epoch. The
-/// client id of the request has eight bytes.
+/// The offsets of the correlation id and the broker id in a request whose client id has eight bytes.
 const REQUEST_OFFSETS: [usize; 2] = [8, 23];
+/// The offsets of the correlation id, the error code and the broker epoch in a response.
 const RESPONSE_OFFSETS: [usize; 3] = [4, 13, 15];
-/// Where its two log directories begin.
+/// The offsets of the two log directories in a request.
 const DIRECTORY_OFFSETS: [usize; 2] = [248, 264];
-/// The error of refused registrations: DUPLICATE_BROKER_REGISTRATION.
+/// The error code of rejected registrations.
 const DUPLICATE_BROKER_REGISTRATION: i16 = 101;
-/// Brokers that register in turn.
+/// The number of brokers that register in turn.
 const BROKERS: i32 = 1000;
 
-/// Header and body of a registration (v4) or of its answer, onto a tape that is reused.
+/// Decodes a BrokerRegistration v4 request or response into a reused tape.
 ///
 /// # Panics
-/// If the bytes are not a whole message.
+/// If the bytes are not a complete message.
 pub fn decode_registration(direction: Direction, bytes: &[u8], tape: &mut Tape) {
     tape.clear();
     let mut reader = ByteReader::new(bytes, bytes.len() as u32);
-    let (head, version) = match direction {
+    let (header, version) = match direction {
         Direction::Request => (&REQUEST_HEADER, 2),
         Direction::Response => (&RESPONSE_HEADER, 1),
     };
     let size = reader.bytes(SIZE_PREFIX);
-    let head = decode(head, version, &mut reader, tape);
+    let header = decode(header, version, &mut reader, tape);
     let body = decode(
-        schema::api(62).expect("an API of Kafka").message(direction),
+        schema::api(62)
+            .expect("BrokerRegistration should be in the schema")
+            .message(direction),
         4,
         &mut reader,
         tape,
     );
     assert!(
-        size.is_ok() && head.is_ok() && body.is_ok() && reader.remaining() == 0,
-        "a whole message"
+        size.is_ok() && header.is_ok() && body.is_ok() && reader.remaining() == 0,
+        "the message should decode completely"
     );
 }
 
@@ -70,27 +73,28 @@ pub fn decode_fetch_response(bytes: &[u8], records: fn() -> RecordsWanted, tape:
     tape.clear();
     let mut reader = ByteReader::new(bytes, bytes.len() as u32);
     let size = reader.bytes(SIZE_PREFIX);
-    let head = decode(&RESPONSE_HEADER, 1, &mut reader, tape);
+    let header = decode(&RESPONSE_HEADER, 1, &mut reader, tape);
     let mut context = DecodeContext {
         records_wanted: records,
         ..DecodeContext::default()
     };
     let body = decode_with_context(&mut context, &FETCH_RESPONSE, FETCH_VERSION, &mut reader, tape);
     assert!(
-        size.is_ok() && head.is_ok() && body.is_ok() && reader.remaining() == 0,
-        "a complete message"
+        size.is_ok() && header.is_ok() && body.is_ok() && reader.remaining() == 0,
+        "the message should decode completely"
     );
 }
 
-/// A controller and those that register with it.
+/// Generates and dissects the traffic of brokers that register with a controller.
 pub struct RegistrationLoad {
-    /// What is remembered of it.
+    /// The state after all messages so far.
     pub analysis: Analysis,
     /// The message that was dissected last.
     pub tape: Tape,
-    /// How many of ten registrations are refused.
+    /// How many of every ten registrations are rejected.
     pub rejected_of_ten: i32,
-    /// Whether all brokers name the same log directories. Then each accepted registration opens troubles and ends them.
+    /// Whether all brokers name the same log directories. If so, each accepted registration raises and resolves
+    /// problems.
     pub shares_directories: bool,
     connections: Vec<Connection>,
     request: Vec<u8>,
@@ -100,17 +104,17 @@ pub struct RegistrationLoad {
 
 struct Connection {
     id: ConnectionId,
-    /// The TCP sequence numbers of what comes next, by sender.
-    next: [u32; 2],
+    /// The next TCP sequence number of each side.
+    next_seq: [u32; 2],
 }
 
 impl RegistrationLoad {
-    /// So many connections. What goes over them are copies of these two messages, with other numbers in them.
+    /// Opens `connections` connections. They carry copies of `request` and `response` with other ids.
     pub fn new(connections: usize, request: &[u8], response: &[u8]) -> RegistrationLoad {
         let mut analysis = Analysis::new();
         let connect = |number| Connection {
             id: analysis.state.add_connection(Some(endpoints(number))),
-            next: [1, 1],
+            next_seq: [1, 1],
         };
         let connections = (0..connections).map(connect).collect();
         let request = request.to_vec();
@@ -127,20 +131,20 @@ impl RegistrationLoad {
         }
     }
 
-    /// The request number `number`. They go over the connections in turn.
+    /// Dissects request number `number`. Requests use the connections in turn.
     pub fn request(&mut self, number: i32) -> Summary {
         let [correlation, broker] = REQUEST_OFFSETS;
         put(&mut self.request, correlation, number.to_be_bytes());
         put(&mut self.request, broker, (number % BROKERS).to_be_bytes());
         if !self.shares_directories {
-            DIRECTORY_OFFSETS
-                .into_iter()
-                .for_each(|at| put(&mut self.request, at, (number % BROKERS).to_be_bytes()));
+            for at in DIRECTORY_OFFSETS {
+                put(&mut self.request, at, (number % BROKERS).to_be_bytes());
+            }
         }
         self.dissect_segment(number, Side::A)
     }
 
-    /// The answer to the request number `number`.
+    /// Dissects the response to request number `number`.
     pub fn respond(&mut self, number: i32) -> Summary {
         let [correlation, error, epoch] = RESPONSE_OFFSETS;
         let code = if number % 10 < self.rejected_of_ten {
@@ -154,21 +158,21 @@ impl RegistrationLoad {
         self.dissect_segment(number, Side::B)
     }
 
-    /// What the plugin does with a segment that holds one message.
+    /// Processes a segment with one message like the plugin.
     fn dissect_segment(&mut self, number: i32, sender: Side) -> Summary {
-        let turn = number as usize % self.connections.len();
-        let Connection { id, next } = &mut self.connections[turn];
+        let index = number as usize % self.connections.len();
+        let Connection { id, next_seq } = &mut self.connections[index];
         let captured = if sender == Side::A {
             &*self.request
         } else {
             &*self.response
         };
         let length = captured.len() as u32;
-        let first = next[sender as usize];
-        next[sender as usize] = first.wrapping_add(length);
+        let first = next_seq[sender as usize];
+        next_seq[sender as usize] = first.wrapping_add(length);
         let sequence = Some(SeqRange {
             start: first,
-            end: next[sender as usize],
+            end: next_seq[sender as usize],
         });
         let first_pdu = self.analysis.state.connection_mut(*id).first_pdu(
             sender,
@@ -180,26 +184,26 @@ impl RegistrationLoad {
             },
         );
         self.frame += 1;
-        let sighting = FrameRef {
+        let frame_ref = FrameRef {
             frame: self.frame,
             time: Timestamp(START_NS + i64::from(self.frame) * PAUSE_NS),
         };
-        self.analysis.on_frame(sighting, Timestamp(START_NS));
+        self.analysis.on_frame(frame_ref, Timestamp(START_NS));
         let pdu = Pdu {
             captured,
             length,
-            frame: sighting,
+            frame: frame_ref,
             connection: *id,
             sender,
             server: Some(Side::B),
             is_stray: first_pdu != Some(0),
-            wanted_records: || kraft::internals::decode::message::RecordsWanted::All,
+            wanted_records: || RecordsWanted::All,
         };
         self.analysis.dissect(&pdu, Pass::First, &mut self.tape)
     }
 }
 
-/// Brokers have an address each, the controller has one.
+/// The addresses of a connection. Each broker has its own address; the controller's is always the same.
 fn endpoints(connection: usize) -> [SocketAddr; 2] {
     let end = |host: usize, port| SocketAddr::from((Ipv4Addr::from(0x0a00_0001 + host as u32), port));
     [end(connection + 1, 40_000), end(0, 9093)]

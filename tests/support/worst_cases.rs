@@ -1,5 +1,5 @@
-//! Captures of up to 1 MB that are made to cost much. Each one fills something that the plugin remembers, or makes it search, compare
-//! or decompress as much as possible.
+//! Captures of up to 1 MB that are designed to be expensive. Each one fills some state of the plugin, or makes it
+//! search, compare or decompress as much as possible.
 
 use std::time::Duration;
 
@@ -7,25 +7,22 @@ use super::batches::{METADATA_TOPIC, batch, batch_with_payload, feature_level, f
 use super::bombs;
 use super::capture_writer::{CaptureWriter, Connection, End};
 
-/// Such a capture.
+/// A worst-case capture.
 pub struct WorstCase {
-    /// What happens in it.
+    /// A description for failure messages.
     pub description: &'static str,
-    /// Makes it.
+    /// Writes the traffic.
     pub write: fn(&mut TrafficWriter),
 }
 
-const fn worst_case(what: &'static str, make: fn(&mut TrafficWriter)) -> WorstCase {
-    WorstCase {
-        description: what,
-        write: make,
-    }
+const fn worst_case(description: &'static str, write: fn(&mut TrafficWriter)) -> WorstCase {
+    WorstCase { description, write }
 }
 
 /// The size of each capture in bytes.
 pub const SIZE: usize = 1_000_000;
 
-/// A window takes its rows after the last frame.
+/// A worst case for Wireshark's dialogs, which get their rows after the last frame.
 pub const FULL_LAST_FRAME: WorstCase = worst_case("9,600 problems, then 2,000 messages in the last frame", |traffic| {
     for first in (0..9600).step_by(16) {
         let denied = |i: u32| {
@@ -40,13 +37,15 @@ pub const FULL_LAST_FRAME: WorstCase = worst_case("9,600 problems, then 2,000 me
         traffic.request(3, 9, vec![1, 0, 0, 0, 0]);
         traffic.respond(&[&[0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 17][..], &topics, &[0; 5]].concat());
     }
-    (0..2000).for_each(|_| traffic.request(3, 9, vec![1, 0, 0, 0, 0]));
+    for _ in 0..2000 {
+        traffic.request(3, 9, vec![1, 0, 0, 0, 0]);
+    }
 });
 
-/// All of them.
+/// The worst cases for the analysis.
 pub const ALL: &[WorstCase] = &[
     worst_case(
-        "registrations that nobody answers, after 2,000 finalized features",
+        "registrations without responses, after 2,000 finalized features",
         |traffic| {
             let levels: Vec<Vec<u8>> = (0..2_000)
                 .map(|i| record(i, &feature_level(&format!("{i:x}"), 3)))
@@ -75,7 +74,7 @@ pub const ALL: &[WorstCase] = &[
         let batches = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(0)).repeat(500);
         traffic.repeat(|traffic, _| traffic.fetch(METADATA_TOPIC, &batches));
     }),
-    worst_case("the end of a large batch of a snapshot, again and again", |traffic| {
+    worst_case("the end of a large batch of a snapshot, repeated", |traffic| {
         let whole = batch(0, 0, &vec![record(0, &fence(1, 7)); 20_000]);
         let (beginning, end) = whole.split_at(whole.len() - 1);
         traffic.fetch_snapshot(0, beginning, whole.len());
@@ -86,7 +85,7 @@ pub const ALL: &[WorstCase] = &[
         traffic.fetch(METADATA_TOPIC, &batch(0, 0, &fences));
     }),
     worst_case(
-        "refused JoinGroup requests, after 3,000 members have fallen silent",
+        "rejected JoinGroup requests, after 3,000 members have stopped sending heartbeats",
         |traffic| {
             for member in 0..3000 {
                 traffic.request(
@@ -104,7 +103,7 @@ pub const ALL: &[WorstCase] = &[
             }
             traffic.flush();
             traffic.pause(60_000);
-            let listed = [
+            let response = [
                 &[0, 0, 0, 0, 0, 27, 0, 0, 0, 1, 1, 1, 1, 2][..],
                 &compact_string(b"z"),
                 &[0, 1, 0, 0],
@@ -112,7 +111,7 @@ pub const ALL: &[WorstCase] = &[
             .concat();
             traffic.repeat(|traffic, _| {
                 traffic.request(11, 6, [&compact_string(b"g")[..], &[0; 8], &[1, 0, 1, 1, 0]].concat());
-                traffic.respond(&listed);
+                traffic.respond(&response);
             });
         },
     ),
@@ -126,14 +125,14 @@ pub const ALL: &[WorstCase] = &[
         };
         let body = [vec![0; 7], varint(8001), (0..8000).flat_map(topic).collect(), vec![0]].concat();
         traffic.repeat(|traffic, client| {
-            let head = [
+            let header = [
                 &[0, 0, 0, 9, 0, 0, 0, 1, 0x7d, 0][..],
                 &[b'0' + client as u8],
                 &[0xff; 0x7cff],
                 &[0],
             ]
             .concat();
-            traffic.send(End::Client, &sized(&[&head[..], &body].concat()));
+            traffic.send(End::Client, &sized(&[&header[..], &body].concat()));
         });
     }),
     FULL_LAST_FRAME,
@@ -145,7 +144,7 @@ pub const ALL: &[WorstCase] = &[
         traffic.repeat(|traffic, _| traffic.send(End::Client, &[0; 4]));
     }),
     worst_case("heartbeats of as many brokers as fit", |traffic| {
-        traffic.repeat(|traffic, id| traffic.request(63, 0, heartbeat(id)))
+        traffic.repeat(|traffic, id| traffic.request(63, 0, heartbeat(id)));
     }),
     worst_case("registrations in as many clusters as fit", |traffic| {
         traffic.repeat(|traffic, id| {
@@ -196,7 +195,7 @@ pub const ALL: &[WorstCase] = &[
     }),
     worst_case("registrations with 100 findings each", |traffic| {
         traffic.repeat(|traffic, id| {
-            traffic.request(62, 4, registration(id, b"x", &[2, b'P', 1, 0, 0, 0, 0, 0].repeat(100)))
+            traffic.request(62, 4, registration(id, b"x", &[2, b'P', 1, 0, 0, 0, 0, 0].repeat(100)));
         });
     }),
     worst_case(
@@ -265,14 +264,16 @@ pub const ALL: &[WorstCase] = &[
         }
         traffic.flush();
         traffic.pause(1_000);
-        (0..10).for_each(|port| traffic.refuse(port, 9093));
+        for port in 0..10 {
+            traffic.refuse(port, 9093);
+        }
         for _ in 0..200 {
             traffic.pause(1_100);
             traffic.request(63, 0, heartbeat(1));
             traffic.flush();
         }
     }),
-    worst_case("heartbeats, after those of 100 brokers were refused", |traffic| {
+    worst_case("heartbeats, after those of 100 brokers were rejected", |traffic| {
         for id in 0..100 {
             traffic.request(63, 0, heartbeat(id + 10));
             traffic.respond(&[0, 0, 0, 0, 0xff, 0xff, 0, 0, 0, 0]);
@@ -284,7 +285,7 @@ pub const ALL: &[WorstCase] = &[
     }),
 ];
 
-/// Captures whose trees have few lines for what they contain.
+/// The worst cases for protocol trees: few tree items for much decompressed data.
 pub const TREES: &[WorstCase] = &[
     worst_case("batches that become a MiB of zeros", |traffic| {
         let bomb = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(1 << 20));
@@ -296,74 +297,75 @@ pub const TREES: &[WorstCase] = &[
     }),
 ];
 
-/// A client and a server that say as much as fits into [`SIZE`].
+/// Writes the traffic of a client and a server until the capture has [`SIZE`] bytes.
 pub struct TrafficWriter {
     writer: CaptureWriter,
     connection: Connection,
-    /// Bytes in the file so far, without those that wait.
+    /// The size of the file so far in bytes, without `pending`.
     written: usize,
-    /// Messages that one end sends together.
-    waiting: (End, Vec<u8>),
+    /// Consecutive messages of one end, which are sent together by the next flush.
+    pending: Vec<u8>,
+    pending_sender: End,
     /// The correlation id of the last request.
     correlation_id: i32,
 }
 
-/// Bytes of a packet before its data: of the pcap file, Ethernet, IP and TCP.
+/// The bytes before the payload of a packet: the pcap record header and the Ethernet, IP and TCP headers.
 const HEADERS: usize = 16 + 14 + 20 + 20;
-/// Data of a packet, at most.
+/// The maximum payload of a packet in bytes.
 const MAX_PAYLOAD: usize = 60_000;
 
 impl TrafficWriter {
-    /// The capture in which this happens.
-    pub fn capture(make: fn(&mut TrafficWriter)) -> Vec<u8> {
+    /// Returns a capture with the traffic that `write` generates.
+    pub fn capture(write: fn(&mut TrafficWriter)) -> Vec<u8> {
         let mut writer = CaptureWriter::new();
-        let line = writer.open(9_999, 9093);
+        let connection = writer.open(9_999, 9093);
         let mut traffic = TrafficWriter {
             writer,
-            connection: line,
+            connection,
             written: 3 * HEADERS,
-            waiting: (End::Client, Vec::new()),
+            pending: Vec::new(),
+            pending_sender: End::Client,
             correlation_id: 0,
         };
-        make(&mut traffic);
+        write(&mut traffic);
         traffic.flush();
         traffic.writer.finish()
     }
 
-    /// Does this until the capture is full. The function gets a number that increases.
-    fn repeat(&mut self, each: impl FnMut(&mut TrafficWriter, i32)) {
-        self.repeat_until(SIZE, each);
+    /// Calls `step` with increasing numbers until the capture is full.
+    fn repeat(&mut self, step: impl FnMut(&mut TrafficWriter, i32)) {
+        self.repeat_until(SIZE, step);
     }
 
-    fn repeat_until(&mut self, size: usize, mut each: impl FnMut(&mut TrafficWriter, i32)) {
+    fn repeat_until(&mut self, size: usize, mut step: impl FnMut(&mut TrafficWriter, i32)) {
         let mut number = 0;
-        let mut last = 0;
-        let mut length = self.length();
-        while length + last <= size {
-            each(self, number);
-            last = last.max(self.length() - length);
-            number = number + 1;
-            length = self.length();
+        let mut largest_step = 0;
+        while self.length() + largest_step <= size {
+            let length_before = self.length();
+            step(self, number);
+            largest_step = largest_step.max(self.length() - length_before);
+            number += 1;
         }
     }
 
     fn length(&self) -> usize {
-        self.written + self.waiting.1.len() + HEADERS
+        self.written + self.pending.len() + HEADERS
     }
 
     fn request(&mut self, key: i16, version: i16, body: Vec<u8>) {
         self.correlation_id += 1;
-        let head = [
+        let header = [
             &key.to_be_bytes()[..],
             &version.to_be_bytes(),
             &self.correlation_id.to_be_bytes(),
             &[0, 1, b'k', 0],
         ]
         .concat();
-        self.send(End::Client, &sized(&[head, body].concat()));
+        self.send(End::Client, &sized(&[header, body].concat()));
     }
 
-    /// Answers the last request.
+    /// Sends the response to the last request.
     fn respond(&mut self, body: &[u8]) {
         self.send(
             End::Server,
@@ -372,23 +374,23 @@ impl TrafficWriter {
     }
 
     fn send(&mut self, from: End, bytes: &[u8]) {
-        if self.waiting.0 != from || self.waiting.1.len() + bytes.len() > MAX_PAYLOAD {
+        if self.pending_sender != from || self.pending.len() + bytes.len() > MAX_PAYLOAD {
             self.flush();
-            self.waiting.0 = from;
+            self.pending_sender = from;
         }
-        self.waiting.1.extend(bytes);
+        self.pending.extend(bytes);
     }
 
     fn flush(&mut self) {
-        let from = self.waiting.0;
-        let bytes = std::mem::take(&mut self.waiting.1);
+        let from = self.pending_sender;
+        let bytes = std::mem::take(&mut self.pending);
         for part in bytes.chunks(MAX_PAYLOAD) {
             self.writer.send(&mut self.connection, from, part);
             self.written += HEADERS + part.len();
         }
     }
 
-    /// The next messages belong to a connection from this port.
+    /// Sends subsequent messages on a connection from the port `client`.
     fn switch_connection(&mut self, client: u16) {
         self.flush();
         self.connection = Connection::midstream(client, 9093);
@@ -404,7 +406,7 @@ impl TrafficWriter {
         self.writer.pause(Duration::from_millis(milliseconds));
     }
 
-    /// A Fetch request, and the response with these records of a topic.
+    /// Writes a Fetch request and a response with `records` for `topic`.
     fn fetch(&mut self, topic: &str, records: &[u8]) {
         self.request(1, 12, fetch_request(&[0]));
         let partition = [
@@ -430,13 +432,17 @@ impl TrafficWriter {
         );
     }
 
-    /// A request for a chunk of a snapshot of this size, and the response.
+    /// Writes a FetchSnapshot request and a response with one chunk of a snapshot of `size` bytes.
     fn fetch_snapshot(&mut self, position: usize, chunk: &[u8], size: usize) {
         let [position, size] = [position, size].map(|bytes| (bytes as u64).to_be_bytes());
         let id = [&[0; 7][..], &[9], &[0; 4], &[0]].concat();
-        let asked = [&[0; 8][..], &id, &position, &[0]].concat();
-        let head = [&[2][..], &compact_string(METADATA_TOPIC.as_bytes()), &[2]].concat();
-        self.request(59, 0, [&[0, 0, 0, 1, 0, 1, 0, 0][..], &head, &asked, &[0, 0]].concat());
+        let requested = [&[0; 8][..], &id, &position, &[0]].concat();
+        let header = [&[2][..], &compact_string(METADATA_TOPIC.as_bytes()), &[2]].concat();
+        self.request(
+            59,
+            0,
+            [&[0, 0, 0, 1, 0, 1, 0, 0][..], &header, &requested, &[0, 0]].concat(),
+        );
         let sent = [
             &[0; 6][..],
             &id,
@@ -447,7 +453,7 @@ impl TrafficWriter {
             &[0],
         ]
         .concat();
-        self.respond(&[&[0; 6][..], &head, &sent, &[0, 0]].concat());
+        self.respond(&[&[0; 6][..], &header, &sent, &[0, 0]].concat());
     }
 }
 
@@ -514,7 +520,8 @@ fn distinct_elements(count: usize, element: impl Fn([u8; 4]) -> Vec<u8>) -> Vec<
     array
 }
 
-/// The number of listeners: two texts, a port and a protocol, no tagged fields. A null takes a byte, too.
+/// Counts encoded listeners. Each has two strings, a port, a protocol and no tagged fields. A null string takes one
+/// byte.
 fn listener_count(mut elements: &[u8]) -> usize {
     let mut count = 0;
     while !elements.is_empty() {
@@ -563,18 +570,20 @@ fn fetch_request(tags: &[u8]) -> Vec<u8> {
 
 /// A DescribeQuorum response v0 with these observers and voters.
 fn quorum_response(observers: impl Iterator<Item = i32>, voters: &[i32]) -> Vec<u8> {
-    let all = |nodes: Vec<i32>| {
-        let each = nodes
-            .iter()
-            .flat_map(|node| [&node.to_be_bytes()[..], &[0; 9]].concat());
-        [varint(nodes.len() + 1), each.collect()].concat()
+    let replica_states = |nodes: Vec<i32>| {
+        let mut array = varint(nodes.len() + 1);
+        for node in nodes {
+            array.extend(node.to_be_bytes());
+            array.extend([0; 9]);
+        }
+        array
     };
     let partition = [
         &[0; 6][..],
         &[0, 0, 0, 1, 0, 0, 0, 1],
         &[0; 8],
-        &all(voters.to_vec()),
-        &all(observers.collect()),
+        &replica_states(voters.to_vec()),
+        &replica_states(observers.collect()),
     ]
     .concat();
     [
