@@ -1,9 +1,9 @@
 //! Benchmarks of the decoder, compared with `kafka-protocol` for the same messages.
 //!
-//! `cargo bench --no-default-features --features bench --bench decoder` runs all benchmarks. To run some of them, add a part of their name (`--
-//! tape`). `docs/performance.md` describes the groups and the results.
+//! `cargo bench --no-default-features --features bench --bench decoder` runs all benchmarks. To run some of them, add a
+//! part of their name (`-- tape`). `docs/performance.md` describes the groups and the results.
 
-#[allow(dead_code, reason = "tests need more of it")]
+#[allow(dead_code, reason = "tests use more of this module")]
 #[path = "../tests/support/batches.rs"]
 mod batches;
 #[path = "../tests/support/fetch_responses.rs"]
@@ -35,11 +35,11 @@ use work::{RegistrationLoad, decode_fetch_response, decode_registration};
 type Criterion = criterion::Criterion<CpuTime>;
 type Group<'c> = criterion::BenchmarkGroup<'c, CpuTime>;
 
-/// Pairs of a conversation that is measured as a whole.
+/// The number of request/response pairs in the benchmarks of whole conversations.
 const PAIRS: i32 = 10_000;
-/// Connections that they go over.
+/// The number of connections that carry the pairs.
 const CONNECTIONS: usize = 10;
-/// Requests that wait for their answer at a time, in the two conversations that are compared.
+/// The numbers of in-flight requests that are compared.
 const OUTSTANDING: [i32; 2] = [1, 1000];
 
 fn main() {
@@ -56,7 +56,7 @@ fn main() {
     criterion.final_summary();
 }
 
-/// The time that this thread has run, in nanoseconds: what others do on the machine stays out.
+/// Measures the CPU time of this thread in nanoseconds, which excludes other load on the machine.
 struct CpuTime;
 
 impl Measurement for CpuTime {
@@ -90,14 +90,14 @@ impl Measurement for CpuTime {
     }
 }
 
-/// Bytes to tape: header and body, the tape reused.
+/// Decodes headers and bodies into a reused tape.
 fn tape(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("tape");
     let mut tape = Tape::new();
     for (name, direction, bytes) in messages() {
         group.throughput(Throughput::Bytes(bytes.len() as u64));
         group.bench_function(name, |bencher| {
-            bencher.iter(|| decode_registration(direction, black_box(&bytes), &mut tape))
+            bencher.iter(|| decode_registration(direction, black_box(&bytes), &mut tape));
         });
     }
     let partitions = fetch_responses::partitions();
@@ -108,7 +108,7 @@ fn tape(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// The same messages as structs of `kafka-protocol`: header and body, as its users do it.
+/// Decodes the messages of [`tape`] into the structs of `kafka-protocol`, as its users do.
 fn kafka_protocol(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("kafka-protocol");
     let request = Bytes::from(registration::request());
@@ -126,12 +126,12 @@ fn kafka_protocol(criterion: &mut Criterion) {
 
 fn decode<Header: Decodable, Body: Decodable>(message: &Bytes, header_version: i16) -> (Header, Body) {
     let mut bytes = message.slice(4..);
-    let header = Header::decode(&mut bytes, header_version).expect("kafka-protocol wrote it");
-    let body = Body::decode(&mut bytes, VERSION).expect("kafka-protocol wrote it");
+    let header = Header::decode(&mut bytes, header_version).expect("kafka-protocol should decode its own output");
+    let body = Body::decode(&mut bytes, VERSION).expect("kafka-protocol should decode its own output");
     (header, body)
 }
 
-/// Tape to text: the line of the Info column.
+/// Formats the Info column from a tape.
 fn text(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("text");
     for (name, direction, bytes) in messages() {
@@ -139,7 +139,7 @@ fn text(criterion: &mut Criterion) {
         group.throughput(Throughput::Bytes(bytes.len() as u64));
         let pdu = pdu(&bytes, direction);
         write(&mut group, &format!("info/{name}"), |out| {
-            summary.write_info(pdu.captured, black_box(&tape), out)
+            summary.write_info(pdu.captured, black_box(&tape), out);
         });
     }
     group.finish();
@@ -155,8 +155,8 @@ fn write(group: &mut Group, name: &str, write: impl Fn(&mut String)) {
     });
 }
 
-/// A Fetch response of 10,000 records that nobody looks at, that somebody looks at, and of the metadata log, which is always
-/// read.
+/// Decodes a Fetch response of 10,000 records: without its records, with its records, and from the metadata log, whose
+/// records are always decoded.
 fn records(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("records");
     let plain = fetch_responses::records();
@@ -185,8 +185,8 @@ fn records(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// Framing, decoding, pairing and rules over a whole conversation, as the plugin does it on its first pass; and one more
-/// look at its messages, as on later passes.
+/// Measures framing, decoding, pairing and rules over a whole conversation, like the plugin's first pass. Also dissects
+/// one message again, like later passes.
 fn conversation(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("conversation");
     group.throughput(Throughput::Bytes(
@@ -195,49 +195,47 @@ fn conversation(criterion: &mut Criterion) {
     group.sample_size(20);
     for outstanding in OUTSTANDING {
         group.bench_function(format!("first pass, {outstanding} outstanding"), |bencher| {
-            bencher.iter_batched(
-                exchange,
-                |exchange| converse(exchange, outstanding),
-                BatchSize::PerIteration,
-            );
+            bencher.iter_batched(new_load, |load| run_load(load, outstanding), BatchSize::PerIteration);
         });
     }
     group.throughput(Throughput::Bytes(REQUEST_BYTES as u64));
     group.sample_size(100);
-    let mut exchange = converse(exchange(), 1);
-    let again = exchange.request(PAIRS);
+    let mut load = run_load(new_load(), 1);
+    let again = load.request(PAIRS);
     let bytes = registration::request();
+    let id = again.id.expect("the request should be recorded");
+    let frame = load
+        .analysis
+        .state
+        .pdus
+        .frame_ref(id)
+        .expect("the request should have a frame");
     let pdu = Pdu {
-        frame: exchange
-            .analysis
-            .state
-            .pdus
-            .frame_ref(again.id.expect("it is recorded"))
-            .expect("so"),
+        frame,
         ..pdu(&bytes, Direction::Request)
     };
-    let RegistrationLoad { analysis, tape, .. } = &mut exchange;
+    let RegistrationLoad { analysis, tape, .. } = &mut load;
     group.bench_function("request again", |bencher| {
         bencher.iter(|| analysis.dissect(black_box(&pdu), Pass::Again(again.id), tape));
     });
     group.finish();
 }
 
-fn exchange() -> RegistrationLoad {
+fn new_load() -> RegistrationLoad {
     RegistrationLoad::new(CONNECTIONS, &registration::request(), &registration::response())
 }
 
-/// All requests and their answers, each answer so many requests later.
-fn converse(mut exchange: RegistrationLoad, outstanding: i32) -> RegistrationLoad {
+/// Dissects all pairs, with `outstanding` requests in flight.
+fn run_load(mut load: RegistrationLoad, outstanding: i32) -> RegistrationLoad {
     for number in 0..PAIRS + outstanding - 1 {
         if number < PAIRS {
-            exchange.request(number);
+            load.request(number);
         }
         if number + 1 >= outstanding {
-            exchange.respond(number + 1 - outstanding);
+            load.respond(number + 1 - outstanding);
         }
     }
-    exchange
+    load
 }
 
 fn messages() -> [(&'static str, Direction, Vec<u8>); 2] {
@@ -247,16 +245,16 @@ fn messages() -> [(&'static str, Direction, Vec<u8>); 2] {
     ]
 }
 
-/// A message that is dissected in its place in a conversation.
+/// Dissects a request, or a response after its request.
 fn dissected(direction: Direction) -> (Tape, Summary) {
-    let mut exchange = exchange();
-    let asked = exchange.request(1);
+    let mut load = new_load();
+    let request = load.request(1);
     let summary = if direction == Direction::Request {
-        asked
+        request
     } else {
-        exchange.respond(1)
+        load.respond(1)
     };
-    (exchange.tape, summary)
+    (load.tape, summary)
 }
 
 fn pdu(bytes: &[u8], direction: Direction) -> Pdu<'_> {
@@ -275,6 +273,6 @@ fn pdu(bytes: &[u8], direction: Direction) -> Pdu<'_> {
         },
         server: Some(Side::B),
         is_stray: false,
-        wanted_records: || kraft::internals::decode::message::RecordsWanted::All,
+        wanted_records: || RecordsWanted::All,
     }
 }

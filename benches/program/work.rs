@@ -14,39 +14,43 @@ use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::schema::Direction;
 use work::{RegistrationLoad, decode_fetch_response, decode_registration};
 
-/// Connections that pairs go over.
+/// The number of connections that carry the request/response pairs.
 const CONNECTIONS: usize = 10;
 
 fn main() {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    let [what, times, request, response, fetched, log] = &arguments[..] else {
-        panic!("usage: see the source")
+    let [work_name, times, request, response, fetched, log] = &arguments[..] else {
+        panic!("usage: kraft-work WORK TIMES REQUEST RESPONSE FETCHED LOG")
     };
     let read = |path| fs::read(path).unwrap_or_else(|error| panic!("{path}: {error}"));
     let [request, response, fetched, log] = [request, response, fetched, log].map(read);
-    let times = times.parse().expect("how many times");
-    match &**what {
+    let times = times.parse().expect("TIMES should be a number");
+    match &**work_name {
         "request" => decode(Direction::Request, &request, times),
         "response" => decode(Direction::Response, &response, times),
         "fetched" => decode_fetched(&fetched, times),
         "log" => decode_fetched(&log, times),
-        "pair" => converse(&request, &response, times, 1),
-        "healthy" => converse(&request, &response, times, 0),
-        "trouble" => converse(&request, &response, times, 10),
-        _ => panic!("no such work"),
+        "pair" => dissect_pairs(&request, &response, times, 1),
+        "healthy" => dissect_pairs(&request, &response, times, 0),
+        "trouble" => dissect_pairs(&request, &response, times, 10),
+        _ => panic!("unknown work: {work_name}"),
     }
 }
 
-/// Does the work twice as often as asked: the first half fills buffers and caches, the second one is counted.
+/// Runs `work` twice as often as requested. The first half warms up buffers and caches; the second half is counted.
 fn repeat(times: i32, mut work: impl FnMut(i32)) {
-    (0..times).for_each(&mut work);
+    for number in 0..times {
+        work(number);
+    }
     counted(times..2 * times, &mut work);
 }
 
-/// Valgrind knows this function by its name.
+/// The function whose instructions are counted. Valgrind selects it by name.
 #[inline(never)]
 fn counted(numbers: Range<i32>, work: &mut dyn FnMut(i32)) {
-    numbers.for_each(work);
+    for number in numbers {
+        work(number);
+    }
 }
 
 fn decode(direction: Direction, bytes: &[u8], times: i32) {
@@ -65,12 +69,12 @@ fn decode_fetched(bytes: &[u8], times: i32) {
     });
 }
 
-fn converse(request: &[u8], response: &[u8], times: i32, refused_of_ten: i32) {
-    let mut exchange = RegistrationLoad::new(CONNECTIONS, request, response);
-    exchange.rejected_of_ten = refused_of_ten;
+fn dissect_pairs(request: &[u8], response: &[u8], times: i32, rejected_of_ten: i32) {
+    let mut load = RegistrationLoad::new(CONNECTIONS, request, response);
+    load.rejected_of_ten = rejected_of_ten;
     repeat(times, |number| {
-        exchange.request(number);
-        exchange.respond(number);
-        black_box(&exchange.tape);
+        load.request(number);
+        load.respond(number);
+        black_box(&load.tape);
     });
 }

@@ -13,52 +13,52 @@ use kraft::internals::schema::{self, Direction, FieldType};
 use kraft_fuzz::{batches, codecs, connection, pdu};
 
 #[path = "../../tests/support/captured.rs"]
-#[allow(dead_code, reason = "the tests need more of it")]
+#[allow(dead_code, reason = "the tests use more of this module")]
 mod captured;
 
-/// PDUs of one input of a connection.
-const TALK: usize = 12;
+/// The number of PDUs in one input of the target `connection`.
+const PDUS_PER_INPUT: usize = 12;
 
 fn main() {
-    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let fuzz_dir = Path::new(env!("CARGO_MANIFEST_DIR"));
     for folder in ["ok", "bad", "cases"] {
-        let entries = fs::read_dir(here.join("../captures").join(folder)).expect("the captures are there");
+        let entries = fs::read_dir(fuzz_dir.join("../captures").join(folder)).expect("the captures should exist");
         for path in entries.map(|entry| entry.expect("a folder can be listed").path()) {
             if path.extension().is_some_and(|end| end == "pcap" || end == "pcapng") {
-                seed(here, &path);
-                seed_files(here, &path);
+                seed(fuzz_dir, &path);
+                seed_files(fuzz_dir, &path);
             }
         }
     }
 }
 
-/// Small files for the target `capture`: the beginning of a capture, and of a pcap file also later packets.
-fn seed_files(here: &Path, capture: &Path) {
+/// Writes small files for the target `capture`: the start of a capture and, for a pcap file, also later packets.
+fn seed_files(fuzz_dir: &Path, capture: &Path) {
     const SIZE: usize = 12_000;
     let name = capture.file_stem().expect("a capture has a name").to_string_lossy();
-    let bytes = fs::read(capture).expect("it can be read");
-    write(here, "capture", &name, 0, &bytes[..bytes.len().min(SIZE)]);
+    let bytes = fs::read(capture).expect("the capture should be readable");
+    write(fuzz_dir, "capture", &name, 0, &bytes[..bytes.len().min(SIZE)]);
     let Ok((mut rest, parser)) = pcap_file::pcap::PcapParser::new(&bytes) else {
         return;
     };
     let header = &bytes[..bytes.len() - rest.len()];
     let mut last = rest.len();
-    while let Ok((behind, _)) = parser.next_raw_packet(rest) {
+    while let Ok((after, _)) = parser.next_raw_packet(rest) {
         if last - rest.len() > SIZE.max(bytes.len() / 8) {
             last = rest.len();
             write(
-                here,
+                fuzz_dir,
                 "capture",
                 &name,
                 last,
                 &[header, &rest[..last.min(SIZE)]].concat(),
             );
         }
-        rest = behind;
+        rest = after;
     }
 }
 
-fn seed(here: &Path, capture: &Path) {
+fn seed(fuzz_dir: &Path, capture: &Path) {
     let name = capture
         .file_stem()
         .expect("a capture has a name")
@@ -67,74 +67,76 @@ fn seed(here: &Path, capture: &Path) {
     let (pdus, mut analysis) = first_pass(Reader::new().file(capture));
     let mut tape = Tape::new();
     let mut segments = Vec::new();
-    for (i, (read, id)) in pdus.iter().enumerate() {
-        let summary = analysis.dissect(&as_pdu(read), Pass::Again(*id), &mut tape);
+    for (i, (captured, id)) in pdus.iter().enumerate() {
+        let summary = analysis.dissect(&as_pdu(captured), Pass::Again(*id), &mut tape);
         let (key, version) = summary.api.unwrap_or((62, 4));
         let flags = if summary.direction == Direction::Response {
             pdu::RESPONSE
         } else {
             0
         };
-        let bytes = read.bytes.get(4..).unwrap_or_default();
+        let bytes = captured.bytes.get(4..).unwrap_or_default();
         write(
-            here,
+            fuzz_dir,
             "pdu",
             &name,
             i,
             &[&[key as u8, version as u8, flags], bytes].concat(),
         );
-        for (j, seed) in of_batches(&read.bytes, tape.events()).iter().enumerate() {
-            write(here, "batches", &format!("{name}-{j}"), i, seed);
+        for (j, seed) in batch_seeds(&captured.bytes, tape.events()).iter().enumerate() {
+            write(fuzz_dir, "batches", &format!("{name}-{j}"), i, seed);
         }
-        for (j, seed) in of_codecs(&read.bytes, tape.events()).iter().enumerate() {
-            write(here, "codecs", &format!("{name}-{j}"), i, seed);
+        for (j, seed) in codec_seeds(&captured.bytes, tape.events()).iter().enumerate() {
+            write(fuzz_dir, "codecs", &format!("{name}-{j}"), i, seed);
         }
-        write(here, "opening", &name, i, &[&[0, 0], &read.bytes[..]].concat());
-        let from_server = if summary.direction == Direction::Response {
-            connection::FROM_SERVER
-        } else {
-            0
-        };
-        let other = if read.connection.0 % 2 == 1 {
-            connection::OTHER_CONNECTION
-        } else {
-            0
-        };
-        let cut = if (read.bytes.len() as u32) < read.length {
-            connection::TRUNCATED
-        } else {
-            0
-        };
-        segments.push((from_server | other | cut, &read.bytes[..]));
+        write(fuzz_dir, "opening", &name, i, &[&[0, 0], &captured.bytes[..]].concat());
+
+        let mut segment_flags = 0;
+        if summary.direction == Direction::Response {
+            segment_flags |= connection::FROM_SERVER;
+        }
+        if captured.connection.0 % 2 == 1 {
+            segment_flags |= connection::OTHER_CONNECTION;
+        }
+        if (captured.bytes.len() as u32) < captured.length {
+            segment_flags |= connection::TRUNCATED;
+        }
+        segments.push((segment_flags, &captured.bytes[..]));
     }
-    for (i, talk) in segments.chunks(TALK).enumerate() {
-        write(here, "connection", &name, i, &connection::input(talk.iter().copied()));
+    for (i, chunk) in segments.chunks(PDUS_PER_INPUT).enumerate() {
+        write(
+            fuzz_dir,
+            "connection",
+            &name,
+            i,
+            &connection::input(chunk.iter().copied()),
+        );
     }
 }
 
-/// What stands in fields of records.
-fn of_batches(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
-    let of = |event: &TapeEvent| match *event {
+/// Inputs for the target `batches`, from the records fields of a PDU.
+fn batch_seeds(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
+    let seeds_of = |event: &TapeEvent| match *event {
         TapeEvent::Open {
             field, at, len, prefix, ..
         } if matches!(schema::field(field)?.kind, FieldType::Records) => {
             let records = pdu.get(at as usize + usize::from(prefix)..(at + len) as usize)?;
             let is_metadata = pdu.windows(18).any(|text| text == b"__cluster_metadata");
-            let holder = if is_metadata {
+            let container = if is_metadata {
                 batches::METADATA
             } else {
                 batches::PRODUCED
             };
             let snapshot = [&[batches::SNAPSHOT, 64], records].concat();
-            Some(vec![[&[holder, 0], records].concat(), snapshot])
+            Some(vec![[&[container, 0], records].concat(), snapshot])
         }
         _ => None,
     };
-    events.iter().filter_map(of).flatten().collect()
+    events.iter().filter_map(seeds_of).flatten().collect()
 }
 
-/// What is decompressed.
-fn of_codecs(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
+/// Inputs for the target `codecs`, from the compressed payloads of a PDU.
+fn codec_seeds(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
     const RECORDS_OF_BATCH: FieldId = BATCHES.id_of("RecordBatch.Records");
     const CODECS: [FieldId; 2] = [
         BATCHES.id_of("RecordBatch.Compression"),
@@ -166,20 +168,20 @@ fn of_codecs(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
         else {
             continue;
         };
-        let what = match outer {
+        let flags = match outer {
             RECORDS_OF_BATCH => codec.saturating_sub(1),
             SET_VALUE => codec.saturating_sub(1) | codecs::LEGACY | codecs::MAGIC_1,
             _ => continue,
         };
         if let Some(payload) = pdu.get(at as usize + usize::from(prefix)..(at + len) as usize) {
-            seeds.push([&[what], payload].concat());
+            seeds.push([&[flags], payload].concat());
         }
     }
     seeds
 }
 
-fn write(here: &Path, target: &str, name: &str, number: usize, input: &[u8]) {
-    let folder: PathBuf = here.join("corpus").join(target);
+fn write(fuzz_dir: &Path, target: &str, name: &str, number: usize, input: &[u8]) {
+    let folder: PathBuf = fuzz_dir.join("corpus").join(target);
     fs::create_dir_all(&folder).expect("the corpus can be written");
     fs::write(folder.join(format!("{name}-{number}")), input).expect("the corpus can be written");
 }

@@ -9,45 +9,46 @@ use kraft::internals::net::recognize::Side;
 
 use super::invariants::{check_tape, render};
 
-/// They are produced.
+/// Selects a Produce request.
 pub const PRODUCED: u8 = 0;
-/// They are fetched.
+/// Selects a Fetch response.
 pub const FETCHED: u8 = 1;
-/// They are of the metadata log, and are fetched.
+/// Selects a Fetch response for the metadata log.
 pub const METADATA: u8 = 2;
-/// They are of a snapshot, which is fetched in chunks.
+/// Selects FetchSnapshot responses, which carry the batches in chunks.
 pub const SNAPSHOT: u8 = 3;
 
-/// The topic of batches that are of no metadata log.
+/// The topic of batches that are not from the metadata log.
 const TOPIC: &[u8] = b"t";
 const METADATA_TOPIC: &[u8] = b"__cluster_metadata";
-/// Most chunks of a snapshot.
+/// The maximum number of chunks of a snapshot.
 const MAX_CHUNKS: usize = 8;
 
-/// A message, and the API key and version of what it answers.
+/// An encoded request or response.
 pub struct Message {
-    /// All of it.
+    /// The message, including its size prefix.
     pub bytes: Vec<u8>,
-    /// What is asked, if it is an answer.
+    /// For a response, the API key and version of its request.
     pub response_to: Option<[u8; 2]>,
 }
 
-/// A message as it was seen first.
+/// The result of the first pass for a message.
 struct FirstPass<'a> {
     pdu: Pdu<'a>,
     summary: Summary,
     events: Vec<TapeEvent>,
 }
 
-/// Dissects the messages that hold the batches, looks at all of them again, backwards, and shows them in all ways if `shown`.
+/// Dissects the messages that hold the batches, then dissects them again in reverse order. With `should_render`, also
+/// renders them in all formats.
 ///
 /// # Panics
-/// If something that must hold does not.
-pub fn run(input: &[u8], shown: bool) {
-    let Some((&[holder, size], records)) = input.split_first_chunk() else {
+/// If an invariant is violated.
+pub fn run(input: &[u8], should_render: bool) {
+    let Some((&[container, size], records)) = input.split_first_chunk() else {
         return;
     };
-    let messages = match holder % 4 {
+    let messages = match container % 4 {
         PRODUCED => vec![produce_request(records)],
         FETCHED => vec![fetch_response(TOPIC, records)],
         METADATA => vec![fetch_response(METADATA_TOPIC, records)],
@@ -57,15 +58,9 @@ pub fn run(input: &[u8], shown: bool) {
     let mut tape = Tape::new();
     let mut text = String::new();
     let connection = analysis.state.add_connection(None);
-    let mut seen = Vec::new();
-    for (
-        number,
-        Message {
-            bytes,
-            response_to: answers,
-        },
-    ) in messages.iter().enumerate()
-    {
+    let mut first_passes = Vec::new();
+    for (number, message) in messages.iter().enumerate() {
+        let Message { bytes, response_to } = message;
         let frame = 2 * number as u32 + 2;
         let pdu = Pdu {
             captured: bytes,
@@ -75,41 +70,41 @@ pub fn run(input: &[u8], shown: bool) {
                 time: Timestamp(frame.into()),
             },
             connection,
-            sender: if answers.is_some() { Side::B } else { Side::A },
+            sender: if response_to.is_some() { Side::B } else { Side::A },
             server: Some(Side::B),
             is_stray: false,
             wanted_records: || RecordsWanted::All,
         };
-        if let Some([key, version]) = answers {
-            let asked = [&[0, 0, 0, 10, 0, *key, 0, *version][..], &bytes[4..8], &[0xff, 0xff]].concat();
-            let asked = Pdu {
-                captured: &asked,
+        if let Some([key, version]) = response_to {
+            let request = [&[0, 0, 0, 10, 0, *key, 0, *version][..], &bytes[4..8], &[0xff, 0xff]].concat();
+            let request = Pdu {
+                captured: &request,
                 length: 14,
                 sender: Side::A,
                 ..pdu
             };
-            analysis.dissect(&asked, Pass::First, &mut tape);
+            analysis.dissect(&request, Pass::First, &mut tape);
         }
         let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
         check_tape(&pdu, &tape);
-        seen.push(FirstPass {
+        first_passes.push(FirstPass {
             pdu,
             summary,
             events: tape.events().to_vec(),
         });
     }
-    for FirstPass { pdu, summary, events } in seen.iter().rev() {
-        let again = analysis.dissect(pdu, Pass::Again(summary.id), &mut tape);
-        assert_eq!(tape.events(), events, "another look shows something else");
-        if shown {
-            render(pdu, &tape, &again, &analysis, &mut text);
+    for FirstPass { pdu, summary, events } in first_passes.iter().rev() {
+        let second = analysis.dissect(pdu, Pass::Again(summary.id), &mut tape);
+        assert_eq!(tape.events(), events, "the second pass decodes other events");
+        if should_render {
+            render(pdu, &tape, &second, &analysis, &mut text);
         }
     }
 }
 
 /// A Produce request, version 3.
 fn produce_request(records: &[u8]) -> Message {
-    let before: &[&[u8]] = &[
+    let parts: &[&[u8]] = &[
         &[0, 0, 0, 3, 0, 0, 0, 1, 0xff, 0xff],
         &[0xff, 0xff, 0xff, 0xff, 0, 0, 0x75, 0x30],
         &[0, 0, 0, 1, 0, TOPIC.len() as u8],
@@ -119,7 +114,7 @@ fn produce_request(records: &[u8]) -> Message {
         records,
     ];
     Message {
-        bytes: sized(before),
+        bytes: sized(parts),
         response_to: None,
     }
 }
@@ -142,10 +137,10 @@ pub fn fetch_response(topic: &[u8], records: &[u8]) -> Message {
     }
 }
 
-/// FetchSnapshot responses, version 0, each with so many bytes or more.
+/// FetchSnapshot responses, version 0. All chunks but the last have at least `size` bytes.
 fn snapshot_chunks(records: &[u8], size: usize) -> Vec<Message> {
     let size = size.max(records.len().div_ceil(MAX_CHUNKS));
-    let of = |(number, chunk): (usize, &[u8])| {
+    let response = |(number, chunk): (usize, &[u8])| {
         let parts: &[&[u8]] = &[
             &[0, 0, 0, number as u8, 0],
             &[0, 0, 0, 0, 0, 0],
@@ -166,7 +161,7 @@ fn snapshot_chunks(records: &[u8], size: usize) -> Vec<Message> {
             response_to: Some([59, 0]),
         }
     };
-    records.chunks(size).enumerate().map(of).collect()
+    records.chunks(size).enumerate().map(response).collect()
 }
 
 fn varint(mut value: usize) -> Vec<u8> {

@@ -1,22 +1,32 @@
-//! Any bytes as a capture file: the formats, tunnels, TCP, TLS, certificates and DNS, all rules, the tables, and the report as text.
+//! Fuzzes whole capture files: the formats, tunnels, TCP, TLS, certificates and DNS, all rules, the tables, and the
+//! text report.
 
 use kraft::internals::report::taps::Tap;
 use kraft::{ReadStep, Reader, Report, Style};
 
-/// Reads the input as a capture. Nothing may panic, and the report must not depend on when the past is forgotten.
+/// Reads the input as a capture. Nothing may panic, and the report must not depend on when old state is evicted.
 pub fn run(input: &[u8]) {
     let reader = || Reader::new().stream("", input);
     let Ok(mut reading) = reader().start() else { return };
-    while (0..8).all(|_| reading.step() != ReadStep::End) {
+    'reading: loop {
+        for _ in 0..8 {
+            if reading.step() == ReadStep::End {
+                break 'reading;
+            }
+        }
         reading.problem_updates();
     }
     let report = reading.report();
-    // Each of the other checks takes as long, so an input gets one of them.
+    // Each of the remaining checks takes as long as the one above, so an input only gets one of them.
     match input.len() / 4 % 3 {
         0 => check_output(&report),
-        1 => assert!(reader().messages().expect("it was a capture").count() as u64 <= report.capture.messages),
+        1 => assert!(
+            reader().messages().expect("the input should be a capture").count() as u64 <= report.capture.messages
+        ),
         _ => {
-            let mut run = reader().observe(Tap::unfiltered()).expect("it was a capture");
+            let mut run = reader()
+                .observe(Tap::unfiltered())
+                .expect("the input should be a capture");
             while run.step() != ReadStep::End {
                 run.processor.evict_old_state();
             }
@@ -36,25 +46,25 @@ pub fn run(input: &[u8]) {
 fn check_output(report: &Report) {
     let mut json = Vec::new();
     let mut text = Vec::new();
-    let written = report
-        .write_json(&mut json)
-        .and_then(|()| {
-            report.write_text(
-                Style {
-                    width: Some(40),
-                    ..Style::PLAIN
-                },
-                &mut text,
-            )
-        })
-        .and_then(|()| Report::table_names().try_for_each(|name| report.write_table(name, Style::PLAIN, &mut text)));
-    written.expect("a vector takes all");
+    let narrow = Style {
+        width: Some(40),
+        ..Style::PLAIN
+    };
+    report.write_json(&mut json).expect("writing to a Vec should not fail");
+    report
+        .write_text(narrow, &mut text)
+        .expect("writing to a Vec should not fail");
+    for name in Report::table_names() {
+        report
+            .write_table(name, Style::PLAIN, &mut text)
+            .expect("writing to a Vec should not fail");
+    }
     assert!(
         !text.iter().any(|byte| byte.is_ascii_control() && *byte != b'\n'),
-        "a terminal would execute it"
+        "the text contains control characters"
     );
     assert_eq!(
-        Report::from_json(&json).expect("it can be read back").to_string(),
+        Report::from_json(&json).expect("the JSON should parse").to_string(),
         report.to_string()
     );
 }

@@ -5,23 +5,23 @@ use kraft::internals::decode::compression::{Codec, DecompressLimits, DecompressO
 
 use super::batches;
 
-/// Where the codec stands in the first byte.
+/// The bits of the first byte that select the codec.
 pub const CODEC: u8 = 3;
-/// They are of a message of magic 0 or 1.
+/// Flag: the payload is in a legacy message with magic 0 or 1.
 pub const LEGACY: u8 = 4;
-/// Of magic 1.
+/// Flag: the legacy message has magic 1.
 pub const MAGIC_1: u8 = 8;
-/// They are of the metadata log.
+/// Flag: the payload is from the metadata log.
 pub const METADATA: u8 = 16;
 
-/// A bound that inputs meet.
+/// Limits that inputs reach.
 const SMALL: DecompressLimits = DecompressLimits {
     size: 1000,
     ratio: 256,
     ratio_exempt: DecompressLimits::DEFAULT_RATIO_EXEMPT,
     parts: 1000,
 };
-/// One that many do not meet.
+/// Limits that many inputs do not reach.
 const LARGE: DecompressLimits = DecompressLimits {
     size: 1 << 16,
     ratio: 256,
@@ -32,59 +32,65 @@ const LARGE: DecompressLimits = DecompressLimits {
 /// Decompresses the bytes, then dissects the batch or message that holds them.
 ///
 /// # Panics
-/// If something that must hold does not.
-pub fn run(input: &[u8], shown: bool) {
-    let Some((&what, payload)) = input.split_first() else {
+/// If an invariant is violated.
+pub fn run(input: &[u8], should_render: bool) {
+    let Some((&flags, payload)) = input.split_first() else {
         return;
     };
-    let number = (what & CODEC) + 1;
-    let codec = Codec::from_attributes(number.into()).expect("the four codecs are 1 to 4");
-    check_limits(codec, payload, what & LEGACY != 0);
-    let records = match what & LEGACY {
-        0 => batch(number, payload),
-        _ => message(number, u8::from(what & MAGIC_1 != 0), payload),
+    let codec_id = (flags & CODEC) + 1;
+    let codec = Codec::from_attributes(codec_id.into()).expect("the four codecs are 1 to 4");
+    let is_legacy = flags & LEGACY != 0;
+    check_limits(codec, payload, is_legacy);
+
+    let records = if is_legacy {
+        let magic = if flags & MAGIC_1 == 0 { 0 } else { 1 };
+        message(codec_id, magic, payload)
+    } else {
+        batch(codec_id, payload)
     };
-    let holder = if what & METADATA == 0 {
+    let container = if flags & METADATA == 0 {
         batches::FETCHED
     } else {
         batches::METADATA
     };
-    batches::run(&[&[holder, 0], &records[..]].concat(), shown);
+    batches::run(&[&[container, 0], &records[..]].concat(), should_render);
 }
 
-/// No more comes out than may, the same each time, and of a larger bound what comes out of a smaller one, and then more.
+/// Checks that the output stays within the limits, is deterministic, and that the output with small limits is a prefix
+/// of that with large limits.
 fn check_limits(codec: Codec, payload: &[u8], legacy: bool) {
-    let mut some = vec![0xaa; 100];
-    let mut all = Vec::new();
-    let large = decompress(codec, payload, legacy, &mut LARGE.clone(), &mut all);
-    let small = decompress(codec, payload, legacy, &mut SMALL.clone(), &mut some);
-    assert!(all.len() <= LARGE.size && some.len() <= SMALL.size, "more than may");
-    assert!(all.starts_with(&some), "a bound changes what comes out");
+    let mut small_output = vec![0xaa; 100];
+    let mut large_output = Vec::new();
+    let large = decompress(codec, payload, legacy, &mut LARGE.clone(), &mut large_output);
+    let small = decompress(codec, payload, legacy, &mut SMALL.clone(), &mut small_output);
+    assert!(
+        large_output.len() <= LARGE.size && small_output.len() <= SMALL.size,
+        "the output exceeds its limit"
+    );
+    assert!(large_output.starts_with(&small_output), "a limit changes the output");
     match small {
         DecompressOutcome::LimitReached(_) => {
             assert!(
-                large != DecompressOutcome::Complete || all.len() > SMALL.size,
-                "{large:?} is bounded below"
-            )
+                large != DecompressOutcome::Complete || large_output.len() > SMALL.size,
+                "{large:?} fits into the small limit, which was reported as reached"
+            );
         }
         _ => assert_eq!(
-            (small, some.len()),
-            (large, all.len()),
-            "a bound that was not met changes what comes out"
+            (small, small_output.len()),
+            (large, large_output.len()),
+            "a limit that was not reached changes the output"
         ),
     }
-    let mut again = Vec::new();
+    let mut second_output = Vec::new();
+    let second = decompress(codec, payload, legacy, &mut LARGE.clone(), &mut second_output);
     assert_eq!(
-        (
-            decompress(codec, payload, legacy, &mut LARGE.clone(), &mut again),
-            &again
-        ),
-        (large, &all),
-        "not the same again"
+        (second, &second_output),
+        (large, &large_output),
+        "decompression is not deterministic"
     );
 }
 
-/// A batch of three records that is compressed so.
+/// A batch that claims three records, with a compressed payload.
 fn batch(codec: u8, payload: &[u8]) -> Vec<u8> {
     let parts: [&[u8]; 7] = [
         &[0; 8],
@@ -98,7 +104,7 @@ fn batch(codec: u8, payload: &[u8]) -> Vec<u8> {
     [&parts.concat(), payload].concat()
 }
 
-/// A message that holds compressed ones.
+/// A legacy wrapper message with a compressed payload.
 fn message(codec: u8, magic: u8, payload: &[u8]) -> Vec<u8> {
     let time: &[u8] = if magic == 0 { &[] } else { &[0; 8] };
     let size = (14 + time.len() + payload.len()) as u32;

@@ -8,6 +8,7 @@ use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
 use kraft::internals::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use kraft::internals::bytes::tape::{Tape, TapeEvent};
 use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::{SenderRole, Side, is_kafka_connection};
 use kraft::internals::net::tcp::SeqRange;
@@ -15,33 +16,33 @@ use kraft::internals::net::tcp::SeqRange;
 use super::expert_items::pdu_expert_items;
 use super::invariants::{check_tape, render};
 
-/// The server sends it.
+/// Flag: the server sends the segment.
 pub const FROM_SERVER: u8 = 1;
-/// Bytes before it were never captured.
+/// Flag: bytes before the segment were not captured.
 pub const GAP: u8 = 2;
-/// Its last bytes were sent, but not captured.
+/// Flag: the last bytes of the segment were not captured.
 pub const TRUNCATED: u8 = 4;
-/// It is of another connection.
+/// Flag: the segment belongs to the second connection.
 pub const OTHER_CONNECTION: u8 = 8;
-/// Much time has passed.
+/// Flag: the segment follows a long pause.
 pub const LATER: u8 = 16;
-/// It begins a connection that heuristics look at.
+/// Flag: the heuristic dissector checks the segment as the start of a connection.
 pub const OPENS: u8 = 32;
-/// What TCP kept for the PDU at hand is given up: the rest never came.
+/// Flag: TCP discards the incomplete PDU that it has buffered, because the rest never arrived.
 pub const GIVE_UP: u8 = 64;
-/// As seen inside TLS: without sequence numbers.
+/// Flag: the segment has no sequence numbers, as inside TLS.
 pub const NO_SEQUENCE: u8 = 128;
 
 /// The largest size prefix that is plausible.
 const MAX_SIZE: u32 = 100 << 20;
-/// Bytes that a gap or a cut takes.
+/// The number of bytes that [`GAP`] or [`TRUNCATED`] removes.
 const LOST: u32 = 37;
-/// How long nothing happens, in nanoseconds.
+/// The pause of [`LATER`] in nanoseconds.
 const PAUSE_NS: i64 = 7_000_000_000;
-/// Bytes of the size prefix.
+/// The length of the size prefix in bytes.
 const SIZE_PREFIX: usize = 4;
 
-/// The bytes of an input that holds these segments: how each stands in the capture, and its bytes.
+/// Encodes segments, given as flags and data, as an input of this target.
 pub fn input<'a>(segments: impl IntoIterator<Item = (u8, &'a [u8])>) -> Vec<u8> {
     let mut input = Vec::new();
     for (flags, bytes) in segments {
@@ -58,12 +59,33 @@ pub fn input<'a>(segments: impl IntoIterator<Item = (u8, &'a [u8])>) -> Vec<u8> 
 #[derive(Default)]
 struct Flow {
     next_seq: u32,
-    /// The beginning of a PDU that is not whole yet, and its sequence number.
+    /// The start of an incomplete PDU.
     pending: Vec<u8>,
+    /// The sequence number of the first byte of `pending`.
     pending_seq: u32,
 }
 
-/// A PDU as it was seen first.
+impl Flow {
+    /// Adds a segment of `bytes`, followed by `missing` uncaptured bytes. Returns the pending bytes and the new ones.
+    fn reassemble(&mut self, flags: u8, bytes: &[u8], missing: u32) -> Vec<u8> {
+        if flags & (GIVE_UP | GAP) != 0 {
+            self.pending.clear();
+        }
+        if flags & GAP != 0 {
+            self.next_seq = self.next_seq.wrapping_add(LOST);
+        }
+        if self.pending.is_empty() {
+            self.pending_seq = self.next_seq;
+        }
+        self.next_seq = self.next_seq.wrapping_add(bytes.len() as u32 + missing);
+
+        let mut captured = std::mem::take(&mut self.pending);
+        captured.extend(bytes);
+        captured
+    }
+}
+
+/// The result of the first pass for a PDU.
 struct FirstPass {
     captured: Vec<u8>,
     template: Pdu<'static>,
@@ -81,12 +103,12 @@ struct Capture {
     first_passes: Vec<FirstPass>,
 }
 
-/// Dissects all segments, looks at all PDUs again, backwards, and reads all that is said of them; shows each of them in all
-/// ways if `shown`.
+/// Dissects all segments, then dissects all PDUs again in reverse order and checks their expert items. With
+/// `should_render`, also renders them in all formats.
 ///
 /// # Panics
-/// If something that must hold does not.
-pub fn run(input: &[u8], shown: bool) {
+/// If an invariant is violated.
+pub fn run(input: &[u8], should_render: bool) {
     let mut analysis = Analysis::new();
     let connections = [1, 2].map(|host| {
         analysis
@@ -105,43 +127,34 @@ pub fn run(input: &[u8], shown: bool) {
         first_passes: Vec::new(),
     };
     let mut rest = input;
-    while let Some((&[flags, l0, l1], after)) = rest.split_first_chunk() {
-        let len = usize::from(u16::from_be_bytes([l0, l1])).min(after.len());
+    while let Some((&[flags, len_high, len_low], after)) = rest.split_first_chunk() {
+        let len = usize::from(u16::from_be_bytes([len_high, len_low])).min(after.len());
         let (bytes, after) = after.split_at(len);
         capture.add_segment(flags, bytes);
         rest = after;
     }
-    capture.check_second_pass(shown);
+    capture.check_second_pass(should_render);
 }
 
 impl Capture {
     fn add_segment(&mut self, flags: u8, bytes: &[u8]) {
         self.frame += 1;
         self.time_ns += if flags & LATER == 0 { 1_000_000 } else { PAUSE_NS };
-        let connection = usize::from(flags & OTHER_CONNECTION != 0);
+        let connection = if flags & OTHER_CONNECTION == 0 { 0 } else { 1 };
         let side = flags & FROM_SERVER;
         let sender = if side == 0 { Side::A } else { Side::B };
         let flow = &mut self.flows[connection][usize::from(side)];
-        if flags & (GIVE_UP | GAP) != 0 {
-            flow.pending.clear();
-        }
-        if flags & GAP != 0 {
-            flow.next_seq = flow.next_seq.wrapping_add(LOST);
-        }
-        if flow.pending.is_empty() {
-            flow.pending_seq = flow.next_seq;
-        }
         let missing = if flags & TRUNCATED == 0 { 0 } else { LOST };
-        flow.next_seq = flow.next_seq.wrapping_add(bytes.len() as u32 + missing);
-        let mut captured = std::mem::take(&mut flow.pending);
-        captured.extend(bytes);
+        let captured = flow.reassemble(flags, bytes, missing);
         if captured.is_empty() {
             return;
         }
-        let sequence = (flags & NO_SEQUENCE == 0).then_some(SeqRange {
+
+        let range = SeqRange {
             start: flow.pending_seq,
             end: flow.next_seq,
-        });
+        };
+        let sequence = if flags & NO_SEQUENCE == 0 { Some(range) } else { None };
         let length = captured.len() as u32 + missing;
         let segment = Segment {
             captured: &captured,
@@ -153,7 +166,7 @@ impl Capture {
         if flags & OPENS != 0 && is_kafka_connection(&captured, length, MAX_SIZE, SenderRole::Client, &mut self.tape) {
             self.analysis.state.connection_mut(connection_id).client = Some(sender);
         }
-        let about = Pdu {
+        let template = Pdu {
             captured: &[],
             length: 0,
             frame: FrameRef {
@@ -162,44 +175,33 @@ impl Capture {
             },
             connection: connection_id,
             sender,
-            server: (flags & OPENS == 0).then_some(Side::B),
+            server: if flags & OPENS == 0 { Some(Side::B) } else { None },
             is_stray: false,
-            wanted_records: || kraft::internals::decode::message::RecordsWanted::All,
+            wanted_records: || RecordsWanted::All,
         };
-        let Some(first) = self
-            .analysis
-            .state
-            .connection_mut(connection_id)
-            .first_pdu(sender, &segment)
-        else {
-            return self.dissect_pdu(
-                &captured,
-                Pdu {
-                    length,
-                    is_stray: true,
-                    ..about
-                },
-            );
+
+        let stray_pdu = |length| Pdu {
+            length,
+            is_stray: true,
+            ..template
+        };
+        let state = self.analysis.state.connection_mut(connection_id);
+        let Some(first) = state.first_pdu(sender, &segment) else {
+            self.dissect_pdu(&captured, stray_pdu(length));
+            return;
         };
         let (stray, rest) = captured.split_at(first as usize);
         if first > 0 {
-            self.dissect_pdu(
-                stray,
-                Pdu {
-                    length: first,
-                    is_stray: true,
-                    ..about
-                },
-            );
+            self.dissect_pdu(stray, stray_pdu(first));
         }
-        let pending = self.dissect_pdus(rest, missing, about);
+        let pending = self.dissect_pdus(rest, missing, template);
         let flow = &mut self.flows[connection][usize::from(side)];
         flow.pending_seq = flow.next_seq.wrapping_sub(pending.len() as u32);
         flow.pending = pending;
     }
 
-    /// Dissects the PDUs that a segment begins with; gives the beginning of the last one, if that is not whole.
-    fn dissect_pdus(&mut self, captured: &[u8], missing: u32, about: Pdu<'static>) -> Vec<u8> {
+    /// Dissects the consecutive PDUs in `captured`. Returns the start of the last one if it is incomplete.
+    fn dissect_pdus(&mut self, captured: &[u8], missing: u32, template: Pdu<'static>) -> Vec<u8> {
         let mut at = 0;
         let length = captured.len() + missing as usize;
         while at < length {
@@ -209,20 +211,20 @@ impl Capture {
             let pdu_length = match size {
                 Some(size) if size <= MAX_SIZE => SIZE_PREFIX as u32 + size,
                 Some(_) => left,
-                // Epan has no size to ask for, and gives up on the segment or waits for more.
+                // Without a size prefix, epan gives up on a truncated segment and otherwise waits for more data.
                 None if missing > 0 => return Vec::new(),
                 None => return rest.to_vec(),
             };
             if pdu_length > left && missing == 0 {
                 return rest.to_vec();
             }
-            let here = rest.len().min(pdu_length as usize);
-            // Of a PDU that goes on after its segment, epan still tells the whole length.
+            let captured_length = rest.len().min(pdu_length as usize);
+            // Epan passes the full length even if the PDU continues after its segment.
             self.dissect_pdu(
-                &rest[..here],
+                &rest[..captured_length],
                 Pdu {
                     length: pdu_length,
-                    ..about
+                    ..template
                 },
             );
             at += pdu_length as usize;
@@ -230,36 +232,33 @@ impl Capture {
         Vec::new()
     }
 
-    fn dissect_pdu(&mut self, captured: &[u8], about: Pdu<'static>) {
-        let pdu = Pdu { captured, ..about };
+    fn dissect_pdu(&mut self, captured: &[u8], template: Pdu<'static>) {
+        let pdu = Pdu { captured, ..template };
         let summary = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
         check_tape(&pdu, &self.tape);
         let events = self.tape.events().to_vec();
         self.first_passes.push(FirstPass {
             captured: captured.to_vec(),
-            template: about,
+            template,
             summary,
             events,
         });
     }
 
-    fn check_second_pass(&mut self, shown: bool) {
+    fn check_second_pass(&mut self, should_render: bool) {
         let mut text = String::new();
-        for (
-            i,
-            FirstPass {
+        for (index, first_pass) in self.first_passes.iter().enumerate().rev() {
+            let FirstPass {
                 captured,
-                template: about,
+                template,
                 summary: first,
                 events,
-            },
-        ) in self.first_passes.iter().enumerate().rev()
-        {
-            assert_eq!(first.id, Some(PduId(i as u32)), "PDUs are numbered in order");
-            let pdu = Pdu { captured, ..*about };
-            let again = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut self.tape);
-            assert_eq!(self.tape.events(), events, "another look shows something else");
-            let of = |summary: &Summary| {
+            } = first_pass;
+            assert_eq!(first.id, Some(PduId(index as u32)), "PDUs are numbered in order");
+            let pdu = Pdu { captured, ..*template };
+            let second = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut self.tape);
+            assert_eq!(self.tape.events(), events, "the second pass decodes other events");
+            let key_fields = |summary: &Summary| {
                 (
                     summary.id,
                     summary.api,
@@ -268,18 +267,22 @@ impl Capture {
                     summary.response_time,
                 )
             };
-            assert_eq!(of(first), of(&again), "another look knows something else");
-            if shown {
-                render(&pdu, &self.tape, &again, &self.analysis, &mut text);
+            assert_eq!(
+                key_fields(first),
+                key_fields(&second),
+                "the second pass has another summary"
+            );
+            if should_render {
+                render(&pdu, &self.tape, &second, &self.analysis, &mut text);
             }
-            for told in pdu_expert_items(&self.analysis, PduId(i as u32)) {
-                assert!(!told.text.is_empty(), "{told}");
-                let end = told.place.at.checked_add(told.place.len);
+            for item in pdu_expert_items(&self.analysis, PduId(index as u32)) {
+                assert!(!item.text.is_empty(), "{item}");
+                let end = item.place.at.checked_add(item.place.len);
                 assert!(
                     end.is_some_and(|end| end as usize <= captured.len()),
-                    "{told} is not about the PDU"
+                    "{item} is outside the PDU"
                 );
-                assert!(told.evidence.is_none_or(|(_, frame)| frame <= self.frame), "{told}");
+                assert!(item.evidence.is_none_or(|(_, frame)| frame <= self.frame), "{item}");
             }
         }
     }

@@ -10,56 +10,56 @@ use super::dump;
 
 use super::tiling::assert_contiguous;
 
-/// Events that a byte can give at most, not counting notes: of these one PDU has [`MAX_FAULTS`].
+/// The maximum number of events per byte, not counting faults, which [`MAX_FAULTS`] limits.
 const EVENTS_PER_BYTE: usize = 3;
-/// Notes of one PDU: so many errors (`Tape::add_fault`), and one that says why decoding has stopped.
+/// The maximum number of faults of a PDU: the limit of `Tape::add_fault`, and one that says why decoding has stopped.
 const MAX_FAULTS: usize = 10_001;
-/// Events that belong to no byte.
+/// The number of events that are not caused by any byte.
 const EVENTS_PER_PDU: usize = 8;
-/// Events of one element and of all that is open around it.
+/// The allowed excess over the event limit: the events of one element and of its enclosing containers.
 const EVENTS_OVER_LIMIT: usize = 32;
 
 /// Checks the tape of a PDU.
 ///
 /// # Panics
-/// If it is not sound.
+/// If an invariant is violated.
 pub fn check_tape(pdu: &Pdu, tape: &Tape) {
     let captured = pdu.captured.len() as u32;
     let events = tape.events();
     let end = assert_contiguous(events);
     match tape.stop().map(|stop| (stop.at, stop.reason)) {
         Some((at, StopReason::NotCaptured { needs })) => {
-            assert_eq!(end, at, "what was decoded does not end where it stopped");
+            assert_eq!(end, at, "the tape does not end where decoding stopped");
             assert!(
                 at <= captured && captured < at + needs,
                 "{needs} bytes at {at} were captured"
             );
             assert!(at + needs <= pdu.length, "{needs} bytes at {at} were never sent");
         }
-        _ => assert_eq!(end, captured, "what was decoded does not end with what was captured"),
+        _ => assert_eq!(end, captured, "the tape does not end with the captured bytes"),
     }
     let limit = EVENTS_PER_PDU + EVENTS_PER_BYTE * (captured as usize + tape.buffered_bytes());
-    let notes = tape.faults().count();
+    let faults = tape.faults().count();
     // Large messages may have as many events as bytes, and twice as many in records.
-    let most = BASE_EVENT_LIMIT.max(2 * captured as usize) + EVENTS_OVER_LIMIT;
+    let max_events = BASE_EVENT_LIMIT.max(2 * captured as usize) + EVENTS_OVER_LIMIT;
     assert!(
-        notes <= MAX_FAULTS && events.len() <= most,
-        "{notes} notes, {} events",
+        faults <= MAX_FAULTS && events.len() <= max_events,
+        "{faults} faults, {} events",
         events.len()
     );
     assert!(
-        events.len() - notes <= limit,
+        events.len() - faults <= limit,
         "{} events of {captured} bytes",
         events.len()
     );
     check_fault_ranges(pdu.length, events);
 }
 
-/// Every note is about bytes of what it stands in: the PDU, or a buffer.
+/// Checks that every fault refers to bytes inside its data source: the PDU or a buffer.
 fn check_fault_ranges(length: u32, events: &[TapeEvent]) {
     let mut lengths = vec![length];
     for event in events {
-        let innermost = lengths.last_mut().expect("what closes was opened");
+        let innermost = lengths.last_mut().expect("a Close event should match an Open event");
         match *event {
             TapeEvent::Open { .. } => {
                 let same = *innermost;
@@ -70,7 +70,7 @@ fn check_fault_ranges(length: u32, events: &[TapeEvent]) {
             TapeEvent::Fault { at, len, .. } => {
                 assert!(
                     at.checked_add(len).is_some_and(|end| end <= *innermost),
-                    "{event:?} is not inside"
+                    "{event:?} is outside its data source"
                 );
             }
             TapeEvent::Leaf { .. } => {}
@@ -78,25 +78,25 @@ fn check_fault_ranges(length: u32, events: &[TapeEvent]) {
     }
 }
 
-/// Inputs of which one is shown.
+/// One in this many inputs is rendered.
 const RENDER_ONE_IN: u8 = 64;
 
-/// Whether the PDUs of an input are shown, which takes most of the time. It goes by all bytes, so that no input that is shown
-/// has only descendants that are.
+/// Whether to render the PDUs of an input, which takes most of the time. The result depends on all bytes, so that the
+/// mutations of a rendered input are not all rendered too.
 pub fn should_render(input: &[u8]) -> bool {
     input.iter().fold(0u8, |sum, byte| sum.wrapping_add(*byte)) % RENDER_ONE_IN == 0
 }
 
-/// Shows a PDU in all ways in which it can be shown.
+/// Renders a PDU in all formats: the Info column, the tree and the statistics.
 ///
 /// # Panics
-/// If nothing is shown.
+/// If the Info column is empty or the PDU appears in no statistics row.
 pub fn render(pdu: &Pdu, tape: &Tape, summary: &Summary, analysis: &Analysis, text: &mut String) {
     text.clear();
     summary.write_info(pdu.captured, tape, text);
-    assert!(!text.is_empty(), "a PDU without a line");
+    assert!(!text.is_empty(), "the Info column is empty");
     dump::tree(pdu, tape, summary, text);
     let mut rows = 0;
     PduStats::new(summary, pdu.connection, pdu.captured, tape, analysis).count(analysis, &mut |_, _| rows += 1);
-    assert!(rows > 0, "a PDU that counts as nothing");
+    assert!(rows > 0, "the PDU appears in no statistics row");
 }

@@ -8,10 +8,11 @@
 //! cargo +nightly fuzz run connection -- -max_total_time=600 # with AddressSanitizer: leaks
 //! ```
 //!
-//! The target `capture` takes whole files (`-max_len=20000`). The others are `opening`, `batches` and `codecs`. The decoder has no unsafe code, so a sanitizer can only find memory
-//! leaks. Without it, fuzzing is ten times faster. The other options reduce the work of libFuzzer itself. Debug assertions and
-//! overflow checks are always active. The corpora are not in the repository. Findings are, as captures `captures/bad/fuzz-*` or
-//! as cases in `tests/decoder/hostile.rs`.
+//! The target `capture` takes whole files (`-max_len=20000`). The others are `opening`, `batches` and `codecs`. The
+//! decoder has no unsafe code, so a sanitizer can only find memory leaks. Without it, fuzzing is ten times faster. The
+//! other options reduce the work of libFuzzer itself. Debug assertions and overflow checks are always active. The
+//! corpora are not in the repository, but inputs that revealed bugs are: as captures `captures/bad/fuzz-*` or as cases
+//! in `tests/decoder/hostile.rs`.
 
 pub mod batches;
 pub mod capture;

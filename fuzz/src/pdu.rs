@@ -5,25 +5,26 @@ use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::pdu::FrameRef;
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::recognize::Side;
 
 use super::invariants::{check_tape, render};
 
-/// It is an answer.
+/// Flag: the PDU is a response.
 pub const RESPONSE: u8 = 1;
-/// More was sent than captured.
+/// Flag: the last bytes of the PDU were not captured.
 pub const TRUNCATED: u8 = 2;
-/// Its size prefix is its own first four bytes.
+/// Flag: no size prefix is added, so the first four bytes of the input act as one.
 pub const UNSIZED: u8 = 4;
 
-/// Bytes that are sent, but not captured, of a PDU that is cut.
+/// The number of bytes that [`TRUNCATED`] removes.
 const MISSING: u32 = 40;
 
-/// Dissects a PDU, looks again, and shows it in all ways if `shown`.
+/// Dissects a PDU twice. With `should_render`, also renders it in all formats.
 ///
 /// # Panics
-/// If something that must hold does not.
-pub fn run(input: &[u8], shown: bool) {
+/// If an invariant is violated.
+pub fn run(input: &[u8], should_render: bool) {
     let Some((&[key, version, flags], rest)) = input.split_first_chunk() else {
         return;
     };
@@ -50,28 +51,30 @@ pub fn run(input: &[u8], shown: bool) {
         sender,
         server: Some(Side::B),
         is_stray: false,
-        wanted_records: || kraft::internals::decode::message::RecordsWanted::All,
+        wanted_records: || RecordsWanted::All,
     };
-    if let (true, Some(id)) = (is_response, captured.get(4..8)) {
-        let asked = [&[0, 0, 0, 10, 0, key, 0, version], id, &[0, 0]].concat();
-        let request = Pdu {
-            captured: &asked,
-            length: 14,
-            sender: Side::A,
-            ..pdu
-        };
-        analysis.dissect(&request, Pass::First, &mut tape);
+    if is_response {
+        if let Some(correlation_id) = captured.get(4..8) {
+            let request_bytes = [&[0, 0, 0, 10, 0, key, 0, version], correlation_id, &[0, 0]].concat();
+            let request = Pdu {
+                captured: &request_bytes,
+                length: 14,
+                sender: Side::A,
+                ..pdu
+            };
+            analysis.dissect(&request, Pass::First, &mut tape);
+        }
     }
     let first = analysis.dissect(&pdu, Pass::First, &mut tape);
     check_tape(&pdu, &tape);
-    if shown {
+    if should_render {
         render(&pdu, &tape, &first, &analysis, &mut text);
     }
     let events = tape.events().to_vec();
-    let again = analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
-    assert_eq!(tape.events(), events, "another look shows something else");
+    let second = analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
+    assert_eq!(tape.events(), events, "the second pass decodes other events");
     assert_eq!(
         (first.api, first.kind, first.response_time),
-        (again.api, again.kind, again.response_time)
+        (second.api, second.kind, second.response_time)
     );
 }
