@@ -12,40 +12,55 @@ use serde_json::{Map, Value, json};
 
 use crate::support::corpus::{captures, name};
 use crate::support::dissection::{DissectedPdu, pdus_of};
-use crate::support::rows::{Row, RowValue, rows};
+use crate::support::rows::{RowValue, rows};
 
-/// A registration: the port of its broker and its correlation id.
-type Call = (u64, i64);
+/// Identifies a registration: the source port of its broker and its correlation id.
+type ExchangeKey = (u64, i64);
 
 #[test]
 fn every_registration_is_decoded_as_kafka_logged_it() {
-    let mut runs = 0;
+    let mut logs_with_registrations = 0;
     for capture in captures() {
         let Ok(log) = fs::read(capture.with_extension("log.json")) else {
             continue;
         };
         let logged = logged(&log);
         let decoded = decoded(&capture);
-        for (call, registration) in &logged {
-            assert_eq!(decoded.get(call), Some(registration), "{}: {call:?}", name(&capture));
+        for (exchange_key, registration) in &logged {
+            assert_eq!(
+                decoded.get(exchange_key),
+                Some(registration),
+                "{}: {exchange_key:?}",
+                name(&capture)
+            );
         }
-        let unlogged: Vec<_> = decoded.iter().filter(|(call, _)| !logged.contains_key(call)).collect();
+        let unlogged: Vec<_> = decoded
+            .iter()
+            .filter(|(exchange_key, _)| !logged.contains_key(exchange_key))
+            .collect();
         assert!(unlogged.is_empty(), "{}: not in the log: {unlogged:?}", name(&capture));
-        runs += usize::from(!logged.is_empty());
+        if !logged.is_empty() {
+            logs_with_registrations += 1;
+        }
     }
-    assert!(runs > 50, "only {runs} logs have a registration");
+    assert!(
+        logs_with_registrations > 50,
+        "only {logs_with_registrations} logs have a registration"
+    );
 }
 
-fn logged(log: &[u8]) -> BTreeMap<Call, Value> {
-    let log: Value = serde_json::from_slice(log).expect("a log is JSON");
-    let registrations = log["registrations"].as_array().expect("a log has registrations");
+fn logged(log: &[u8]) -> BTreeMap<ExchangeKey, Value> {
+    let log: Value = serde_json::from_slice(log).expect("the log should be JSON");
+    let registrations = log["registrations"]
+        .as_array()
+        .expect("the log should have registrations");
     registrations
         .iter()
-        .map(|registration| (call(registration), facts(registration)))
+        .map(|registration| (exchange_key(registration), compared_fields(registration)))
         .collect()
 }
 
-fn call(registration: &Value) -> Call {
+fn exchange_key(registration: &Value) -> ExchangeKey {
     let number = |key: &str| {
         registration[key]
             .as_i64()
@@ -54,8 +69,8 @@ fn call(registration: &Value) -> Call {
     (number("client_port") as u64, number("correlation_id"))
 }
 
-/// A registration without the quotations from the logs.
-fn facts(registration: &Value) -> Value {
+/// The fields of a logged registration without the quoted log lines.
+fn compared_fields(registration: &Value) -> Value {
     let keys = ["client_id", "api_version", "request", "response"];
     keys.iter()
         .map(|key| (key.to_string(), registration[key].clone()))
@@ -63,37 +78,41 @@ fn facts(registration: &Value) -> Value {
         .into()
 }
 
-fn decoded(capture: &Path) -> BTreeMap<Call, Value> {
-    let scenario = pdus_of(capture);
-    let requests = scenario.iter().filter(|said| is_registration(said, Direction::Request));
+fn decoded(capture: &Path) -> BTreeMap<ExchangeKey, Value> {
+    let pdus = pdus_of(capture);
+    let requests = pdus.iter().filter(|pdu| is_registration(pdu, Direction::Request));
     requests
-        .map(|request| (place(request), registration(request, answer(request, scenario))))
+        .map(|request| {
+            (
+                key_of_request(request),
+                registration(request, response_to(request, pdus)),
+            )
+        })
         .collect()
 }
 
-fn is_registration(said: &DissectedPdu, direction: Direction) -> bool {
-    said.summary.direction == direction
-        && said
-            .summary
-            .body
-            .is_some_and(|body| body.id == schema::api(62).expect("an API of Kafka").message(direction).id)
+fn is_registration(pdu: &DissectedPdu, direction: Direction) -> bool {
+    let expected = schema::api(62)
+        .expect("BrokerRegistration should be in the schema")
+        .message(direction);
+    pdu.summary.direction == direction && pdu.summary.body.is_some_and(|body| body.id == expected.id)
 }
 
-fn place(request: &DissectedPdu) -> Call {
+fn key_of_request(request: &DissectedPdu) -> ExchangeKey {
     match header(request, "RequestHeader.CorrelationId") {
         Value::Number(id) => (request.captured.source.port().into(), id.as_i64().unwrap_or(-1)),
-        other => panic!("a correlation id of {other}"),
+        other => panic!("unexpected correlation id {other}"),
     }
 }
 
-fn answer<'a>(request: &DissectedPdu, scenario: &'a [DissectedPdu]) -> Option<&'a DissectedPdu> {
+fn response_to<'a>(request: &DissectedPdu, pdus: &'a [DissectedPdu]) -> Option<&'a DissectedPdu> {
     let partner = request.summary.partner?;
-    let is_answer = |said: &&DissectedPdu| {
-        said.captured.frame == partner.frame
-            && said.captured.destination == request.captured.source
-            && is_registration(said, Direction::Response)
+    let is_response = |pdu: &&DissectedPdu| {
+        pdu.captured.frame == partner.frame
+            && pdu.captured.destination == request.captured.source
+            && is_registration(pdu, Direction::Response)
     };
-    scenario.iter().find(is_answer)
+    pdus.iter().find(is_response)
 }
 
 fn registration(request: &DissectedPdu, response: Option<&DissectedPdu>) -> Value {
@@ -105,8 +124,8 @@ fn registration(request: &DissectedPdu, response: Option<&DissectedPdu>) -> Valu
     })
 }
 
-fn header(said: &DissectedPdu, path: &str) -> Value {
-    let rows = rows(&said.tape, &said.captured.bytes);
+fn header(pdu: &DissectedPdu, path: &str) -> Value {
+    let rows = rows(&pdu.tape, &pdu.captured.bytes);
     let row = rows
         .into_iter()
         .find(|row| row.path == path)
@@ -115,12 +134,11 @@ fn header(said: &DissectedPdu, path: &str) -> Value {
 }
 
 /// The body of a message as Kafka's request log shows it.
-fn body(said: &DissectedPdu) -> Value {
+fn body(pdu: &DissectedPdu) -> Value {
     let mut body = Value::Null;
-    for row in rows(&said.tape, &said.captured.bytes) {
+    for row in rows(&pdu.tape, &pdu.captured.bytes) {
         if is_logged(&row.path) {
-            let Row { path, value: is, .. } = row;
-            *at_path(&mut body, &path) = value(is);
+            *at_path(&mut body, &row.path) = value(row.value);
         }
     }
     body
@@ -132,11 +150,11 @@ fn is_logged(path: &str) -> bool {
     !unlogged.iter().any(|first| path.starts_with(first)) && !path.contains("TaggedFields")
 }
 
-/// The place of `Listeners[0].Port` in a JSON object: `["listeners"][0]["port"]`.
+/// The JSON value for a row path: `Listeners[0].Port` is `["listeners"][0]["port"]`.
 fn at_path<'a>(mut json: &'a mut Value, path: &str) -> &'a mut Value {
     for part in path.split('.') {
         let (name, index) = part.split_once('[').unwrap_or((part, ""));
-        json = &mut json[camel(name)];
+        json = &mut json[camel_case(name)];
         if let Ok(index) = index.trim_end_matches(']').parse::<usize>() {
             json = &mut json[index];
         }
@@ -144,19 +162,19 @@ fn at_path<'a>(mut json: &'a mut Value, path: &str) -> &'a mut Value {
     json
 }
 
-fn camel(name: &str) -> String {
+fn camel_case(name: &str) -> String {
     let (first, rest) = name.split_at(1);
     first.to_lowercase() + rest
 }
 
-fn value(is: RowValue) -> Value {
-    match is {
+fn value(row_value: RowValue) -> Value {
+    match row_value {
         RowValue::Int(value) => value.into(),
         RowValue::Bool(byte) => (byte != 0).into(),
         RowValue::Uuid(id) => (*kafka_uuid(id)).into(),
         RowValue::Text(text) => String::from_utf8_lossy(&text).into(),
         RowValue::Array(count) => vec![Value::Null; count as usize].into(),
         RowValue::Null | RowValue::Struct => Value::Null,
-        RowValue::Bytes(_) | RowValue::Tags(_) => panic!("no part of a registration: {is:?}"),
+        RowValue::Bytes(_) | RowValue::Tags(_) => panic!("unexpected in a registration: {row_value:?}"),
     }
 }

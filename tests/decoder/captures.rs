@@ -10,7 +10,7 @@ use crate::support::corpus::{captures, files, is_capture, name};
 use crate::support::dissection::{DissectedPdu, pdus_of};
 
 #[test]
-fn every_other_file_belongs_to_a_capture() {
+fn every_sidecar_file_belongs_to_a_capture() {
     let files = files();
     let orphans: Vec<&PathBuf> = files
         .iter()
@@ -22,34 +22,24 @@ fn every_other_file_belongs_to_a_capture() {
 #[test]
 fn ok_captures_have_only_valid_messages() {
     for capture in captures().iter().filter(|capture| folder(capture) == "ok") {
-        for said in pdus_of(capture) {
-            let worst = worst_note(&said.tape);
+        for pdu in pdus_of(capture) {
+            let worst = worst_severity(&pdu.tape);
             assert!(
                 worst <= Some(Severity::Note),
                 "{}: frame {}: {worst:?}",
                 name(capture),
-                said.captured.frame
+                pdu.captured.frame
             );
-            assert_eq!(
-                said.tape.stop(),
-                None,
-                "{}: frame {}",
-                name(capture),
-                said.captured.frame
-            );
+            assert_eq!(pdu.tape.stop(), None, "{}: frame {}", name(capture), pdu.captured.frame);
         }
     }
 }
 
 #[test]
-fn bad_captures_have_something_wrong() {
+fn every_bad_capture_has_an_abnormal_message() {
     for capture in captures().iter().filter(|capture| folder(capture) == "bad") {
-        let scenario = pdus_of(capture);
-        assert!(
-            scenario.iter().any(is_odd),
-            "{} belongs into captures/ok",
-            name(capture)
-        );
+        let pdus = pdus_of(capture);
+        assert!(pdus.iter().any(is_abnormal), "{} belongs in captures/ok", name(capture));
     }
 }
 
@@ -57,22 +47,22 @@ fn folder(path: &Path) -> &str {
     path.parent().map_or("", name)
 }
 
-/// A capture has files beside it: NAME.txt, NAME.log.json, and NAME.pcap.json or NAME.pcapng.json.
+/// Whether `file` belongs to a capture: as NAME.txt, NAME.dump.txt, NAME.log.json, NAME.pcap.json or NAME.pcapng.json.
 fn has_capture(file: &Path, files: &[PathBuf]) -> bool {
-    let whole = file.with_extension("");
-    let stem = if whole.extension().is_some_and(|end| end == "log" || end == "dump") {
-        whole.with_extension("")
+    let without_extension = file.with_extension("");
+    let stem = if without_extension
+        .extension()
+        .is_some_and(|end| end == "log" || end == "dump")
+    {
+        without_extension.with_extension("")
     } else {
-        whole.clone()
+        without_extension.clone()
     };
-    let beside = |capture: &&PathBuf| **capture == whole || capture.with_extension("") == stem;
-    files
-        .iter()
-        .filter(|file| is_capture(file))
-        .any(|capture| beside(&capture))
+    let mut captures = files.iter().filter(|file| is_capture(file));
+    captures.any(|capture| *capture == without_extension || capture.with_extension("") == stem)
 }
 
-fn worst_note(tape: &Tape) -> Option<Severity> {
+fn worst_severity(tape: &Tape) -> Option<Severity> {
     tape.events().iter().filter_map(severity).max()
 }
 
@@ -83,7 +73,7 @@ fn severity(event: &TapeEvent) -> Option<Severity> {
     }
 }
 
-fn is_odd(said: &DissectedPdu) -> bool {
-    let is_orphan = said.summary.direction == Direction::Response && said.summary.partner.is_none();
-    worst_note(&said.tape).is_some() || said.tape.stop().is_some() || is_orphan
+fn is_abnormal(pdu: &DissectedPdu) -> bool {
+    let is_orphan = pdu.summary.direction == Direction::Response && pdu.summary.partner.is_none();
+    worst_severity(&pdu.tape).is_some() || pdu.tape.stop().is_some() || is_orphan
 }

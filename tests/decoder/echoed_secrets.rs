@@ -1,4 +1,4 @@
-//! A text of a server is hidden if it repeats a secret of the request, and only then.
+//! An error message from a server is hidden if and only if it may repeat a secret from the request.
 
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
@@ -13,7 +13,7 @@ use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 const JAAS: &str =
     r#"org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="hunter2";"#;
 
-fn change(password: &str) -> IncrementalAlterConfigsRequest {
+fn alter_password(password: &str) -> IncrementalAlterConfigsRequest {
     let config = AlterableConfig::default()
         .with_name("ssl.key.password".into())
         .with_value(Some(password.to_owned().into()));
@@ -21,7 +21,7 @@ fn change(password: &str) -> IncrementalAlterConfigsRequest {
         .with_resources(vec![AlterConfigsResource::default().with_configs(vec![config])])
 }
 
-fn refusal(text: &str) -> IncrementalAlterConfigsResponse {
+fn error_response(text: &str) -> IncrementalAlterConfigsResponse {
     let response = AlterConfigsResourceResponse::default()
         .with_error_code(40)
         .with_error_message(Some(text.to_owned().into()));
@@ -30,26 +30,26 @@ fn refusal(text: &str) -> IncrementalAlterConfigsResponse {
 
 fn connected() -> (Scenario, ConnectionHandle) {
     let mut scenario = Scenario::new();
-    let line = scenario.connect(HOST_1);
-    (scenario, line)
+    let connection = scenario.connect(HOST_1);
+    (scenario, connection)
 }
 
-/// Whether a value of the last message shows the text. A later look must show the same.
-fn shows(scenario: &mut Scenario, text: &str) -> bool {
-    let again = scenario.redissect(scenario.messages.len() - 1);
-    let said = scenario.last();
-    assert_eq!(again.events(), said.tape.events());
+/// Whether a value of the last message shows `text`. Also checks that the second pass agrees with the first.
+fn is_text_shown(scenario: &mut Scenario, text: &str) -> bool {
+    let second_pass = scenario.redissect(scenario.messages.len() - 1);
+    let message = scenario.last();
+    assert_eq!(second_pass.events(), message.tape.events());
     assert!(
-        said.bytes.windows(text.len()).any(|part| part == text.as_bytes()),
-        "the server did not say {text}"
+        message.bytes.windows(text.len()).any(|part| part == text.as_bytes()),
+        "the response does not contain {text}"
     );
-    again.events().iter().any(|event| match *event {
+    second_pass.events().iter().any(|event| match *event {
         TapeEvent::Leaf {
             at,
             len,
             value: FieldValue::Text { .. } | FieldValue::Bytes { .. },
             ..
-        } => String::from_utf8_lossy(&said.bytes[at as usize..(at + len) as usize]).contains(text),
+        } => String::from_utf8_lossy(&message.bytes[at as usize..(at + len) as usize]).contains(text),
         _ => false,
     })
 }
@@ -76,15 +76,15 @@ fn an_error_is_hidden_only_if_it_repeats_a_config() {
         ),
         ("", "The password is empty", true),
     ] {
-        let (mut scenario, line) = connected();
-        scenario.request(line, 1, &change(secret));
-        scenario.respond(line, &refusal(text));
-        assert_eq!(shows(&mut scenario, text), is_shown, "{text}");
+        let (mut scenario, connection) = connected();
+        scenario.request(connection, 1, &alter_password(secret));
+        scenario.respond(connection, &error_response(text));
+        assert_eq!(is_text_shown(&mut scenario, text), is_shown, "{text}");
     }
 }
 
 #[test]
-fn a_refused_login_may_name_the_user_but_not_the_password() {
+fn a_sasl_authentication_error_may_name_the_user_but_not_the_password() {
     for (token, text, is_shown) in [
         ("\0alice\0hunter2", "Wrong password hunter2", false),
         ("\0alice\0hunter2", "Unknown user alice", true),
@@ -100,67 +100,75 @@ fn a_refused_login_may_name_the_user_but_not_the_password() {
             true,
         ),
     ] {
-        let (mut scenario, line) = connected();
+        let (mut scenario, connection) = connected();
         scenario.request(
-            line,
+            connection,
             2,
             &SaslAuthenticateRequest::default().with_auth_bytes(token.into()),
         );
         scenario.respond(
-            line,
+            connection,
             &SaslAuthenticateResponse::default()
                 .with_error_code(58)
                 .with_error_message(Some(text.into())),
         );
-        assert_eq!(shows(&mut scenario, text), is_shown, "{text}");
+        assert_eq!(is_text_shown(&mut scenario, text), is_shown, "{text}");
     }
 }
 
 #[test]
 fn an_error_inside_an_envelope_is_hidden_too() {
     for (text, is_shown) in [("Invalid value hunter2", false), ("Invalid value", true)] {
-        let (mut scenario, line) = connected();
-        scenario.request(line, 1, &change("hunter2"));
-        scenario.respond(line, &refusal(text));
+        let (mut scenario, connection) = connected();
+        scenario.request(connection, 1, &alter_password("hunter2"));
+        scenario.respond(connection, &error_response(text));
         let [request, response] = [0, 1].map(|index| scenario.messages[index].bytes[4..].to_vec());
-        scenario.request(line, 0, &EnvelopeRequest::default().with_request_data(request.into()));
+        scenario.request(
+            connection,
+            0,
+            &EnvelopeRequest::default().with_request_data(request.into()),
+        );
         scenario.respond(
-            line,
+            connection,
             &EnvelopeResponse::default().with_response_data(Some(response.into())),
         );
-        assert_eq!(shows(&mut scenario, text), is_shown, "{text}");
+        assert_eq!(is_text_shown(&mut scenario, text), is_shown, "{text}");
     }
 }
 
 #[test]
-fn an_error_in_a_version_that_nobody_knows_is_hidden_too() {
-    let (mut scenario, line) = connected();
-    scenario.request_with(line, 1, &change("hunter2"), |bytes| {
+fn an_error_in_an_unknown_version_is_hidden_too() {
+    let (mut scenario, connection) = connected();
+    scenario.request_with(connection, 1, &alter_password("hunter2"), |bytes| {
         [&bytes[..6], &[0, 99], &bytes[8..]].concat()
     });
-    scenario.respond(line, &refusal("Invalid value hunter2"));
-    assert!(!shows(&mut scenario, "hunter2"));
+    scenario.respond(connection, &error_response("Invalid value hunter2"));
+    assert!(!is_text_shown(&mut scenario, "hunter2"));
 }
 
 #[test]
 fn an_error_is_hidden_if_the_secret_was_not_captured() {
-    let (mut scenario, line) = connected();
-    scenario.truncated_request(line, 1, &change("hunter2"), |bytes| &bytes[..bytes.len() - 9]);
-    scenario.respond(line, &refusal("Invalid value hunter2"));
-    assert!(!shows(&mut scenario, "hunter2"));
+    let (mut scenario, connection) = connected();
+    scenario.truncated_request(connection, 1, &alter_password("hunter2"), |bytes| {
+        &bytes[..bytes.len() - 9]
+    });
+    scenario.respond(connection, &error_response("Invalid value hunter2"));
+    assert!(!is_text_shown(&mut scenario, "hunter2"));
 }
 
 #[test]
-fn an_error_is_hidden_if_its_secret_had_to_make_room() {
+fn an_error_is_hidden_if_its_secret_was_evicted() {
     let (mut scenario, first) = connected();
-    scenario.request(first, 1, &change("hunter2"));
+    scenario.request(first, 1, &alter_password("hunter2"));
     let other = scenario.connect(HOST_1);
-    (0..100).for_each(|_| scenario.request(other, 1, &change(&"x".repeat(30_000))));
-    scenario.respond(first, &refusal("Invalid value"));
-    assert!(!shows(&mut scenario, "Invalid value"));
-    scenario.respond(other, &refusal("Invalid value"));
+    for _ in 0..100 {
+        scenario.request(other, 1, &alter_password(&"x".repeat(30_000)));
+    }
+    scenario.respond(first, &error_response("Invalid value"));
+    assert!(!is_text_shown(&mut scenario, "Invalid value"));
+    scenario.respond(other, &error_response("Invalid value"));
     assert!(
-        shows(&mut scenario, "Invalid value"),
-        "the newest secret is still known"
+        is_text_shown(&mut scenario, "Invalid value"),
+        "the newest secret should still be known"
     );
 }

@@ -12,20 +12,26 @@ use kraft::internals::schema::{FILTERS, FilterType};
 
 #[test]
 fn every_name_keeps_its_type() {
-    let promised = promised();
-    let is_bless = env::var_os("UPDATE_EXPECT").is_some();
-    let now = names();
-    for (name, class) in &promised {
-        match now.get(name) {
-            Some(now) => assert_eq!(now, class, "{name} has another type: people's filters break"),
-            None => panic!("{name} is gone: people's filters break"),
+    let published = published();
+    let should_update = env::var_os("UPDATE_EXPECT").is_some();
+    let current = names();
+    for (name, filter_type) in &published {
+        match current.get(name) {
+            Some(current_type) => assert_eq!(
+                current_type, filter_type,
+                "{name} has another type, which breaks filters"
+            ),
+            None => panic!("{name} is gone, which breaks filters"),
         }
     }
-    let new: Vec<&String> = now.keys().filter(|name| !promised.contains_key(*name)).collect();
-    if is_bless && !new.is_empty() {
-        assert!(env::var_os("CI").is_none(), "names are blessed by people, not by CI");
-        let lines: String = now.iter().map(|(name, class)| format!("{name}\t{class}\n")).collect();
-        return fs::write(file(), lines).expect("the list can be written");
+    let new: Vec<&String> = current.keys().filter(|name| !published.contains_key(*name)).collect();
+    if should_update && !new.is_empty() {
+        assert!(env::var_os("CI").is_none(), "CI must not update the filter names");
+        let lines: String = current
+            .iter()
+            .map(|(name, filter_type)| format!("{name}\t{filter_type}\n"))
+            .collect();
+        return fs::write(file(), lines).expect("the list should be writable");
     }
     assert!(
         new.is_empty(),
@@ -33,42 +39,46 @@ fn every_name_keeps_its_type() {
     );
 }
 
-/// The names that were promised, and their types.
-fn promised() -> BTreeMap<String, String> {
-    let text = fs::read_to_string(file()).expect("the list can be read");
-    let line = |line: &str| {
-        line.split_once('\t')
-            .map(|(name, class)| (name.to_owned(), class.to_owned()))
-    };
-    let lines: Vec<(String, String)> = text
-        .lines()
-        .map(|each| line(each).expect("a name, a tab, a type"))
-        .collect();
+/// The published filter names and their types.
+fn published() -> BTreeMap<String, String> {
+    let text = fs::read_to_string(file()).expect("the list should be readable");
+    let mut lines = Vec::new();
+    for line in text.lines() {
+        let (name, filter_type) = line
+            .split_once('\t')
+            .expect("a line should have a name, a tab and a type");
+        lines.push((name.to_owned(), filter_type.to_owned()));
+    }
     assert!(
         lines.is_sorted_by(|(a, _), (b, _)| a < b),
-        "the list is sorted, and has no name twice"
+        "the list should be sorted and have no duplicates"
     );
     lines.into_iter().collect()
 }
 
-/// The names that there are. One may be registered several times, with other names of values; its type is the same.
+/// The current filter names and their types. A name may be registered several times with different value names, but
+/// always with the same type.
 fn names() -> BTreeMap<String, String> {
     let mut names = BTreeMap::new();
     for filter in &FILTERS {
         let name = filter.name.to_str().expect("a name is ASCII");
-        let class = type_of(filter.filter_type);
-        let before = names.insert(name.to_owned(), class.clone());
-        assert!(before.is_none_or(|before| before == class), "{name} has two types");
+        let filter_type = type_of(filter.filter_type);
+        let previous = names.insert(name.to_owned(), filter_type.clone());
+        assert!(
+            previous.is_none_or(|previous| previous == filter_type),
+            "{name} has two types"
+        );
     }
     names
 }
 
-/// A type as filters see it, to which the width of a number up to 32 bits is nothing: that grows with a release of Kafka.
-fn type_of(class: FilterType) -> String {
-    match class {
+/// A type as filters see it. The width of an integer up to 32 bits does not matter to them, and may grow with a Kafka
+/// release.
+fn type_of(filter_type: FilterType) -> String {
+    match filter_type {
         FilterType::Int8 | FilterType::Int16 | FilterType::Int32 => "Int".to_owned(),
         FilterType::Uint16 | FilterType::Uint32 => "Uint".to_owned(),
-        class => format!("{class:?}"),
+        filter_type => format!("{filter_type:?}"),
     }
 }
 

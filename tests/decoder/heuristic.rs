@@ -24,36 +24,37 @@ use crate::support::random::Random;
 
 /// The largest size prefix that is plausible; the default of `kraft.max_message_size`.
 const MAX_SIZE: u32 = 100 << 20;
-/// The longest opening that is made up: about a segment.
-const LONGEST: usize = 1500;
-/// Bytes from the size prefix to the text of the client id: of shorter segments nothing is promised.
+/// The length of the longest generated segment in bytes, about one MSS.
+const MAX_SEGMENT: usize = 1500;
+/// The offset of the text of the client id. Shorter segments need not be recognized.
 const HEADER_TO_CLIENT_ID: usize = 14;
-/// Where the client id begins, with its length.
+/// The offset of the length prefix of the client id.
 const CLIENT_ID: usize = 12;
 
 #[test]
-fn random_bytes_are_left_alone() {
-    assert_none(
+fn random_bytes_are_not_claimed() {
+    assert_no_claims(
         RANDOM
             .iter()
-            .map(|&(name, make)| (name, claimed(40_000, make)))
+            .map(|&(name, generate)| (name, claimed(40_000, generate)))
             .collect(),
     );
 }
 
 #[test]
-fn other_protocols_are_left_alone() {
+fn other_protocols_are_not_claimed() {
     let wrong: Vec<_> = PROTOCOLS
         .iter()
-        .map(|&(name, make)| (name, claimed(3_000, make)))
+        .map(|&(name, generate)| (name, claimed(3_000, generate)))
         .collect();
-    assert_none(wrong);
+    assert_no_claims(wrong);
 }
 
-/// A response begins with its correlation id where a request has its API and version: an id that counts up to 2^24 comes to name
-/// each of them. Where the capture does not tell who the client is, the rest of the response must not pass for that request.
+/// A response has its correlation id where a request has its API key and version, so an id that counts up to 2^24
+/// eventually matches each of them. If the capture does not show who the client is, the rest of the response must not
+/// be mistaken for such a request.
 #[test]
-fn responses_do_not_open_connections_for_any_correlation_id() {
+fn responses_are_not_claimed_for_any_correlation_id() {
     let responses = responses_of_kafkas_classes();
     assert!(responses.len() > 300, "{} responses", responses.len());
     let versions = |api: &Api| {
@@ -61,10 +62,10 @@ fn responses_do_not_open_connections_for_any_correlation_id() {
             .map(|version| (api.request.key, version))
             .collect::<Vec<_>>()
     };
-    let named: Vec<(i16, i16)> = APIS.iter().flat_map(versions).collect();
+    let api_versions: Vec<(i16, i16)> = APIS.iter().flat_map(versions).collect();
     let mut claims = Vec::new();
     for response in &responses {
-        for (key, version) in &named {
+        for (key, version) in &api_versions {
             let id = [key.to_be_bytes(), version.to_be_bytes()].concat();
             let bytes = [&response[..4], &id, &response[8..]].concat();
             if is_kafka_connection(
@@ -82,7 +83,7 @@ fn responses_do_not_open_connections_for_any_correlation_id() {
         claims.is_empty(),
         "{} of {} claimed, such as {:02x?}",
         claims.len(),
-        responses.len() * named.len(),
+        responses.len() * api_versions.len(),
         claims[0]
     );
 }
@@ -97,11 +98,11 @@ fn responses_of_kafkas_classes() -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// Damage may turn an opening into one of Kafka's, which then nobody can tell apart: nearly never.
+/// Damage can turn a segment into a valid Kafka request, which cannot be told apart. That must be very rare.
 #[test]
-fn damaged_openings_of_other_protocols_are_left_alone() {
-    let claims = |make: FirstSegment| claimed(3_000, |random| damaged(make(random), random));
-    let claims: Vec<_> = PROTOCOLS.iter().flat_map(|&(_, make)| claims(make)).collect();
+fn damaged_segments_of_other_protocols_are_rarely_claimed() {
+    let claims = |generate: FirstSegment| claimed(3_000, |random| damaged(generate(random), random));
+    let claims: Vec<_> = PROTOCOLS.iter().flat_map(|&(_, generate)| claims(generate)).collect();
     let allowed = PROTOCOLS.len() * 3_000 / 10_000;
     assert!(
         claims.len() <= allowed,
@@ -112,71 +113,75 @@ fn damaged_openings_of_other_protocols_are_left_alone() {
 }
 
 #[test]
-fn requests_that_kafka_rejects_are_left_alone() {
+fn requests_that_kafka_rejects_are_not_claimed() {
     let registrations = registrations();
     let broken = |damage: Damage| claimed(3_000, |random| broken(&registrations, damage, random));
-    assert_none(DAMAGES.iter().map(|&(name, damage)| (name, broken(damage))).collect());
+    assert_no_claims(DAMAGES.iter().map(|&(name, damage)| (name, broken(damage))).collect());
 }
 
 #[test]
 fn connections_are_found_wherever_the_first_segment_ends() {
-    let missed = |request: &[u8]| cuts(request).filter(|&cut| !opens(&request[..cut])).collect::<Vec<_>>();
-    let missed = first_requests()
-        .into_iter()
-        .map(|(place, request)| (place, missed(&request)));
-    let wrong: Vec<_> = missed.filter(|(_, cuts)| !cuts.is_empty()).collect();
-    let text: String = wrong
-        .iter()
-        .map(|(place, cuts)| format!("\n{place}: cut after {cuts:?} bytes"))
-        .collect();
-    assert!(wrong.is_empty(), "{} requests are left alone{text}", wrong.len());
+    let mut failures = Vec::new();
+    for (location, request) in first_requests() {
+        let missed: Vec<usize> = cuts(&request).filter(|&cut| !is_claimed(&request[..cut])).collect();
+        if !missed.is_empty() {
+            failures.push(format!("\n{location}: cut after {missed:?} bytes"));
+        }
+    }
+    assert!(
+        failures.is_empty(),
+        "{} requests are not claimed{}",
+        failures.len(),
+        failures.concat()
+    );
 }
 
-/// Where the first segment may end. A request without a client id has little to go by: it must be whole.
+/// The lengths at which a request must be recognized. A request without a client id offers little evidence, so it must
+/// be complete.
 fn cuts(request: &[u8]) -> RangeInclusive<usize> {
-    if is_named(request) {
+    if has_client_id(request) {
         HEADER_TO_CLIENT_ID..=request.len()
     } else {
         request.len()..=request.len()
     }
 }
 
-fn is_named(request: &[u8]) -> bool {
+fn has_client_id(request: &[u8]) -> bool {
     let length = request.get(CLIENT_ID..HEADER_TO_CLIENT_ID);
     length.is_some_and(|length| length != [0, 0] && length[0] < 0x80)
 }
 
-/// A registration that is right to its last byte leaves no doubt, wherever the segment cuts what comes after it.
+/// A registration that is valid up to its last byte is conclusive, wherever the segment cuts the next request.
 #[test]
-fn a_request_is_found_with_a_part_of_the_next_one_behind_it() {
+fn a_request_is_found_when_followed_by_part_of_the_next_one() {
     let mut registrations = registrations();
-    registrations.retain(|registration| opens(&registration.bytes));
+    registrations.retain(|registration| is_claimed(&registration.bytes));
     let requests: Vec<Vec<u8>> = ok_pdus()
         .filter(is_request)
         .map(|pdu| pdu.bytes)
-        .filter(|bytes| is_named(bytes))
+        .filter(|bytes| has_client_id(bytes))
         .collect();
     let mut random = Random::new();
     for _ in 0..200 {
-        let first = &any(&registrations, &mut random).bytes;
+        let first = &random_registration(&registrations, &mut random).bytes;
         let next = &requests[random.below(requests.len())];
         let both = [&first[..], next].concat();
-        let left_alone: Vec<usize> = (0..=next.len())
-            .filter(|cut| !opens(&both[..first.len() + cut]))
+        let unclaimed: Vec<usize> = (0..=next.len())
+            .filter(|cut| !is_claimed(&both[..first.len() + cut]))
             .collect();
         assert!(
-            left_alone.is_empty(),
-            "{left_alone:?}, bytes of the next request {:02x?}",
+            unclaimed.is_empty(),
+            "{unclaimed:?}, bytes of the next request {:02x?}",
             &next[..next.len().min(24)]
         );
     }
 }
 
-/// Whether the first bytes of a long segment open a connection that is older than the capture.
-fn opens_midway(captured: &[u8]) -> bool {
+/// Whether the captured start of a long segment is claimed, on a connection that is older than the capture.
+fn is_claimed_midstream(captured: &[u8]) -> bool {
     is_kafka_connection(
         captured,
-        LONGEST as u32,
+        MAX_SEGMENT as u32,
         MAX_SIZE,
         SenderRole::Unknown,
         &mut Tape::new(),
@@ -188,79 +193,78 @@ fn a_running_producer_is_found_by_the_beginning_of_a_request() {
     for version in 3..=12 {
         let [named, unnamed] = ["shop", ""].map(|client| produce::request(version, 7, client, 2 << 20));
         assert!(
-            opens_midway(&named[..LONGEST]) && opens_midway(&unnamed[..LONGEST]),
+            is_claimed_midstream(&named[..MAX_SEGMENT]) && is_claimed_midstream(&unnamed[..MAX_SEGMENT]),
             "v{version}"
         );
         // These bytes end before the version of the batch.
         assert!(
-            opens_midway(&named[..54]) && !opens_midway(&unnamed[..50]),
+            is_claimed_midstream(&named[..54]) && !is_claimed_midstream(&unnamed[..50]),
             "v{version}"
         );
     }
 }
 
 #[test]
-fn a_produce_request_that_no_producer_writes_is_left_alone() {
-    // Version 3 has fixed places: acks, the timeout, the partition, the length of the records, and the version of the batch.
+fn an_invalid_produce_request_is_not_claimed() {
+    // Version 3 has fixed offsets for acks, the timeout, the partition, the length of the records, and the magic of the
+    // batch.
     for at in [20, 22, 42, 46, 66] {
         let mut request = produce::request(3, 7, "shop", 5000);
         request[at] = 0x90;
-        assert!(!opens_midway(&request[..LONGEST]), "byte {at}");
+        assert!(!is_claimed_midstream(&request[..MAX_SEGMENT]), "byte {at}");
     }
 }
 
-/// Their correlation ids stand where a request has its version, and their topic where it has its client id.
+/// These responses have their correlation id where a request has its version, and their topic where a request has its
+/// client id.
 #[test]
 fn the_first_responses_to_a_producer_are_not_taken_for_requests() {
     for (version, id) in (3..=12).flat_map(|version| (0..=20).map(move |id| (version, id))) {
         assert!(
-            !opens_midway(&produce::response(version, id, 100)[..LONGEST]),
+            !is_claimed_midstream(&produce::response(version, id, 100)[..MAX_SEGMENT]),
             "v{version}, id {id}"
         );
     }
 }
 
-/// How often the heuristic is wrong, over 12 million openings; and how often where a protocol's messages begin as Kafka's do,
-/// which nobody can tell apart.
+/// Prints the false positives among 12 million segments. Also prints them for protocols whose messages start like
+/// Kafka's, which cannot be told apart.
 #[test]
-#[ignore = "takes minutes; made to be run in release"]
+#[ignore = "takes minutes; run it in a release build"]
 fn the_heuristic_is_rarely_wrong() {
     let registrations = registrations();
     let mut wrong = Vec::new();
-    for (name, make) in RANDOM {
-        wrong.push(measured(name, 2_000_000, make));
+    for (name, generate) in RANDOM {
+        wrong.push(measure(name, 2_000_000, generate));
     }
-    for (name, make) in PROTOCOLS {
-        wrong.push(measured(name, 80_000, make));
-        wrong.push(measured(&format!("{name}, damaged"), 120_000, |random| {
-            damaged(make(random), random)
+    for (name, generate) in PROTOCOLS {
+        wrong.push(measure(name, 80_000, generate));
+        wrong.push(measure(&format!("{name}, damaged"), 120_000, |random| {
+            damaged(generate(random), random)
         }));
     }
     for (name, damage) in DAMAGES {
         let name = format!("BrokerRegistration with {name}");
-        wrong.push(measured(&name, 150_000, |random| {
-            broken(&registrations, damage, random)
-        }));
+        wrong.push(measure(&name, 150_000, |random| broken(&registrations, damage, random)));
     }
     println!("{} wrong claims in all", wrong.iter().sum::<usize>());
-    for (name, make) in PROTOCOLS {
-        let name = format!("{name}, damaged and its size put right");
-        measured(&name, 50_000, |random| damaged_and_sized(make(random), random));
+    for (name, generate) in PROTOCOLS {
+        let name = format!("{name}, damaged with a corrected size");
+        measure(&name, 50_000, |random| damaged_and_sized(generate(random), random));
     }
-    measured("made to look alike", 2_000_000, alike);
+    measure("Kafka-like messages", 2_000_000, kafka_like);
 }
 
-fn measured(name: &str, count: usize, make: impl Fn(&mut Random) -> Vec<u8>) -> usize {
-    let claims = claimed(count, make);
-    println!("{count:>8} openings, {:>5} claimed: {name}", claims.len());
-    claims
-        .iter()
-        .take(3)
-        .for_each(|claim| println!("{:>10}{:02x?}", "", &claim[..claim.len().min(32)]));
+fn measure(name: &str, count: usize, generate: impl Fn(&mut Random) -> Vec<u8>) -> usize {
+    let claims = claimed(count, generate);
+    println!("{count:>8} segments, {:>5} claimed: {name}", claims.len());
+    for claim in claims.iter().take(3) {
+        println!("{:>10}{:02x?}", "", &claim[..claim.len().min(32)]);
+    }
     claims.len()
 }
 
-fn assert_none(claims: Vec<(&str, Vec<Vec<u8>>)>) {
+fn assert_no_claims(claims: Vec<(&str, Vec<Vec<u8>>)>) {
     let claims: Vec<_> = claims.into_iter().filter(|(_, claims)| !claims.is_empty()).collect();
     let text: String = claims
         .iter()
@@ -269,16 +273,16 @@ fn assert_none(claims: Vec<(&str, Vec<Vec<u8>>)>) {
     assert!(claims.is_empty(), "{text}");
 }
 
-/// Those of `count` openings that are claimed.
-fn claimed(count: usize, make: impl Fn(&mut Random) -> Vec<u8>) -> Vec<Vec<u8>> {
+/// Generates `count` segments and returns those that the heuristic claims.
+fn claimed(count: usize, generate: impl Fn(&mut Random) -> Vec<u8>) -> Vec<Vec<u8>> {
     let mut random = Random::new();
     let mut tape = Tape::new();
     let claims =
-        |opening: &Vec<u8>| is_kafka_connection(opening, opening.len() as u32, MAX_SIZE, SenderRole::Client, &mut tape);
-    (0..count).map(|_| make(&mut random)).filter(claims).collect()
+        |segment: &Vec<u8>| is_kafka_connection(segment, segment.len() as u32, MAX_SIZE, SenderRole::Client, &mut tape);
+    (0..count).map(|_| generate(&mut random)).filter(claims).collect()
 }
 
-fn opens(segment: &[u8]) -> bool {
+fn is_claimed(segment: &[u8]) -> bool {
     is_kafka_connection(
         segment,
         segment.len() as u32,
@@ -288,25 +292,25 @@ fn opens(segment: &[u8]) -> bool {
     )
 }
 
-// What is made up of random bytes.
+// Random segments.
 
 const RANDOM: [(&str, FirstSegment); 2] = [
     ("uniform bytes", uniform),
-    ("uniform bytes behind their size", sized_uniform),
+    ("uniform bytes with a size prefix", sized_uniform),
 ];
 
 fn uniform(random: &mut Random) -> Vec<u8> {
-    let length = 1 + random.below(LONGEST);
+    let length = 1 + random.below(MAX_SEGMENT);
     bytes(random, length)
 }
 
 fn sized_uniform(random: &mut Random) -> Vec<u8> {
-    let length = random.below(LONGEST - 4);
+    let length = random.below(MAX_SEGMENT - 4);
     sized(&bytes(random, length))
 }
 
-/// What a protocol might look like whose messages begin as Kafka's do: a size, numbers that are mostly small, short texts.
-fn alike(random: &mut Random) -> Vec<u8> {
+/// A message of an imaginary protocol that resembles Kafka: a size prefix, mostly small numbers, and short strings.
+fn kafka_like(random: &mut Random) -> Vec<u8> {
     let mut body = Vec::new();
     for _ in 0..2 + random.below(12) {
         match random.below(4) {
@@ -335,48 +339,56 @@ fn sized(body: &[u8]) -> Vec<u8> {
     [&(body.len() as u32).to_be_bytes()[..], body].concat()
 }
 
-/// Up to four changes at any place.
-fn damaged(mut opening: Vec<u8>, random: &mut Random) -> Vec<u8> {
+/// Applies up to four random mutations.
+fn damaged(mut segment: Vec<u8>, random: &mut Random) -> Vec<u8> {
     for _ in 0..=random.below(4) {
-        let at = random.below(opening.len().max(1));
+        let at = random.below(segment.len().max(1));
         match random.below(6) {
-            0 => opening
-                .iter_mut()
-                .skip(at)
-                .take(1)
-                .for_each(|byte| *byte ^= 1 << random.below(8)),
-            1 => opening
-                .iter_mut()
-                .skip(at)
-                .take(1)
-                .for_each(|byte| *byte = random.below(256) as u8),
-            2 => opening.iter_mut().skip(at).take(2).for_each(|byte| *byte = 0),
-            3 => opening.truncate(at + 1),
-            4 => drop(opening.drain(at..(at + 1 + random.below(4)).min(opening.len()))),
-            _ => opening.extend_from_within(at..),
+            0 => {
+                if let Some(byte) = segment.get_mut(at) {
+                    *byte ^= 1 << random.below(8);
+                }
+            }
+            1 => {
+                if let Some(byte) = segment.get_mut(at) {
+                    *byte = random.below(256) as u8;
+                }
+            }
+            2 => {
+                for byte in segment.iter_mut().skip(at).take(2) {
+                    *byte = 0;
+                }
+            }
+            3 => segment.truncate(at + 1),
+            4 => {
+                let end = (at + 1 + random.below(4)).min(segment.len());
+                segment.drain(at..end);
+            }
+            _ => segment.extend_from_within(at..),
         }
     }
-    opening.truncate(LONGEST);
-    opening
+    segment.truncate(MAX_SEGMENT);
+    segment
 }
 
-/// Damaged, with a size prefix that is right afterwards: hardly a thing to happen, but the nearest to Kafka that it gets.
-fn damaged_and_sized(opening: Vec<u8>, random: &mut Random) -> Vec<u8> {
-    let opening = damaged(opening, random);
-    sized(opening.get(4..).unwrap_or_default())
+/// Damages a segment and then gives it a correct size prefix. That is unlikely in practice, but as close to Kafka as it
+/// gets.
+fn damaged_and_sized(segment: Vec<u8>, random: &mut Random) -> Vec<u8> {
+    let segment = damaged(segment, random);
+    sized(segment.get(4..).unwrap_or_default())
 }
 
-// What real brokers and controllers say, and what is wrong with it after a change.
+// Requests of real brokers, and mutations that make them invalid.
 
-/// A BrokerRegistration request that is right.
+/// A valid BrokerRegistration request.
 struct Registration {
     bytes: Vec<u8>,
-    /// Where its body begins.
+    /// The offset of the body.
     body: usize,
     tape: Tape,
 }
 
-/// Makes of the bytes of a registration what Kafka rejects; nothing where it has no such place.
+/// Mutates a registration so that Kafka rejects it. Returns `None` if the mutation does not apply to this registration.
 type Damage = fn(&Registration, Vec<u8>, &mut Random) -> Option<Vec<u8>>;
 
 const DAMAGES: [(&str, Damage); 12] = [
@@ -384,26 +396,26 @@ const DAMAGES: [(&str, Damage); 12] = [
     ("an unknown version", unknown_version),
     ("a negative size", negative_size),
     ("a size that is too small", small_size),
-    ("a client id that passes the end", long_client_id),
+    ("a client id that is longer than the request", long_client_id),
     ("control characters for a client id", unprintable_client_id),
     ("an end inside the body", cut_body),
     ("random bytes for a body", random_body),
     ("zeros for a body", zero_body),
-    ("a count that cannot be", huge_count),
-    ("null where it must not be", null),
+    ("an impossible count", huge_count),
+    ("null in a field that is not nullable", null),
     ("little-endian integers", little_endian),
 ];
 
 fn broken(registrations: &[Registration], damage: Damage, random: &mut Random) -> Vec<u8> {
     loop {
-        let registration = any(registrations, random);
+        let registration = random_registration(registrations, random);
         if let Some(bytes) = damage(registration, registration.bytes.clone(), random) {
             return bytes;
         }
     }
 }
 
-fn any<'a>(registrations: &'a [Registration], random: &mut Random) -> &'a Registration {
+fn random_registration<'a>(registrations: &'a [Registration], random: &mut Random) -> &'a Registration {
     &registrations[random.below(registrations.len())]
 }
 
@@ -440,9 +452,9 @@ fn long_client_id(_: &Registration, mut bytes: Vec<u8>, random: &mut Random) -> 
 }
 
 fn unprintable_client_id(_: &Registration, mut bytes: Vec<u8>, random: &mut Random) -> Option<Vec<u8>> {
-    let has_id = is_named(&bytes);
+    let has_id = has_client_id(&bytes);
     bytes[HEADER_TO_CLIENT_ID] = random.below(32) as u8;
-    has_id.then_some(bytes)
+    if has_id { Some(bytes) } else { None }
 }
 
 fn cut_body(registration: &Registration, bytes: Vec<u8>, random: &mut Random) -> Option<Vec<u8>> {
@@ -468,7 +480,7 @@ fn huge_count(registration: &Registration, bytes: Vec<u8>, random: &mut Random) 
     replace(bytes, &counts, random, &[0xff, 0xff, 0xff, 0xff, 0x0f])
 }
 
-/// Of the texts of a registration only rack and client id may be null.
+/// Sets a string to null. In a registration, only the rack and the client id are nullable.
 fn null(registration: &Registration, bytes: Vec<u8>, random: &mut Random) -> Option<Vec<u8>> {
     let request = &BROKER_REGISTRATION_REQUEST;
     let rack = request.field_id(request.ord("Rack"));
@@ -492,16 +504,16 @@ fn little_endian(_: &Registration, mut bytes: Vec<u8>, _: &mut Random) -> Option
     Some(bytes)
 }
 
-/// Length prefixes in the body.
-fn prefixes(registration: &Registration, of: impl Fn(&TapeEvent) -> Option<(u32, u8)>) -> Vec<(usize, usize)> {
-    let prefixes = registration.tape.events().iter().filter_map(of);
-    let places = prefixes.map(|(at, prefix)| (at as usize, usize::from(prefix)));
-    places.filter(|&(at, _)| at >= registration.body).collect()
+/// The offsets and sizes of the length prefixes in the body that `prefix_of` selects.
+fn prefixes(registration: &Registration, prefix_of: impl Fn(&TapeEvent) -> Option<(u32, u8)>) -> Vec<(usize, usize)> {
+    let prefixes = registration.tape.events().iter().filter_map(prefix_of);
+    let ranges = prefixes.map(|(at, prefix)| (at as usize, usize::from(prefix)));
+    ranges.filter(|&(at, _)| at >= registration.body).collect()
 }
 
-fn replace(mut bytes: Vec<u8>, places: &[(usize, usize)], random: &mut Random, with: &[u8]) -> Option<Vec<u8>> {
-    let &(at, length) = places.get(random.below(places.len()))?;
-    bytes.splice(at..at + length, with.iter().copied());
+fn replace(mut bytes: Vec<u8>, ranges: &[(usize, usize)], random: &mut Random, replacement: &[u8]) -> Option<Vec<u8>> {
+    let &(at, length) = ranges.get(random.below(ranges.len()))?;
+    bytes.splice(at..at + length, replacement.iter().copied());
     Some(sized(&bytes[4..]))
 }
 
@@ -511,7 +523,7 @@ fn registrations() -> Vec<Registration> {
         .filter(is_request)
         .filter_map(|pdu| registration(pdu.bytes))
         .collect();
-    assert!(!registrations.is_empty(), "the captures have registrations");
+    assert!(!registrations.is_empty(), "the captures should have registrations");
     registrations
 }
 
@@ -537,17 +549,19 @@ fn registration(bytes: Vec<u8>) -> Option<Registration> {
     Some(Registration { bytes, body, tape })
 }
 
-/// The first request of every connection whose beginning was captured, and where it was found.
+/// The first request of every connection whose beginning was captured, each with its capture and frame.
 fn first_requests() -> Vec<(String, Vec<u8>)> {
     let mut requests = Vec::new();
     for capture in captures().iter().filter(|capture| is_ok(capture)) {
-        let mut seen = HashSet::new();
-        let firsts = pdus(capture)
-            .into_iter()
-            .filter(|pdu| is_request(pdu) && seen.insert(pdu.connection));
-        requests.extend(firsts.map(|pdu| (format!("{} frame {}", name(capture), pdu.frame), pdu.bytes)));
+        let mut connections = HashSet::new();
+        for pdu in pdus(capture).into_iter().filter(is_request) {
+            let is_first = connections.insert(pdu.connection);
+            if is_first {
+                requests.push((format!("{} frame {}", name(capture), pdu.frame), pdu.bytes));
+            }
+        }
     }
-    assert!(requests.len() > 50, "the captures have connections");
+    assert!(requests.len() > 50, "the captures should have more than 50 connections");
     requests
 }
 
@@ -559,8 +573,9 @@ fn ok_pdus() -> impl Iterator<Item = CapturedPdu> {
 }
 
 fn pdus(capture: &Path) -> Vec<CapturedPdu> {
-    let all = pdus_of(capture).iter().map(|said| &said.captured);
-    all.filter(|pdu| is_request(pdu) || pdu.source.port() == 9093)
+    let captured = pdus_of(capture).iter().map(|pdu| &pdu.captured);
+    captured
+        .filter(|pdu| is_request(pdu) || pdu.source.port() == 9093)
         .cloned()
         .collect()
 }

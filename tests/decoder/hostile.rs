@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::tape::{MAX_EVENT_LIMIT, Tape, TapeEvent};
 use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::{self, Direction, MessageSpec};
+use kraft::internals::schema::{self, Direction};
 
 use crate::support::corpus::{captures, sample};
 use crate::support::damage::damaged;
@@ -17,29 +17,30 @@ use crate::support::fuzz::{self, connection, invariants, opening};
 use crate::support::random::Random;
 use crate::support::standalone::pdu;
 
-/// Connections of damaged PDUs.
+/// The number of damaged inputs in each test.
 const ROUNDS: usize = 3_000;
-/// PDUs of one of them, at most.
-const PDUS: usize = 12;
+/// The maximum number of PDUs in a connection.
+const MAX_PDUS: usize = 12;
 
 #[test]
 fn damaged_messages_do_not_break_their_connection() {
     let mut random = Random::new();
-    let said: Vec<&DissectedPdu> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
+    let pdus: Vec<&DissectedPdu> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
         let mut segments = Vec::new();
-        let from = random.below(said.len());
+        let from = random.below(pdus.len());
+        let count = 1 + random.below(MAX_PDUS);
         for DissectedPdu {
-            captured: read,
+            captured,
             tape,
             summary,
-        } in said[from..].iter().take(1 + random.below(PDUS))
+        } in pdus[from..].iter().take(count)
         {
             let is_damaged = random.below(3) == 0;
             let bytes = if is_damaged {
-                damaged(&read.bytes, tape, &mut random).0
+                damaged(&captured.bytes, tape, &mut random).0
             } else {
-                read.bytes.clone()
+                captured.bytes.clone()
             };
             let mut flags = if summary.direction == Direction::Response {
                 connection::FROM_SERVER
@@ -49,11 +50,9 @@ fn damaged_messages_do_not_break_their_connection() {
             if random.below(4) == 0 {
                 flags ^= random.below(256) as u8;
             }
-            let (first, second) = bytes.split_at(if random.below(4) == 0 {
-                random.below(bytes.len())
-            } else {
-                0
-            });
+            let is_split = random.below(4) == 0;
+            let split_at = if is_split { random.below(bytes.len()) } else { 0 };
+            let (first, second) = bytes.split_at(split_at);
             segments.push((flags, first.to_vec()));
             segments.push((flags & !connection::GAP, second.to_vec()));
         }
@@ -63,31 +62,33 @@ fn damaged_messages_do_not_break_their_connection() {
 }
 
 #[test]
-fn damaged_first_messages_do_no_harm() {
+fn damaged_first_messages_keep_all_invariants() {
     let mut random = Random::new();
-    let said: Vec<&DissectedPdu> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
+    let pdus: Vec<&DissectedPdu> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
         let DissectedPdu {
-            captured: read,
+            captured,
             tape,
             summary,
-        } = &said[random.below(said.len())];
-        let (bytes, _) = damaged(&read.bytes, tape, &mut random);
+        } = &pdus[random.below(pdus.len())];
+        let (bytes, _) = damaged(&captured.bytes, tape, &mut random);
         opening::run(&[&[0, random.below(3) as u8], &bytes[..]].concat());
         let (key, version) = summary.api.unwrap_or((62, 4));
         let is_response = summary.direction == Direction::Response;
-        let flags = if is_response { fuzz::pdu::RESPONSE } else { 0 }
-            | if random.below(4) == 0 { fuzz::pdu::TRUNCATED } else { 0 };
-        let sized = bytes.get(4..).unwrap_or_default();
-        fuzz::pdu::run(&[&[key as u8, version as u8, flags], sized].concat(), true);
+        let mut flags = if is_response { fuzz::pdu::RESPONSE } else { 0 };
+        if random.below(4) == 0 {
+            flags |= fuzz::pdu::TRUNCATED;
+        }
+        let message = bytes.get(4..).unwrap_or_default();
+        fuzz::pdu::run(&[&[key as u8, version as u8, flags], message].concat(), true);
     }
 }
 
 #[test]
-fn damaged_files_break_nothing() {
+fn damaged_capture_files_keep_all_invariants() {
     let mut random = Random::new();
     for capture in captures() {
-        let mut bytes = std::fs::read(capture).expect("it is bundled");
+        let mut bytes = std::fs::read(capture).expect("the capture should be readable");
         bytes.truncate(12_000 - random.below(12));
         for _ in 0..20 {
             let at = random.below(bytes.len());
@@ -99,7 +100,7 @@ fn damaged_files_break_nothing() {
 
 // Frames of 100 MiB.
 
-/// Events of one element and of all that is open around it.
+/// The allowed excess over the event limit: the events of one element and of its enclosing containers.
 const OVER_LIMIT: usize = 32;
 
 #[test]
@@ -107,7 +108,7 @@ fn the_events_of_a_large_message_are_limited() {
     let mut bytes = Vec::new();
     for flood in sample(FLOODS.iter().collect(), 1) {
         write_flood(flood.prefix, flood.pattern, SIZE, &mut bytes);
-        let events = dissected(flood.response_to, &bytes);
+        let events = count_events(flood.response_to, &bytes);
         assert!(
             events <= MAX_EVENT_LIMIT + OVER_LIMIT,
             "{}: {events} events",
@@ -116,122 +117,156 @@ fn the_events_of_a_large_message_are_limited() {
     }
 }
 
-/// Bytes that little is made of, or much: nulls, empty texts and arrays, the largest that one byte or five can say.
+/// Bytes with extreme meanings: nulls, empty strings and arrays, and the largest varints of one or five bytes.
 const BYTES: [u8; 6] = [0x00, 0x01, 0x02, 0x7f, 0x80, 0xff];
-/// The longest body that is tried.
-const BODY: usize = 200;
+/// The length of the filler in bytes.
+const BODY_LEN: usize = 200;
 
-/// Every message of every version gives no more events than its bytes allow (`sound` holds them against that), whatever it is
-/// filled with, and wherever in a sound message of its kind that begins.
+/// No message in any version produces more events than its length allows, which `check_tape` asserts. Valid messages
+/// are overwritten with repeated patterns, starting at each of their values.
 #[test]
 fn no_message_gives_more_events_than_its_bytes_allow() {
-    let patterns: Vec<Vec<u8>> = (1..=3).flat_map(words).collect();
+    let patterns: Vec<Vec<u8>> = (1..=3).flat_map(patterns_of_length).collect();
     let mut tried = 0;
-    let mut most = 0.0;
-    for ((key, version, is_answer), (bytes, places)) in longest_of_each_kind() {
-        let answers = is_answer.then_some([key as u8, version as u8]);
-        for (number, at) in places.into_iter().enumerate() {
-            for pattern in patterns.iter().skip(number % EVERY).step_by(EVERY) {
-                let filled = [&bytes[4..at], &pattern.repeat(BODY / pattern.len())].concat();
-                let events = dissected(answers, &with_size_prefix(filled));
+    let mut max_events_per_byte = 0.0;
+    for (kind, Template { bytes, offsets }) in longest_of_each_kind() {
+        let response_to = if kind.is_response {
+            Some([kind.key as u8, kind.version as u8])
+        } else {
+            None
+        };
+        for (number, at) in offsets.into_iter().enumerate() {
+            for pattern in patterns.iter().skip(number % PATTERN_STEP).step_by(PATTERN_STEP) {
+                let filled = [&bytes[4..at], &pattern.repeat(BODY_LEN / pattern.len())].concat();
+                let events = count_events(response_to, &with_size_prefix(filled));
                 tried += 1;
-                most = f64::max(most, events as f64 / (at + BODY) as f64);
+                max_events_per_byte = f64::max(max_events_per_byte, events as f64 / (at + BODY_LEN) as f64);
             }
         }
     }
-    println!("{tried} messages, at most {most:.2} events of a byte");
-    assert!(most > 1.5, "what was tried makes little of a byte");
+    println!("{tried} messages, at most {max_events_per_byte:.2} events per byte");
+    assert!(
+        max_events_per_byte > 1.5,
+        "the patterns should produce many events per byte"
+    );
 }
 
-/// Key, version, and whether it is an answer.
-type KindOfMessage = (i16, i16, bool);
+/// An API version and a direction.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct MessageKind {
+    key: i16,
+    version: i16,
+    is_response: bool,
+}
 
-/// The longest message of each kind that the captures hold and that is not too long, and where in it something begins. Of those
-/// that they do not hold, a header alone.
-fn longest_of_each_kind() -> BTreeMap<KindOfMessage, (Vec<u8>, BTreeSet<usize>)> {
-    let mut kinds: BTreeMap<_, _> = all_kinds().map(|kind| (kind, header_alone(kind))).collect();
+/// A valid start of a message, and the offsets from which it is overwritten.
+struct Template {
+    bytes: Vec<u8>,
+    offsets: BTreeSet<usize>,
+}
+
+/// For each kind, the longest message in the captures below a maximum length, with the offsets of its values. Kinds that
+/// the captures do not contain only get a header.
+fn longest_of_each_kind() -> BTreeMap<MessageKind, Template> {
+    let mut templates: BTreeMap<_, _> = all_kinds().into_iter().map(|kind| (kind, header_only(kind))).collect();
     for DissectedPdu {
-        captured: read,
+        captured,
         tape,
         summary,
     } in captures().iter().flat_map(|capture| pdus_of(capture))
     {
         let Some((key, version)) = summary.api else { continue };
-        let Some(longest) = kinds.get_mut(&(key, version, summary.direction == Direction::Response)) else {
+        let is_response = summary.direction == Direction::Response;
+        let Some(longest) = templates.get_mut(&MessageKind {
+            key,
+            version,
+            is_response,
+        }) else {
             continue;
         };
-        if (longest.0.len() + 1..2 * BODY).contains(&read.bytes.len()) {
-            *longest = (
-                read.bytes.clone(),
-                tape.events().iter().filter_map(begins).filter(|at| *at >= 8).collect(),
-            );
+        let length = captured.bytes.len();
+        if length > longest.bytes.len() && length < 2 * BODY_LEN {
+            longest.bytes = captured.bytes.clone();
+            longest.offsets = tape
+                .events()
+                .iter()
+                .filter_map(start_offset)
+                .filter(|at| *at >= 8)
+                .collect();
         }
     }
-    kinds
+    templates
 }
 
-fn header_alone((key, version, is_answer): KindOfMessage) -> (Vec<u8>, BTreeSet<usize>) {
-    let mut body = if is_answer {
-        vec![]
+fn header_only(kind: MessageKind) -> Template {
+    let correlation_id = 1u32.to_be_bytes();
+    let header = if kind.is_response {
+        correlation_id.to_vec()
     } else {
-        [key.to_be_bytes(), version.to_be_bytes()].concat()
+        let empty_client_id = [0, 0];
+        [
+            &kind.key.to_be_bytes()[..],
+            &kind.version.to_be_bytes(),
+            &correlation_id,
+            &empty_client_id,
+        ]
+        .concat()
     };
-    body.extend(1u32.to_be_bytes());
-    if !is_answer {
-        body.extend([0, 0]);
-    }
-    let bytes = with_size_prefix(body);
-    let end = bytes.len();
-    // Where the header is a flexible one, the first of what it is filled with is its tagged fields.
-    (bytes, BTreeSet::from([end]))
+    let bytes = with_size_prefix(header);
+    // In a flexible header, the filler starts with the tagged fields.
+    let offsets = BTreeSet::from([bytes.len()]);
+    Template { bytes, offsets }
 }
 
-/// Of the patterns one in so many is tried at each place.
-const EVERY: usize = 3;
+/// At each offset, one in this many patterns is tried.
+const PATTERN_STEP: usize = 3;
 
-/// All words of so many of the bytes.
-fn words(len: u32) -> impl Iterator<Item = Vec<u8>> {
-    let word = move |n: usize| {
+/// All sequences of `len` bytes from [`BYTES`].
+fn patterns_of_length(len: u32) -> impl Iterator<Item = Vec<u8>> {
+    let pattern = move |n: usize| {
         (0..len)
             .map(|digit| BYTES[n / BYTES.len().pow(digit) % BYTES.len()])
             .collect()
     };
-    (0..BYTES.len().pow(len)).map(word)
+    (0..BYTES.len().pow(len)).map(pattern)
 }
 
-/// Where a value begins.
-fn begins(event: &TapeEvent) -> Option<usize> {
+/// The offset of the value that an event starts.
+fn start_offset(event: &TapeEvent) -> Option<usize> {
     match *event {
         TapeEvent::Open { at, .. } | TapeEvent::Leaf { at, .. } => Some(at as usize),
         _ => None,
     }
 }
 
-/// All messages that have a schema.
-fn all_kinds() -> impl Iterator<Item = KindOfMessage> {
-    let of =
-        |message: &'static MessageSpec| (0..i16::from(u8::MAX)).filter(|version| message.versions.contains(*version));
-    (0..i16::from(u8::MAX)).filter_map(schema::api).flat_map(move |api| {
-        let requests = of(api.request).map(|version| (api.request.key, version, false));
-        requests.chain(of(api.response).map(|version| (api.request.key, version, true)))
-    })
+/// All kinds of messages that have a schema.
+fn all_kinds() -> Vec<MessageKind> {
+    let mut kinds = Vec::new();
+    for api in (0..i16::from(u8::MAX)).filter_map(schema::api) {
+        for (message, is_response) in [(api.request, false), (api.response, true)] {
+            for version in (0..i16::from(u8::MAX)).filter(|version| message.versions.contains(*version)) {
+                kinds.push(MessageKind {
+                    key: api.request.key,
+                    version,
+                    is_response,
+                });
+            }
+        }
+    }
+    kinds
 }
 
-/// Dissects a message on its own, twice: a request, or an answer to a request of this key and version. Gives the number of its
-/// events.
-fn dissected(answers: Option<[u8; 2]>, bytes: &[u8]) -> usize {
+/// Dissects a single message twice and returns the number of its events. For a response, `response_to` has the API key
+/// and version of its request.
+fn count_events(response_to: Option<[u8; 2]>, bytes: &[u8]) -> usize {
     let mut analysis = Analysis::new();
     let mut tape = Tape::new();
-    let pdu = pdu(
-        bytes,
-        analysis.state.add_connection(None),
-        if answers.is_some() { Side::B } else { Side::A },
-        1,
-    );
-    if let (Some([key, version]), Some(id)) = (answers, bytes.get(4..8)) {
-        let asked = [&[0, 0, 0, 10, 0, key, 0, version], id, &[0, 0]].concat();
+    let sender = if response_to.is_some() { Side::B } else { Side::A };
+    let pdu = pdu(bytes, analysis.state.add_connection(None), sender, 1);
+    if let (Some([key, version]), Some(id)) = (response_to, bytes.get(4..8)) {
+        let request_bytes = [&[0, 0, 0, 10, 0, key, 0, version], id, &[0, 0]].concat();
         let request = Pdu {
-            captured: &asked,
+            captured: &request_bytes,
             length: 14,
             sender: Side::A,
             ..pdu

@@ -23,15 +23,15 @@ use crate::support::fuzz::{batches, codecs, invariants};
 use crate::support::random::Random;
 use crate::support::standalone::pdu;
 
-/// What comes out of one batch at most.
+/// The maximum decompressed size of a batch.
 const SIZE: usize = 16 << 20;
 
-fn decompressed(form: Framing, payload: &[u8]) -> (DecompressOutcome, usize) {
+fn decompressed(framing: Framing, payload: &[u8]) -> (DecompressOutcome, usize) {
     let mut out = Vec::new();
     let outcome = decompress(
-        form.codec(),
+        framing.codec(),
         payload,
-        form == Framing::OldLz4,
+        framing == Framing::OldLz4,
         &mut DecompressLimits::default(),
         &mut out,
     );
@@ -39,72 +39,75 @@ fn decompressed(form: Framing, payload: &[u8]) -> (DecompressOutcome, usize) {
 }
 
 #[test]
-fn a_batch_becomes_as_large_as_the_bound_and_no_larger() {
-    for form in FRAMINGS {
+fn a_batch_decompresses_up_to_the_size_limit() {
+    for framing in FRAMINGS {
         assert_eq!(
-            decompressed(form, &form.zeros(SIZE)),
+            decompressed(framing, &framing.zeros(SIZE)),
             (DecompressOutcome::Complete, SIZE),
-            "{form:?}"
+            "{framing:?}"
         );
-        let (outcome, size) = decompressed(form, &form.zeros(SIZE + 1));
-        assert_eq!(outcome, DecompressOutcome::LimitReached(LimitKind::Size), "{form:?}");
+        let (outcome, size) = decompressed(framing, &framing.zeros(SIZE + 1));
+        assert_eq!(outcome, DecompressOutcome::LimitReached(LimitKind::Size), "{framing:?}");
         // A raw block is all or nothing.
-        let least = if form == Framing::SnappyRaw {
+        let min_size = if framing == Framing::SnappyRaw {
             0
         } else {
             SIZE - bombs::BLOCK_SIZE
         };
-        assert!((least..=SIZE).contains(&size), "{form:?}: {size}");
+        assert!((min_size..=SIZE).contains(&size), "{framing:?}: {size}");
     }
 }
 
 #[test]
-fn a_byte_becomes_256_and_no_more_above_one_mib() {
-    const FREE: usize = DecompressLimits::DEFAULT_RATIO_EXEMPT;
+fn the_compression_ratio_is_limited_to_256_above_one_mib() {
+    const EXEMPT: usize = DecompressLimits::DEFAULT_RATIO_EXEMPT;
     assert_eq!(
-        decompressed(Framing::Zstd, &bombs::zstd_zeros(FREE)),
-        (DecompressOutcome::Complete, FREE)
+        decompressed(Framing::Zstd, &bombs::zstd_zeros(EXEMPT)),
+        (DecompressOutcome::Complete, EXEMPT)
     );
     assert_eq!(
-        decompressed(Framing::Zstd, &bombs::zstd_zeros(FREE + 1)),
-        (DecompressOutcome::LimitReached(LimitKind::Ratio), FREE)
+        decompressed(Framing::Zstd, &bombs::zstd_zeros(EXEMPT + 1)),
+        (DecompressOutcome::LimitReached(LimitKind::Ratio), EXEMPT)
     );
     let best = |zeros| bombs::gzip(&vec![0; zeros], flate2::Compression::best());
     assert_eq!(
-        decompressed(Framing::Gzip, &best(FREE)),
-        (DecompressOutcome::Complete, FREE)
+        decompressed(Framing::Gzip, &best(EXEMPT)),
+        (DecompressOutcome::Complete, EXEMPT)
     );
     assert_eq!(
-        decompressed(Framing::Gzip, &best(FREE + 1)),
-        (DecompressOutcome::LimitReached(LimitKind::Ratio), FREE)
+        decompressed(Framing::Gzip, &best(EXEMPT + 1)),
+        (DecompressOutcome::LimitReached(LimitKind::Ratio), EXEMPT)
     );
-    let of = |len: usize| {
-        let frame = bombs::zstd_zeros(2 * FREE);
+    let padded_to = |len: usize| {
+        let frame = bombs::zstd_zeros(2 * EXEMPT);
         [bombs::zstd_skippable_frame(len - frame.len() - 8), frame].concat()
     };
     assert_eq!(
-        decompressed(Framing::Zstd, &of(2 * FREE / 256)),
-        (DecompressOutcome::Complete, 2 * FREE)
+        decompressed(Framing::Zstd, &padded_to(2 * EXEMPT / 256)),
+        (DecompressOutcome::Complete, 2 * EXEMPT)
     );
     assert_eq!(
-        decompressed(Framing::Zstd, &of(2 * FREE / 256 - 1)),
-        (DecompressOutcome::LimitReached(LimitKind::Ratio), 2 * FREE - 256)
+        decompressed(Framing::Zstd, &padded_to(2 * EXEMPT / 256 - 1)),
+        (DecompressOutcome::LimitReached(LimitKind::Ratio), 2 * EXEMPT - 256)
     );
 }
 
 #[test]
 fn zstd_windows_are_limited_to_8_mib() {
-    let of = |window: u8| {
+    let with_window = |window: u8| {
         let mut frame = bombs::zstd_zeros(1000);
         frame[5] = window;
         decompressed(Framing::Zstd, &frame)
     };
     assert_eq!(MAX_ZSTD_WINDOW, 8 << 20);
-    assert_eq!(of(13 << 3), (DecompressOutcome::Complete, 1000));
+    assert_eq!(with_window(13 << 3), (DecompressOutcome::Complete, 1000));
     for larger in [13 << 3 | 1, 14 << 3, 0xff] {
-        assert_eq!(of(larger), (DecompressOutcome::LimitReached(LimitKind::Window), 0));
+        assert_eq!(
+            with_window(larger),
+            (DecompressOutcome::LimitReached(LimitKind::Window), 0)
+        );
     }
-    // A frame that is its own window says its size in eight bytes.
+    // A single-segment frame has no window descriptor. Its content size, here in eight bytes, is the window.
     for (size, outcome) in [
         (1000, DecompressOutcome::Complete),
         (MAX_ZSTD_WINDOW + 1, DecompressOutcome::LimitReached(LimitKind::Window)),
@@ -115,116 +118,97 @@ fn zstd_windows_are_limited_to_8_mib() {
     }
 }
 
-/// The smallest parts that a payload can be made of, again and again: each may have a cost of its own.
+/// Payloads that repeat the smallest possible member, frame or block. Each of those may have a fixed cost.
 #[test]
-fn no_payload_of_the_smallest_parts_takes_long() {
+fn expensive_parts_of_a_payload_are_limited_in_number() {
     const PAYLOAD: usize = 2 << 20;
     let empty_gzip = bombs::gzip(b"", flate2::Compression::best());
-    let one_gzip = bombs::gzip(b"a", flate2::Compression::best());
-    let parts: [(&str, Codec, &[u8], &[u8]); 12] = [
-        ("members of nothing", Codec::Gzip, &[], &empty_gzip),
-        ("members of a byte", Codec::Gzip, &[], &one_gzip),
+    let one_byte_gzip = bombs::gzip(b"a", flate2::Compression::best());
+    let empty_zstd = [&bombs::ZSTD_HEADER[..], &[1, 0, 0]].concat();
+    let one_byte_zstd = [0x28, 0xb5, 0x2f, 0xfd, 0x20, 1, 9, 0, 0, 7];
+    let is_limited = |codec, header: &[u8], part: &[u8]| {
+        let payload = [header, &part.repeat(PAYLOAD / part.len())].concat();
+        let outcome = decompress(
+            codec,
+            &payload,
+            false,
+            &mut DecompressLimits::default(),
+            &mut Vec::new(),
+        );
+        outcome == DecompressOutcome::LimitReached(LimitKind::Parts)
+    };
+
+    // These parts take microseconds each, so they are counted.
+    let counted: [(&str, Codec, &[u8], &[u8]); 5] = [
+        ("empty members", Codec::Gzip, &[], &empty_gzip),
+        ("one-byte members", Codec::Gzip, &[], &one_byte_gzip),
+        ("empty frames", Codec::Zstd, &[], &empty_zstd),
+        ("one-byte frames", Codec::Zstd, &[], &one_byte_zstd),
+        ("empty blocks", Codec::Zstd, &bombs::ZSTD_HEADER, &[0, 0, 0]),
+    ];
+    for (description, codec, header, part) in counted {
+        assert!(is_limited(codec, header, part), "{codec:?}, {description}");
+    }
+
+    let uncounted: [(&str, Codec, &[u8], &[u8]); 7] = [
         (
-            "stored blocks of nothing",
+            "empty stored blocks",
             Codec::Gzip,
             &empty_gzip[..10],
             &[0, 0, 0, 0xff, 0xff],
         ),
+        ("empty blocks", Codec::Snappy, &bombs::JAVA_HEADER, &[0, 0, 0, 1, 0]),
         (
-            "blocks of nothing",
-            Codec::Snappy,
-            &bombs::JAVA_HEADER,
-            &[0, 0, 0, 1, 0],
-        ),
-        (
-            "blocks of a byte",
+            "one-byte blocks",
             Codec::Snappy,
             &bombs::JAVA_HEADER,
             &[0, 0, 0, 3, 1, 0, 0],
         ),
-        ("stored blocks of nothing", Codec::Lz4, &lz4_header(), &[0, 0, 0, 0x80]),
-        ("blocks of a byte", Codec::Lz4, &lz4_header(), &[2, 0, 0, 0, 0x10, 0]),
-        ("blocks of nothing", Codec::Lz4, &lz4_header(), &[1, 0, 0, 0, 0]),
-        (
-            "frames that are skipped",
-            Codec::Zstd,
-            &[],
-            &bombs::zstd_skippable_frame(0),
-        ),
-        (
-            "frames of nothing",
-            Codec::Zstd,
-            &[],
-            &bombs::zstd_zeros(0)[..6]
-                .iter()
-                .copied()
-                .chain([1, 0, 0])
-                .collect::<Vec<_>>(),
-        ),
-        (
-            "frames of a byte",
-            Codec::Zstd,
-            &[],
-            &[0x28, 0xb5, 0x2f, 0xfd, 0x20, 1, 9, 0, 0, 7],
-        ),
-        ("blocks of nothing", Codec::Zstd, &bombs::ZSTD_HEADER, &[0, 0, 0]),
+        ("empty stored blocks", Codec::Lz4, &lz4_header(), &[0, 0, 0, 0x80]),
+        ("one-byte blocks", Codec::Lz4, &lz4_header(), &[2, 0, 0, 0, 0x10, 0]),
+        ("empty blocks", Codec::Lz4, &lz4_header(), &[1, 0, 0, 0, 0]),
+        ("skippable frames", Codec::Zstd, &[], &bombs::zstd_skippable_frame(0)),
     ];
-    for (what, codec, beginning, part) in parts {
-        let payload = [beginning, &part.repeat(PAYLOAD / part.len())].concat();
-        let mut out = Vec::new();
-        let outcome = decompress(codec, &payload, false, &mut DecompressLimits::default(), &mut out);
-        // Those that take microseconds each are counted.
-        let is_counted = matches!((codec, what), (Codec::Gzip, "members of nothing" | "members of a byte"))
-            || (codec == Codec::Zstd && what != "frames that are skipped");
-        assert_eq!(
-            outcome == DecompressOutcome::LimitReached(LimitKind::Parts),
-            is_counted,
-            "{codec:?}, {what}"
-        );
+    for (description, codec, header, part) in uncounted {
+        assert!(!is_limited(codec, header, part), "{codec:?}, {description}");
     }
 }
 
 fn lz4_header() -> [u8; 7] {
-    *Framing::Lz4.compress(b"a").first_chunk().expect("a header")
+    *Framing::Lz4
+        .compress(b"a")
+        .first_chunk()
+        .expect("an LZ4 frame should have a header")
 }
 
-// In messages.
+// Batches in messages.
 
-/// What is read of a Fetch response with these batches, alone or as a chunk of the metadata log.
-fn fetched(holder: u8, records: &[u8]) -> Tape {
-    let message = batches::fetch_response(
-        if holder == batches::METADATA {
-            b"__cluster_metadata"
-        } else {
-            b"t"
-        },
-        records,
-    );
+/// The tape of a Fetch response with these batches, from an ordinary topic or from the metadata log.
+fn fetched(container: u8, records: &[u8]) -> Tape {
+    let topic: &[u8] = if container == batches::METADATA {
+        b"__cluster_metadata"
+    } else {
+        b"t"
+    };
+    let message = batches::fetch_response(topic, records);
     dissected(&message.bytes, message.response_to)
 }
 
-/// A message, read on its own.
-fn dissected(bytes: &[u8], answers: Option<[u8; 2]>) -> Tape {
+/// Dissects a single message. For a response, `response_to` has the API key and version of its request.
+fn dissected(bytes: &[u8], response_to: Option<[u8; 2]>) -> Tape {
     let mut analysis = Analysis::new();
     let mut tape = Tape::new();
-    let pdu = pdu(
-        bytes,
-        analysis.state.add_connection(None),
-        if answers.is_some() { Side::B } else { Side::A },
-        1,
-    );
-    if let Some([key, version]) = answers {
-        let asked = [&[0, 0, 0, 10, 0, key, 0, version][..], &bytes[4..8], &[0xff, 0xff]].concat();
-        analysis.dissect(
-            &Pdu {
-                captured: &asked,
-                length: 14,
-                sender: Side::A,
-                ..pdu
-            },
-            Pass::First,
-            &mut tape,
-        );
+    let sender = if response_to.is_some() { Side::B } else { Side::A };
+    let pdu = pdu(bytes, analysis.state.add_connection(None), sender, 1);
+    if let Some([key, version]) = response_to {
+        let request_bytes = [&[0, 0, 0, 10, 0, key, 0, version][..], &bytes[4..8], &[0xff, 0xff]].concat();
+        let request = Pdu {
+            captured: &request_bytes,
+            length: 14,
+            sender: Side::A,
+            ..pdu
+        };
+        analysis.dissect(&request, Pass::First, &mut tape);
     }
     analysis.dissect(&pdu, Pass::First, &mut tape);
     invariants::check_tape(&pdu, &tape);
@@ -245,7 +229,7 @@ fn faults(tape: &Tape) -> Vec<Fault> {
 /// The events of each batch.
 fn each_batch(tape: &Tape) -> Vec<&[TapeEvent]> {
     let events = tape.events();
-    let of = |(at, event): (usize, &TapeEvent)| match event {
+    let batch_events = |(at, event): (usize, &TapeEvent)| match event {
         TapeEvent::Open {
             field: RECORD_BATCH,
             events: count,
@@ -253,47 +237,47 @@ fn each_batch(tape: &Tape) -> Vec<&[TapeEvent]> {
         } => Some(&events[at..at + *count as usize]),
         _ => None,
     };
-    events.iter().enumerate().filter_map(of).collect()
+    events.iter().enumerate().filter_map(batch_events).collect()
 }
 
 /// Three batches of the metadata log.
-fn three() -> [Vec<u8>; 3] {
+fn three_batches() -> [Vec<u8>; 3] {
     let values = [feature_level("metadata.version", 25), fence(1, 7)].map(|value| record(0, &value));
     [10, 11, 12].map(|offset| batch(offset, 0, &[values[offset as usize % 2].clone()]))
 }
 
 #[test]
 fn a_changed_batch_is_reported_and_does_not_affect_others() {
-    let [first, second, third] = three();
-    let sound = fetched(batches::METADATA, &[&first[..], &second, &third].concat());
-    let sound = each_batch(&sound);
+    let [first, second, third] = three_batches();
+    let intact = fetched(batches::METADATA, &[&first[..], &second, &third].concat());
+    let intact = each_batch(&intact);
     assert_eq!(faults(&fetched(batches::METADATA, &first)), []);
-    // Not the length, which says where the next one begins.
-    let places = (0..second.len()).filter(|at| !(8..12).contains(at));
-    for at in places {
+    // Skip the length, which determines where the next batch starts.
+    let offsets = (0..second.len()).filter(|at| !(8..12).contains(at));
+    for at in offsets {
         for mask in [1, 2, 0x80, 0xff] {
             let mut changed = second.clone();
             changed[at] ^= mask;
             let tape = fetched(batches::METADATA, &[&first[..], &changed, &third].concat());
-            let shown = each_batch(&tape);
-            assert_eq!(shown[0], sound[0], "byte {at}");
-            let last = shown.last().expect("batches");
+            let decoded = each_batch(&tape);
+            assert_eq!(decoded[0], intact[0], "byte {at}");
+            let last = decoded.last().expect("the tape should have batches");
             assert!(
-                matches!(last[0], TapeEvent::Open { count: 2, .. }) && last[1..] == sound[2][1..],
+                matches!(last[0], TapeEvent::Open { count: 2, .. }) && last[1..] == intact[2][1..],
                 "byte {at}"
             );
             // Neither the offset nor the epoch of the leader is covered by the checksum.
             let is_covered = at >= 16;
-            let says = |fault: &Fault| matches!(fault, Fault::WrongCrc { .. } | Fault::UnknownMagic { .. });
-            let is_said = faults(&tape).iter().any(says);
-            assert_eq!(is_said, is_covered, "byte {at}: {:?}", faults(&tape));
+            let is_corruption = |fault: &Fault| matches!(fault, Fault::WrongCrc { .. } | Fault::UnknownMagic { .. });
+            let is_reported = faults(&tape).iter().any(is_corruption);
+            assert_eq!(is_reported, is_covered, "byte {at}: {:?}", faults(&tape));
         }
     }
 }
 
 #[test]
 fn a_wrong_batch_length_does_not_affect_the_next_partition() {
-    let [first, second, third] = three();
+    let [first, second, third] = three_batches();
     for length in [i32::MIN, -1, 0, 1, 13, 48, 49, 1000, i32::MAX] {
         let mut changed = second.clone();
         changed[8..12].copy_from_slice(&length.to_be_bytes());
@@ -307,17 +291,20 @@ fn a_wrong_batch_length_does_not_affect_the_next_partition() {
             "{length}: {:?}",
             faults(&tape)
         );
-        assert!(tape.stop().is_none(), "{length}: the message around it is read on");
+        assert!(
+            tape.stop().is_none(),
+            "{length}: the enclosing message should be decoded to its end"
+        );
     }
 }
 
 #[test]
-fn a_cut_batch_is_no_error_wherever_it_is_cut() {
+fn a_truncated_batch_is_not_an_error_wherever_it_ends() {
     for compressed in [None, Some(Framing::Gzip), Some(Framing::Zstd)] {
         let records = [record(0, b"some value"), record(1, b"some other value")].concat();
         let last = match compressed {
             None => batch_with_payload(5, 0, 2, &records),
-            Some(form) => batch_with_payload(5, form.codec_id().into(), 2, &form.compress(&records)),
+            Some(framing) => batch_with_payload(5, framing.codec_id().into(), 2, &framing.compress(&records)),
         };
         let before = batch(4, 0, &[record(0, b"value")]);
         for cut in 1..last.len() {
@@ -325,7 +312,7 @@ fn a_cut_batch_is_no_error_wherever_it_is_cut() {
             let faults = faults(&tape);
             assert!(faults.contains(&Fault::CutBatch), "{compressed:?}, {cut}: {faults:?}");
             let worst = faults.iter().map(|fault| fault.expert_info().severity).max();
-            // What of a compressed payload is missing is missing because of the cut.
+            // The truncation also causes faults in a compressed payload.
             assert!(
                 worst <= Some(Severity::Note) || compressed.is_some(),
                 "{compressed:?}, {cut}: {faults:?}"
@@ -336,16 +323,16 @@ fn a_cut_batch_is_no_error_wherever_it_is_cut() {
 
 #[test]
 fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
-    for form in FRAMINGS {
-        let bomb = match form {
+    for framing in FRAMINGS {
+        let bomb = match framing {
             Framing::OldLz4 => continue,
-            form => form.zeros(SIZE),
+            framing => framing.zeros(SIZE),
         };
-        let one = batch_with_payload(0, form.codec_id().into(), 1, &bomb);
-        // Four of them are all that a message may become.
+        let one = batch_with_payload(0, framing.codec_id().into(), 1, &bomb);
+        // Four of these batches exhaust the decompression limit of a message.
         let records = [
             one.repeat(4),
-            batch_with_payload(0, form.codec_id().into(), 1, &form.compress(&record(0, b"v"))),
+            batch_with_payload(0, framing.codec_id().into(), 1, &framing.compress(&record(0, b"v"))),
         ]
         .concat();
         let mut tape = Tape::new();
@@ -354,9 +341,9 @@ fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
             tape = fetched(batches::FETCHED, &records);
             peak = tape.buffered_bytes();
         });
-        assert_eq!(peak, 4 * SIZE, "{form:?}");
-        let last = *each_batch(&tape).last().expect("batches");
-        let bound = last.iter().any(|event| {
+        assert_eq!(peak, 4 * SIZE, "{framing:?}");
+        let last = *each_batch(&tape).last().expect("the tape should have batches");
+        let has_reached_limit = last.iter().any(|event| {
             matches!(
                 event,
                 TapeEvent::Fault {
@@ -365,15 +352,16 @@ fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
                 }
             )
         });
-        assert!(bound, "{form:?}: {last:?}");
-        // The buffers, as they grow to twice their size, and the events.
-        let most = (2 * 4 * SIZE + 3 * BASE_EVENT_LIMIT * size_of::<TapeEvent>()) as u64 + 2 * records.len() as u64;
-        assert!(cost.bytes_max < most, "{form:?}: {} bytes", cost.bytes_max);
+        assert!(has_reached_limit, "{framing:?}: {last:?}");
+        // The buffers, which may grow to twice their size, and the events.
+        let max_bytes =
+            (2 * 4 * SIZE + 3 * BASE_EVENT_LIMIT * size_of::<TapeEvent>()) as u64 + 2 * records.len() as u64;
+        assert!(cost.bytes_max < max_bytes, "{framing:?}: {} bytes", cost.bytes_max);
     }
 }
 
 #[test]
-fn one_message_reads_only_so_many_members() {
+fn the_gzip_members_of_a_message_are_limited() {
     let member = bombs::gzip(b"", flate2::Compression::best()).repeat(1000);
     let records = batch_with_payload(0, 1, 1, &member).repeat(70);
     let tape = fetched(batches::FETCHED, &records);
@@ -381,25 +369,29 @@ fn one_message_reads_only_so_many_members() {
         .iter()
         .filter(|fault| matches!(fault, Fault::CompressionBound { .. }))
         .count();
-    assert_eq!(bounded, 70 - (1 << 15) / 1000, "of the others all was read");
+    assert_eq!(
+        bounded,
+        70 - (1 << 15) / 1000,
+        "the other batches should be decompressed completely"
+    );
 }
 
 #[test]
-fn random_compressed_data_does_no_harm() {
+fn random_compressed_data_keeps_all_invariants() {
     let mut random = Random::new();
-    for form in FRAMINGS {
-        let whole = form.compress(&record(0, b"to be, or not to be, to be, or not to be").repeat(20));
+    for framing in FRAMINGS {
+        let whole = framing.compress(&record(0, b"to be, or not to be, to be, or not to be").repeat(20));
         for round in 0..1500 {
             let mut payload: Vec<u8> = (0..random.below(300)).map(|_| random.below(256) as u8).collect();
             if round % 3 > 0 {
-                // Behind a sound beginning.
+                // Start with a valid prefix.
                 payload.splice(0..0, whole[..random.below(whole.len())].iter().copied());
             }
             let magic_1 = random.below(2) as u8 * codecs::MAGIC_1;
             let legacy = if round % 2 == 0 { codecs::LEGACY | magic_1 } else { 0 };
             let metadata = random.below(2) as u8 * codecs::METADATA;
             codecs::run(
-                &[&[(form.codec_id() - 1) | legacy | metadata], &payload[..]].concat(),
+                &[&[(framing.codec_id() - 1) | legacy | metadata], &payload[..]].concat(),
                 round % 50 == 0,
             );
         }
@@ -416,7 +408,7 @@ fn message(magic: u8, codec: u8, value: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn compressed_messages_hold_messages_that_are_not_decompressed_again() {
+fn nested_legacy_messages_are_only_decompressed_once() {
     const SET: FieldId = MESSAGE_SETS.id_of("RecordSet");
     let sets = |tape: &Tape| {
         tape.events()
@@ -424,45 +416,46 @@ fn compressed_messages_hold_messages_that_are_not_decompressed_again() {
             .filter(|event| matches!(event, TapeEvent::Open { field: SET, .. }))
             .count()
     };
-    for (magic, form) in [0, 1].into_iter().flat_map(|magic| FRAMINGS.map(|form| (magic, form))) {
-        if form == Framing::Zstd || form == Framing::Lz4 {
+    for (magic, framing) in [0, 1]
+        .into_iter()
+        .flat_map(|magic| FRAMINGS.map(|framing| (magic, framing)))
+    {
+        if framing == Framing::Zstd || framing == Framing::Lz4 {
             continue;
         }
-        let number = form.codec_id();
+        let number = framing.codec_id();
         let mut nested = message(magic, 0, b"value");
-        let tape = fetched(batches::FETCHED, &message(magic, number, &form.compress(&nested)));
-        assert_eq!((sets(&tape), faults(&tape)), (2, vec![]), "{magic}, {form:?}");
+        let tape = fetched(batches::FETCHED, &message(magic, number, &framing.compress(&nested)));
+        assert_eq!((sets(&tape), faults(&tape)), (2, vec![]), "{magic}, {framing:?}");
         for _ in 0..20 {
-            nested = message(magic, number, &form.compress(&nested));
+            nested = message(magic, number, &framing.compress(&nested));
         }
         let tape = fetched(batches::FETCHED, &nested);
-        assert_eq!((sets(&tape), tape.buffer(1)), (2, &[][..]), "{magic}, {form:?}");
+        assert_eq!((sets(&tape), tape.buffer(1)), (2, &[][..]), "{magic}, {framing:?}");
     }
 }
 
-/// Damaged copies of each message with batches that is tried.
+/// The number of damaged copies of each message with batches.
 const COPIES: usize = 4;
 
 #[test]
 fn damaged_batches_do_not_affect_the_next_message() {
     let mut random = Random::new();
     let mut copies = 0;
-    let mut answers = 0;
+    let mut followed_by_pair = 0;
     for capture in captures() {
-        let scenario = pdus_of(&capture);
-        for number in (0..scenario.len())
-            .filter(|number| !each_batch(&scenario[*number].tape).is_empty())
-            .take(60)
-        {
-            let next = next_pair(scenario, number);
+        let pdus = pdus_of(&capture);
+        let with_batches = (0..pdus.len()).filter(|number| !each_batch(&pdus[*number].tape).is_empty());
+        for number in with_batches.take(60) {
+            let next = next_pair(pdus, number);
             for _ in 0..COPIES {
-                let mut analysis = analysis_with_connections_of(scenario.iter().map(|said| &said.captured));
+                let mut analysis = analysis_with_connections_of(pdus.iter().map(|pdu| &pdu.captured));
                 let mut tape = Tape::new();
-                if let Some(asked) = request_of(scenario, &scenario[number]) {
-                    dissect_pdu(&asked.captured, Pass::First, &mut analysis, &mut tape);
+                if let Some(request) = request_of(pdus, &pdus[number]) {
+                    dissect_pdu(&request.captured, Pass::First, &mut analysis, &mut tape);
                 }
-                let mut changed = scenario[number].captured.clone();
-                (changed.bytes, changed.length) = damaged(&changed.bytes, &scenario[number].tape, &mut random);
+                let mut changed = pdus[number].captured.clone();
+                (changed.bytes, changed.length) = damaged(&changed.bytes, &pdus[number].tape, &mut random);
                 dissect_pdu(&changed, Pass::First, &mut analysis, &mut tape);
                 for next in &next {
                     dissect_pdu(&next.captured, Pass::First, &mut analysis, &mut tape);
@@ -475,25 +468,29 @@ fn damaged_batches_do_not_affect_the_next_message() {
                     );
                 }
                 copies += 1;
-                answers += next.len() / 2;
+                followed_by_pair += next.len() / 2;
             }
         }
     }
-    println!("{copies} copies, behind {answers} of them a pair");
-    assert!(copies > 1000 && answers > 1000, "only {copies}, {answers}");
+    println!("{copies} copies, {followed_by_pair} of them followed by a request and its response");
+    assert!(
+        copies > 1000 && followed_by_pair > 1000,
+        "only {copies}, {followed_by_pair}"
+    );
 }
 
-fn request_of<'a>(scenario: &'a [DissectedPdu], answer: &DissectedPdu) -> Option<&'a DissectedPdu> {
-    let request = answer.summary.request?;
-    scenario.iter().find(|asked| asked.summary.id == Some(request))
+fn request_of<'a>(pdus: &'a [DissectedPdu], response: &DissectedPdu) -> Option<&'a DissectedPdu> {
+    let request = response.summary.request?;
+    pdus.iter().find(|pdu| pdu.summary.id == Some(request))
 }
 
-/// The next request of the same connection, and its answer if that comes. A chunk of a snapshot needs those before it.
-fn next_pair(scenario: &[DissectedPdu], number: usize) -> Vec<&DissectedPdu> {
+/// The next request on the same connection, and its response if there is one. FetchSnapshot is skipped, because a chunk
+/// depends on the previous ones.
+fn next_pair(pdus: &[DissectedPdu], number: usize) -> Vec<&DissectedPdu> {
     let later = || {
-        scenario[number + 1..]
+        pdus[number + 1..]
             .iter()
-            .filter(|next| next.captured.connection == scenario[number].captured.connection)
+            .filter(|next| next.captured.connection == pdus[number].captured.connection)
     };
     let is_request = |next: &&DissectedPdu| {
         next.summary.direction == Direction::Request
@@ -502,9 +499,11 @@ fn next_pair(scenario: &[DissectedPdu], number: usize) -> Vec<&DissectedPdu> {
                 .api
                 .is_some_and(|(key, _)| key != FETCH_SNAPSHOT_REQUEST.key)
     };
-    let request = later().find(is_request);
-    let answer = later().find(|next| request.is_some_and(|asked| next.summary.request == asked.summary.id));
-    request.into_iter().chain(answer).collect()
+    let Some(request) = later().find(is_request) else {
+        return Vec::new();
+    };
+    match later().find(|next| next.summary.request == request.summary.id) {
+        Some(response) => vec![request, response],
+        None => vec![request],
+    }
 }
-
-// In tshark.

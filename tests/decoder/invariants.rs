@@ -22,29 +22,28 @@ use crate::support::dump;
 use crate::support::random::Random;
 use crate::support::tiling::assert_contiguous;
 
-/// Events that a byte can give at most: an unknown tagged field of two bytes gives an open, three leaves, a note that its tag
-/// is out of order, and a close.
+/// The maximum number of events per byte. An unknown tagged field of two bytes produces an open, three leaves, a fault
+/// for its tag order, and a close.
 const EVENTS_PER_BYTE: usize = 3;
-/// Events that belong to no byte: what frames the message, a note where decoding stops, and what is shown raw.
+/// The events that no byte causes: the containers of the message, a fault where decoding stops, and the undecoded rest.
 const EVENTS_PER_PDU: usize = 8;
-/// Events of one element and of all that is open around it: the limit is looked at before each element.
+/// The allowed excess over the event limit, which is checked before each element: the events of one element and of its
+/// enclosing containers.
 const EVENTS_OVER_LIMIT: usize = 32;
 
-/// PDUs of the same API version, direction and length that are cut: most of them differ only in a few numbers.
-const ALIKE: usize = 2;
+/// How many PDUs with the same API version, direction and length are truncated. Most of them differ only in a few
+/// numbers.
+const MAX_SIMILAR: usize = 2;
 /// PDUs up to this length are cut at every byte, longer ones at some bytes only.
 const CUT_EVERYWHERE: usize = 2000;
-/// Damaged copies.
+/// The number of damaged copies.
 const ROUNDS: u32 = 30_000;
 
 #[test]
-fn every_pdu_of_every_capture_gives_a_sound_tape() {
+fn every_pdu_of_every_capture_has_a_valid_tape() {
     for capture in captures() {
-        for DissectedPdu {
-            captured: read, tape, ..
-        } in pdus_of(&capture)
-        {
-            sound(&as_pdu(read), tape);
+        for DissectedPdu { captured, tape, .. } in pdus_of(&capture) {
+            check_tape(&as_pdu(captured), tape);
         }
     }
 }
@@ -52,102 +51,94 @@ fn every_pdu_of_every_capture_gives_a_sound_tape() {
 #[test]
 fn decoding_a_message_again_gives_the_same_tape() {
     for capture in captures() {
-        let DissectedCapture {
-            pdus: scenario,
-            mut analysis,
-        } = dissect_capture(&capture);
-        let mut anew = analysis_with_connections_of(scenario.iter().map(|said| &said.captured));
+        let DissectedCapture { pdus, mut analysis } = dissect_capture(&capture);
+        let mut fresh_analysis = analysis_with_connections_of(pdus.iter().map(|dissected| &dissected.captured));
         let mut tape = Tape::new();
         for DissectedPdu {
-            captured: read,
-            tape: later,
-            ..
-        } in &scenario
+            captured, tape: later, ..
+        } in &pdus
         {
-            dissect_pdu(read, Pass::First, &mut anew, &mut tape);
+            dissect_pdu(captured, Pass::First, &mut fresh_analysis, &mut tape);
             assert_eq!(
                 tape.events(),
                 later.events(),
-                "{} frame {}, first look",
+                "{} frame {}, first pass",
                 name(&capture),
-                read.frame
+                captured.frame
             );
         }
         for DissectedPdu {
-            captured: read,
+            captured,
             tape: before,
             summary,
-        } in scenario.iter().rev()
+        } in pdus.iter().rev()
         {
-            dissect_pdu(read, Pass::Again(summary.id), &mut analysis, &mut tape);
+            dissect_pdu(captured, Pass::Again(summary.id), &mut analysis, &mut tape);
             assert_eq!(
                 tape.events(),
                 before.events(),
                 "{} frame {}, backwards",
                 name(&capture),
-                read.frame
+                captured.frame
             );
         }
     }
 }
 
-/// The tape of a PDU that was captured up to some byte is the beginning of the tape of the whole, where only the lengths of
-/// what stays open differ. Then may follow one raw leaf up to the end of what was captured, then what is open closes.
+/// The tape of a truncated PDU is a prefix of the tape of the complete one, except for the lengths of the open
+/// containers. One undecoded leaf up to the end of the captured bytes may follow, and then the containers are closed.
 #[test]
-fn a_truncated_message_gives_the_beginning_of_its_tape() {
-    let mut alike = HashMap::new();
+fn the_tape_of_a_truncated_message_is_a_prefix_of_its_full_tape() {
+    let mut counts = HashMap::new();
     for capture in captures() {
-        let DissectedCapture {
-            pdus: scenario,
-            mut analysis,
-        } = dissect_capture(&capture);
-        for said in &scenario {
-            let is_request = said.summary.direction == Direction::Request;
-            let count = alike
-                .entry((said.summary.api, is_request, said.captured.length))
+        let DissectedCapture { pdus, mut analysis } = dissect_capture(&capture);
+        for dissected in &pdus {
+            let is_request = dissected.summary.direction == Direction::Request;
+            let count = counts
+                .entry((dissected.summary.api, is_request, dissected.captured.length))
                 .or_insert(0);
             *count += 1;
-            if *count > ALIKE {
+            if *count > MAX_SIMILAR {
                 continue;
             }
-            let again = Pass::Again(said.summary.id);
-            for cut in cuts(said.captured.bytes.len()) {
-                let whole = as_pdu(&said.captured);
+            let again = Pass::Again(dissected.summary.id);
+            for cut in cuts(dissected.captured.bytes.len()) {
+                let whole = as_pdu(&dissected.captured);
                 let pdu = Pdu {
                     captured: &whole.captured[..cut],
                     ..whole
                 };
                 let mut tape = Tape::new();
                 analysis.dissect(&pdu, again, &mut tape);
-                sound(&pdu, &tape);
-                begins(tape.events(), said.tape.events(), cut as u32);
+                check_tape(&pdu, &tape);
+                assert_is_prefix(tape.events(), dissected.tape.events(), cut as u32);
             }
         }
     }
 }
 
 #[test]
-fn damaged_pdus_give_sound_tapes_and_can_be_shown() {
+fn damaged_pdus_have_valid_tapes_and_can_be_rendered() {
     let mut random = Random::new();
     let originals: Vec<&DissectedPdu> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
-        let said = &originals[random.below(originals.len())];
-        let (bytes, length) = damaged(&said.captured.bytes, &said.tape, &mut random);
-        let read = CapturedPdu {
+        let dissected = &originals[random.below(originals.len())];
+        let (bytes, length) = damaged(&dissected.captured.bytes, &dissected.tape, &mut random);
+        let captured = CapturedPdu {
             bytes,
             length,
-            ..said.captured.clone()
+            ..dissected.captured.clone()
         };
-        let (tape, summary) = alone(&read, &said.summary);
-        sound(&as_pdu(&read), &tape);
-        show(&as_pdu(&read), &tape, &summary);
+        let (tape, summary) = dissect_alone(&captured, &dissected.summary);
+        check_tape(&as_pdu(&captured), &tape);
+        render(&as_pdu(&captured), &tape, &summary);
     }
 }
 
 #[test]
 fn a_flood_of_tagged_fields_gives_a_limited_number_of_events() {
     // Every pair of zeros is a tagged field: tag 0, size 0.
-    let tape = flooded("003e0004 00000000 0000 ffffffff0f");
+    let tape = dissect_flood("003e0004 00000000 0000 ffffffff0f");
     assert!(
         tape.events().len() > BASE_EVENT_LIMIT,
         "only {} events",
@@ -158,7 +149,7 @@ fn a_flood_of_tagged_fields_gives_a_limited_number_of_events() {
 #[test]
 fn a_flood_of_elements_gives_a_limited_number_of_events() {
     // Seven zeros are a listener: null for its name and host, port 0, protocol 0, no tagged fields.
-    let tape = flooded("003e0004 00000000 0000 00 00000001 01 00000000000000000000000000000000 8080801e");
+    let tape = dissect_flood("003e0004 00000000 0000 00 00000001 01 00000000000000000000000000000000 8080801e");
     assert!(
         tape.events().len() > BASE_EVENT_LIMIT,
         "only {} events",
@@ -166,61 +157,62 @@ fn a_flood_of_elements_gives_a_limited_number_of_events() {
     );
 }
 
-/// Checks all that must hold for the tape of a PDU on its own.
-fn sound(pdu: &Pdu, tape: &Tape) {
+/// Checks the invariants of the tape of a single PDU.
+fn check_tape(pdu: &Pdu, tape: &Tape) {
     let captured = pdu.captured.len() as u32;
     let events = tape.events();
     let end = assert_contiguous(events);
     match tape.stop().map(|stop| (stop.at, stop.reason)) {
         Some((at, StopReason::NotCaptured { needs })) => {
-            assert_eq!(end, at, "what was decoded does not end where it stopped");
+            assert_eq!(end, at, "the tape does not end where decoding stopped");
             assert!(
                 at <= captured && captured < at + needs,
                 "{needs} bytes at {at} were captured"
             );
         }
-        _ => assert_eq!(end, captured, "what was decoded does not end with what was captured"),
+        _ => assert_eq!(end, captured, "the tape does not end with the captured bytes"),
     }
-    // What was decompressed has bytes of its own.
-    let unpacked = events.iter().map(|event| {
+
+    // Decompressed bytes may cause events, too.
+    let mut total_bytes = captured as usize;
+    for event in events {
         if let TapeEvent::Buffer { len, .. } = event {
-            *len as usize
-        } else {
-            0
+            total_bytes += *len as usize;
         }
-    });
-    let limit = EVENTS_PER_PDU + EVENTS_PER_BYTE * (captured as usize + unpacked.sum::<usize>());
+    }
+    let limit = EVENTS_PER_PDU + EVENTS_PER_BYTE * total_bytes;
     let limit = limit.min(BASE_EVENT_LIMIT + EVENTS_OVER_LIMIT);
     assert!(events.len() <= limit, "{} events of {captured} bytes", events.len());
+
     let mut ends = vec![pdu.length];
     for event in events {
         match *event {
             TapeEvent::Open { .. } => ends.push(ends[ends.len() - 1]),
-            // What was decompressed has an end of its own.
-            TapeEvent::Buffer { len, .. } => *ends.last_mut().expect("a buffer stands in something") = len,
+            // Decompressed bytes have their own offsets.
+            TapeEvent::Buffer { len, .. } => *ends.last_mut().expect("a buffer should be inside a container") = len,
             TapeEvent::Close => drop(ends.pop()),
             TapeEvent::Fault { at, len, .. } => {
-                assert!(
-                    at + len <= ends[ends.len() - 1],
-                    "{event:?} is not inside what it is about"
-                );
+                assert!(at + len <= ends[ends.len() - 1], "{event:?} is outside its data source");
             }
             TapeEvent::Leaf { .. } => {}
         }
     }
 }
 
-/// Where a PDU of that length is cut.
+/// The lengths to which a PDU of `len` bytes is truncated.
 fn cuts(len: usize) -> impl Iterator<Item = usize> {
     let step = 1 + len / CUT_EVERYWHERE * 7;
     (0..len).step_by(step)
 }
 
-fn begins(cut: &[TapeEvent], whole: &[TapeEvent], captured: u32) {
+fn assert_is_prefix(cut: &[TapeEvent], whole: &[TapeEvent], captured: u32) {
     let same = iter::zip(cut, whole)
-        .take_while(|(cut, whole)| lengthless(cut) == lengthless(whole))
+        .take_while(|(cut, whole)| normalized(cut) == normalized(whole))
         .count();
-    let is_raw = |event: &TapeEvent| matches!(*event, TapeEvent::Leaf { field: header::UNDECODED, at, len, .. } if at + len == captured);
+    let is_raw = |event: &TapeEvent| match *event {
+        TapeEvent::Leaf { field, at, len, .. } => field == header::UNDECODED && at + len == captured,
+        _ => false,
+    };
     let rest = match &cut[same..] {
         [raw, rest @ ..] if is_raw(raw) => rest,
         rest => rest,
@@ -231,9 +223,9 @@ fn begins(cut: &[TapeEvent], whole: &[TapeEvent], captured: u32) {
     );
 }
 
-/// An event without what later bytes decide: the length of something opened, whether a message refuses anything, and whether a text
-/// is secret.
-fn lengthless(event: &TapeEvent) -> TapeEvent {
+/// Removes from an event what depends on later bytes: the length of a container, whether a message has an error, and
+/// whether a string is secret.
+fn normalized(event: &TapeEvent) -> TapeEvent {
     match *event {
         TapeEvent::Open {
             field,
@@ -268,11 +260,11 @@ fn lengthless(event: &TapeEvent) -> TapeEvent {
 }
 
 /// Dissects a PDU as if nothing else had been captured but, for a response, the header of its request.
-fn alone(read: &CapturedPdu, original: &Summary) -> (Tape, Summary) {
-    let mut analysis = analysis_with_connections_of([read]);
+fn dissect_alone(captured: &CapturedPdu, original: &Summary) -> (Tape, Summary) {
+    let mut analysis = analysis_with_connections_of([captured]);
     let mut tape = Tape::new();
     if let (Direction::Response, Some((key, version)), Some(id)) =
-        (original.direction, original.api, read.bytes.get(4..8))
+        (original.direction, original.api, captured.bytes.get(4..8))
     {
         let bytes = [
             &[0, 0, 0, 10][..],
@@ -282,55 +274,56 @@ fn alone(read: &CapturedPdu, original: &Summary) -> (Tape, Summary) {
             &[0, 0],
         ]
         .concat();
-        let source = read.destination;
-        let destination = read.source;
+        let source = captured.destination;
+        let destination = captured.source;
         let length = bytes.len() as u32;
         let request = CapturedPdu {
             bytes,
             length,
             source,
             destination,
-            ..read.clone()
+            ..captured.clone()
         };
         dissect_pdu(&request, Pass::First, &mut analysis, &mut tape);
     }
-    let summary = dissect_pdu(read, Pass::First, &mut analysis, &mut tape);
+    let summary = dissect_pdu(captured, Pass::First, &mut analysis, &mut tape);
     (tape, summary)
 }
 
-fn show(pdu: &Pdu, tape: &Tape, summary: &Summary) {
+fn render(pdu: &Pdu, tape: &Tape, summary: &Summary) {
     let mut text = String::new();
     summary.write_info(pdu.captured, tape, &mut text);
     dump::tree(pdu, tape, summary, &mut text);
     assert!(!text.is_empty());
 }
 
-/// The tape of a request of 100 MiB, the most that Kafka accepts by default: it begins so, all else is zeros.
-fn flooded(beginning: &str) -> Tape {
-    let beginning = data_encoding::HEXLOWER
-        .decode(beginning.replace(' ', "").as_bytes())
-        .expect("bytes in hex");
+/// The tape of a request of 100 MiB, the largest that Kafka accepts by default. It starts with `prefix`, in hex, and
+/// the rest is zeros.
+fn dissect_flood(prefix: &str) -> Tape {
+    let prefix = data_encoding::HEXLOWER
+        .decode(prefix.replace(' ', "").as_bytes())
+        .expect("the prefix should be hex");
     let size = 100 << 20;
-    let mut captured = vec![0; 4 + size];
-    captured[..4].copy_from_slice(&(size as u32).to_be_bytes());
-    captured[4..4 + beginning.len()].copy_from_slice(&beginning);
-    let read = CapturedPdu {
+    let mut bytes = vec![0; 4 + size];
+    bytes[..4].copy_from_slice(&(size as u32).to_be_bytes());
+    bytes[4..4 + prefix.len()].copy_from_slice(&prefix);
+    let captured = CapturedPdu {
         frame: 1,
         time: Timestamp(0),
         connection: ConnectionId(0),
         source: ([127, 0, 0, 1], 40000).into(),
         destination: ([127, 0, 0, 1], 9093).into(),
         server: Some(Side::A),
-        length: captured.len() as u32,
-        bytes: captured,
+        length: bytes.len() as u32,
+        bytes,
     };
     let mut tape = Tape::new();
     dissect_pdu(
-        &read,
+        &captured,
         Pass::First,
-        &mut analysis_with_connections_of([&read]),
+        &mut analysis_with_connections_of([&captured]),
         &mut tape,
     );
-    sound(&as_pdu(&read), &tape);
+    check_tape(&as_pdu(&captured), &tape);
     tape
 }

@@ -12,7 +12,7 @@ use std::thread;
 
 use kraft::internals::bytes::expert::Severity;
 use kraft::internals::bytes::tape::TapeEvent;
-use kraft::internals::schema::{APIS, Direction, METADATA_RECORDS, Versions};
+use kraft::internals::schema::{APIS, Direction, METADATA_RECORDS};
 use serde_json::Value;
 
 use crate::support::dissection::{DissectedPdu, dissect_capture, pdus_of};
@@ -24,88 +24,98 @@ use crate::support::tiling;
 /// The sets of messages.
 const SETS: [&str; 3] = ["all-4.4", "log-4.4", "old-3.9"];
 
-/// Versions that the classes of 4.4 and 3.9 do not have, or did not happen to write.
-const NOT_THERE: [&str; 3] = [
+/// The versions that the classes of 4.4 and 3.9 do not have, or did not happen to write.
+const MISSING_VERSIONS: [&str; 3] = [
     "AccessControlRecord v0",
     "RegisterBrokerRecord v3",
     "ShareGroupHeartbeat v0",
 ];
-/// What a byte is changed by, one after the other.
+/// The XOR masks that are applied to consecutive bytes in turn.
 const MASKS: [u8; 5] = [0xff, 0x01, 0x80, 0x7f, 0x02];
 
 #[test]
-fn every_message_is_read_as_kafka_reads_it() {
-    let mut wrong = Vec::new();
+fn every_message_is_decoded_as_kafka_decodes_it() {
+    let mut differences = Vec::new();
     for set in SETS {
-        let told = told(set);
-        let conversation = dissect_capture(&file(set, "pcap"));
-        assert_eq!(told.len(), conversation.pdus.len(), "{set}: messages");
-        for (told, said) in iter::zip(&told, &conversation.pdus) {
-            assert_eq!(told["frame"], said.captured.frame, "{set}");
-            if let Err(why) = compare(told, said) {
-                wrong.push(format!(
-                    "{set}, frame {}, {} v{}: {why}",
-                    told["frame"], told["name"], told["version"]
+        let expected = kafka_json_lines(set);
+        let capture = dissect_capture(&file(set, "pcap"));
+        assert_eq!(expected.len(), capture.pdus.len(), "{set}: messages");
+        for (expected, dissected) in iter::zip(&expected, &capture.pdus) {
+            assert_eq!(expected["frame"], dissected.captured.frame, "{set}");
+            if let Err(difference) = compare(expected, dissected) {
+                differences.push(format!(
+                    "{set}, frame {}, {} v{}: {difference}",
+                    expected["frame"], expected["name"], expected["version"]
                 ));
             }
         }
     }
-    let first = wrong.iter().take(10).map(String::as_str).collect::<Vec<_>>().join("\n");
+    let first = differences
+        .iter()
+        .take(10)
+        .map(String::as_str)
+        .collect::<Vec<_>>()
+        .join("\n");
     assert!(
-        wrong.is_empty(),
-        "{} messages are read otherwise:\n{first}",
-        wrong.len()
+        differences.is_empty(),
+        "{} messages are decoded differently:\n{first}",
+        differences.len()
     );
 }
 
-/// Nothing is right only because nobody asked.
+/// Guards against a version that passes the other tests only because it is not in the sets.
 #[test]
-fn every_version_of_every_message_is_among_them() {
+fn the_sets_cover_every_version_of_every_message() {
     let mut messages = BTreeSet::new();
     let mut records = BTreeSet::new();
     let number = |value: &Value| {
         value
             .as_i64()
             .and_then(|number| i16::try_from(number).ok())
-            .expect("a small number")
+            .expect("the number should fit into an i16")
     };
-    for told in SETS.iter().flat_map(|set| told(set)) {
+    for expected in SETS.iter().flat_map(|set| kafka_json_lines(set)) {
         messages.insert((
-            number(&told["apiKey"]),
-            number(&told["version"]),
-            told["direction"] == "request",
+            number(&expected["apiKey"]),
+            number(&expected["version"]),
+            expected["direction"] == "request",
         ));
-        let batches = told["batches"].as_array().into_iter().flatten();
-        let each = batches.flat_map(|batch| batch["records"].as_array().expect("a batch has records"));
-        let of_log = each
-            .map(|record| &record["record"])
-            .filter(|record| record["type"].is_i64());
-        records.extend(of_log.map(|record| (number(&record["type"]), number(&record["version"]))));
-    }
-    let missing_of = |name: &str, versions: Versions, is_there: &dyn Fn(i16) -> bool| {
-        let missing = (versions.first..=versions.last).filter(|version| !is_there(*version));
-        missing.map(|version| format!("{name} v{version}")).collect::<Vec<_>>()
-    };
-    let apis = APIS.iter().flat_map(|api| {
-        let is_there = |version| {
-            [true, false]
-                .iter()
-                .all(|asked| messages.contains(&(api.request.key, version, *asked)))
+        let Some(batches) = expected["batches"].as_array() else {
+            continue;
         };
-        missing_of(api.name, api.versions(), &is_there)
-    });
-    let log = METADATA_RECORDS.iter().flatten().flat_map(|message| {
-        missing_of(message.name(), message.versions, &|version| {
-            records.contains(&(message.key, version))
-        })
-    });
-    let mut missing: Vec<String> = apis.chain(log).collect();
+        for batch in batches {
+            for record in batch["records"].as_array().expect("a batch should have records") {
+                let content = &record["record"];
+                if content["type"].is_i64() {
+                    records.insert((number(&content["type"]), number(&content["version"])));
+                }
+            }
+        }
+    }
+
+    let mut missing = Vec::new();
+    for api in APIS.iter() {
+        for version in api.versions().first..=api.versions().last {
+            let has_request = messages.contains(&(api.request.key, version, true));
+            let has_response = messages.contains(&(api.request.key, version, false));
+            if !has_request || !has_response {
+                missing.push(format!("{} v{version}", api.name));
+            }
+        }
+    }
+    for message in METADATA_RECORDS.iter().flatten() {
+        for version in message.versions.first..=message.versions.last {
+            if !records.contains(&(message.key, version)) {
+                missing.push(format!("{} v{version}", message.name()));
+            }
+        }
+    }
     missing.sort();
-    assert_eq!(missing, NOT_THERE);
+    assert_eq!(missing, MISSING_VERSIONS);
 }
 
-/// What Kafka says of the messages of a set, in the order of the capture.
-fn told(set: &str) -> Vec<Value> {
+/// Kafka's JSON for the messages of a set, in the order of the capture.
+fn kafka_json_lines(set: &str) -> Vec<Value> {
     let text = fs::read_to_string(file(set, "jsonl")).unwrap_or_else(|error| panic!("{set}: {error}"));
     text.lines()
         .map(|line| serde_json::from_str(line).expect("every line is JSON"))
@@ -116,56 +126,66 @@ fn file(set: &str, extension: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("captures/kafka/{set}.{extension}"))
 }
 
-/// Holds a message against what Kafka says of it.
-fn compare(told: &Value, said: &DissectedPdu) -> Result<(), String> {
-    let is_request = said.summary.direction == Direction::Request;
-    let (key, version) = said.summary.api.ok_or("it is not known what it is")?;
-    if (&told["apiKey"], &told["version"]) != (&key.into(), &version.into()) {
-        return Err(format!("it is shown as API {key} v{version}"));
+/// Compares a message with Kafka's JSON for it.
+fn compare(expected: &Value, dissected: &DissectedPdu) -> Result<(), String> {
+    let is_request = dissected.summary.direction == Direction::Request;
+    let (key, version) = dissected.summary.api.ok_or("the API is unknown")?;
+    if (&expected["apiKey"], &expected["version"]) != (&key.into(), &version.into()) {
+        return Err(format!("decoded as API {key} v{version}"));
     }
-    if told["direction"] != if is_request { "request" } else { "response" } {
-        return Err("it is shown in the other direction".to_owned());
+    let direction = if is_request { "request" } else { "response" };
+    if expected["direction"] != direction {
+        return Err(format!("decoded as a {direction}"));
     }
-    let odd = |event: &&TapeEvent| matches!(event, TapeEvent::Fault { fault, .. } if fault.expert_info().severity > Severity::Note);
-    if let Some(odd) = said.tape.faults().find(odd) {
-        return Err(format!("something is wrong with it: {odd:?}"));
+    let is_serious = |event: &&TapeEvent| match event {
+        TapeEvent::Fault { fault, .. } => fault.expert_info().severity > Severity::Note,
+        _ => false,
+    };
+    if let Some(fault) = dissected.tape.faults().find(is_serious) {
+        return Err(format!("unexpected fault: {fault:?}"));
     }
-    assert_eq!(tiling::assert_contiguous(said.tape.events()), said.captured.length);
-    kafka_json::compare(told, rows(&said.tape, &said.captured.bytes))
+    assert_eq!(
+        tiling::assert_contiguous(dissected.tape.events()),
+        dissected.captured.length
+    );
+    kafka_json::compare(expected, rows(&dissected.tape, &dissected.captured.bytes))
 }
 
 #[test]
-fn every_message_cut_or_changed_gives_a_sound_tape() {
+fn truncated_and_changed_messages_have_valid_tapes() {
     damage_all(|at| vec![MASKS[at % MASKS.len()]]);
 }
 
 #[test]
 #[ignore = "takes a minute in a debug build"]
-fn every_message_with_any_bit_changed_gives_a_sound_tape() {
+fn messages_with_any_bit_flipped_have_valid_tapes() {
     damage_all(|_| (0..8).map(|bit| 1 << bit).chain([0xff]).collect());
 }
 
-/// Damages all messages at every byte, which is cut off, and changed by each of the masks that its place gives.
+/// Truncates every message at every offset, and changes the byte there with each mask that `masks` returns for the
+/// offset.
 fn damage_all(masks: fn(usize) -> Vec<u8>) {
-    let scenario: Vec<&DissectedPdu> = SETS.iter().flat_map(|set| pdus_of(&file(set, "pcap"))).collect();
+    let pdus: Vec<&DissectedPdu> = SETS.iter().flat_map(|set| pdus_of(&file(set, "pcap"))).collect();
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let copies: usize = thread::scope(|scope| {
-        let share = |thread| scenario.iter().skip(thread).step_by(threads);
-        let start = |thread| scope.spawn(move || share(thread).map(|said| damage(said, masks)).sum::<usize>());
+        let share = |thread| pdus.iter().skip(thread).step_by(threads);
+        let start =
+            |thread| scope.spawn(move || share(thread).map(|dissected| damage(dissected, masks)).sum::<usize>());
         let workers: Vec<_> = (0..threads).map(start).collect();
         workers
             .into_iter()
-            .map(|worker| worker.join().expect("every tape is sound"))
+            .map(|worker| worker.join().expect("every tape should be valid"))
             .sum()
     });
     println!("{copies} copies");
 }
 
-/// Cuts and changes a message, as if only it and the header of its request had been captured; gives the number of copies.
-fn damage(said: &DissectedPdu, masks: fn(usize) -> Vec<u8>) -> usize {
-    let bytes = &said.captured.bytes;
-    let (key, version) = said.summary.api.expect("it is known what it is");
-    let flags = if said.summary.direction == Direction::Response {
+/// Dissects truncated and changed copies of a message, each with only the header of its request. Returns the number of
+/// copies.
+fn damage(dissected: &DissectedPdu, masks: fn(usize) -> Vec<u8>) -> usize {
+    let bytes = &dissected.captured.bytes;
+    let (key, version) = dissected.summary.api.expect("the API should be known");
+    let flags = if dissected.summary.direction == Direction::Response {
         pdu::RESPONSE
     } else {
         0
@@ -177,9 +197,9 @@ fn damage(said: &DissectedPdu, masks: fn(usize) -> Vec<u8>) -> usize {
         copies += 1;
     };
     for at in 0..bytes.len() {
-        let beginning = bytes.get(4..at).unwrap_or_default();
-        copy(flags, beginning);
-        copy(flags | pdu::TRUNCATED, beginning);
+        let truncated = bytes.get(4..at).unwrap_or_default();
+        copy(flags, truncated);
+        copy(flags | pdu::TRUNCATED, truncated);
         for mask in masks(at) {
             let mut changed = bytes.clone();
             changed[at] ^= mask;

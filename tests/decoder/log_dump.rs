@@ -17,7 +17,7 @@ use std::iter;
 use std::path::{Path, PathBuf};
 
 use kraft::internals::schema::messages::{FETCH_RESPONSE, FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST};
-use kraft::internals::schema::{MessageSpec, metadata_record};
+use kraft::internals::schema::metadata_record;
 use serde_json::Value;
 
 use crate::support::dissection::{DissectedPdu, pdus_of};
@@ -43,18 +43,24 @@ const DUMPS: [(&str, usize, usize); 15] = [
     ("upgrade-kafka-4.4", 13, 24),
 ];
 
-/// Codecs by their numbers, as dumps call them.
+/// The names of the codecs in dumps, indexed by codec id.
 const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
 
-/// What old clients sent and fetched is not what is stored.
+/// Whether the broker converted between the message format of the clients and that of the log.
 fn is_converted(name: &str) -> bool {
     name.contains("-0.")
 }
 
 #[test]
 fn all_dumps_are_compared() {
-    let folder = fs::read_dir(file("")).expect("captures");
-    let names = folder.map(|entry| entry.expect("a file").file_name().into_string().expect("a plain name"));
+    let folder = fs::read_dir(file("")).expect("the captures should exist");
+    let names = folder.map(|entry| {
+        entry
+            .expect("the folder should be readable")
+            .file_name()
+            .into_string()
+            .expect("names should be UTF-8")
+    });
     let dumps: BTreeSet<_> = names
         .filter_map(|name| Some(name.strip_suffix(".dump.txt")?.to_owned()))
         .collect();
@@ -62,27 +68,30 @@ fn all_dumps_are_compared() {
 }
 
 #[test]
-fn every_batch_of_a_dump_is_shown_as_kafka_tells_it() {
+fn every_batch_of_a_dump_is_decoded_as_kafka_prints_it() {
     for (name, batches, records) in DUMPS.iter().filter(|(name, ..)| !is_converted(name)) {
-        let told = dumped(name);
-        let shown = shown(name);
+        let expected = dumped(name);
+        let decoded = decoded_batches(name);
         let mut differences = Vec::new();
         let mut values = 0;
-        for batch in &told {
-            let same: Vec<&Shown> = shown
+        for batch in &expected {
+            let same: Vec<&DecodedBatch> = decoded
                 .iter()
-                .filter(|shown| shown.crc() == batch.fields["crc"])
+                .filter(|decoded| decoded.crc() == batch.fields["crc"])
                 .collect();
-            if !same.iter().any(|shown| shown.is_of_log) {
+            if !same.iter().any(|decoded| decoded.is_fetched) {
                 differences.push(format!("not fetched: {batch:?}"));
             }
-            for shown in same {
-                let compared = batch.pairs(shown);
+            for decoded in same {
+                let compared = batch.pairs(decoded);
                 values += compared.len();
-                differences.extend(wrong(compared, batch));
+                differences.extend(describe_differences(compared, batch));
             }
         }
-        let compared = (told.len(), told.iter().map(|batch| batch.records.len()).sum::<usize>());
+        let compared = (
+            expected.len(),
+            expected.iter().map(|batch| batch.records.len()).sum::<usize>(),
+        );
         println!("{name}: {compared:?} batches and records, {values} values");
         assert!(
             differences.is_empty(),
@@ -90,12 +99,12 @@ fn every_batch_of_a_dump_is_shown_as_kafka_tells_it() {
             differences.len(),
             differences.join("\n")
         );
-        let unknown = shown
-            .iter()
-            .filter(|shown| shown.is_of_log && !told.iter().any(|told| told.fields["crc"] == shown.crc()));
+        let unknown = decoded.iter().filter(|decoded| {
+            decoded.is_fetched && !expected.iter().any(|expected| expected.fields["crc"] == decoded.crc())
+        });
         assert!(
             name.starts_with("snapshot-") || unknown.count() == 0,
-            "{name}: more is shown than the log holds"
+            "{name}: decoded batches that are not in the dump"
         );
         assert_eq!(compared, (*batches, *records), "{name}");
     }
@@ -104,44 +113,49 @@ fn every_batch_of_a_dump_is_shown_as_kafka_tells_it() {
 #[test]
 fn every_record_of_a_dump_is_in_the_messages_that_old_clients_fetched() {
     for (name, batches, records) in DUMPS.iter().filter(|(name, ..)| is_converted(name)) {
-        let told = dumped(name);
-        let shown = messages(name);
-        let each = told
+        let expected = dumped(name);
+        let decoded = messages(name);
+        let each = expected
             .iter()
             .flat_map(|batch| batch.records.iter().map(|record| record.as_message(batch)));
-        let records_told: BTreeSet<Told> = each.collect();
-        let differences: Vec<_> = records_told.symmetric_difference(&shown).collect();
+        let expected_records: BTreeSet<LegacyMessage> = each.collect();
+        let differences: Vec<_> = expected_records.symmetric_difference(&decoded).collect();
         assert!(differences.is_empty(), "{name}: {differences:?}");
-        assert_eq!((told.len(), shown.len()), (*batches, *records), "{name}");
+        assert_eq!((expected.len(), decoded.len()), (*batches, *records), "{name}");
     }
 }
 
-/// What is told otherwise than it is shown.
-fn wrong(pairs: Vec<Pair>, batch: &Batch) -> Vec<String> {
-    let differ = pairs.into_iter().filter(|pair| pair.told != pair.shown);
-    differ
-        .map(|pair| {
-            let topic = &batch.topic;
-            let offset = &batch.fields["baseOffset"];
-            format!(
-                "{topic}, batch at {offset}: {} is told as {} and shown as {}",
-                pair.what, pair.told, pair.shown
-            )
-        })
-        .collect()
+/// Describes the values of a batch that differ between the dump and the decoder.
+fn describe_differences(pairs: Vec<ValuePair>, batch: &Batch) -> Vec<String> {
+    let topic = &batch.topic;
+    let offset = &batch.fields["baseOffset"];
+    let mut differences = Vec::new();
+    for ValuePair {
+        name,
+        expected,
+        decoded,
+    } in pairs
+    {
+        if expected != decoded {
+            differences.push(format!(
+                "{topic}, batch at {offset}: {name} is {expected} in the dump, but decoded as {decoded}"
+            ));
+        }
+    }
+    differences
 }
 
 fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/ok").join(name)
 }
 
-// What Kafka says.
+// The dumps.
 
 /// A batch of a dump.
 #[derive(Debug)]
 struct Batch {
     topic: String,
-    /// What stands in its line, by name.
+    /// The fields in the line of the batch, by name.
     fields: BTreeMap<String, String>,
     records: Vec<Record>,
 }
@@ -153,17 +167,23 @@ struct Record {
     headers: Vec<String>,
     key: Option<String>,
     value: Option<String>,
-    /// What stands in a control record: what it is, and what it says.
-    control: Option<(String, String)>,
+    control: Option<ControlRecord>,
+}
+
+/// The content of a control record in a dump.
+#[derive(Debug)]
+struct ControlRecord {
+    label: String,
+    content: String,
 }
 
 /// The batches of a dump, in order.
 fn dumped(name: &str) -> Vec<Batch> {
     let text = fs::read(file(&format!("{name}.dump.txt"))).unwrap_or_else(|error| panic!("{name}: {error}"));
-    let text = String::from_utf8(text).expect("a dump is UTF-8");
+    let text = String::from_utf8(text).expect("a dump should be UTF-8");
     let mut items: Vec<String> = Vec::new();
     for line in text.trim_end_matches('\n').split('\n') {
-        let begins = [
+        let item_prefixes = [
             "| offset: ",
             "baseOffset: ",
             "Dumping ",
@@ -174,11 +194,13 @@ fn dumped(name: &str) -> Vec<Batch> {
         ];
         match items.last_mut() {
             // A value with a newline in it.
-            Some(last) if !begins.iter().any(|beginning| line.starts_with(beginning)) => last.extend(["\n", line]),
+            Some(last) if !item_prefixes.iter().any(|prefix| line.starts_with(prefix)) => last.extend(["\n", line]),
             _ => items.push(line.to_owned()),
         }
     }
-    let (mut batches, mut topic): (Vec<Batch>, _) = (Vec::new(), String::new());
+
+    let mut batches: Vec<Batch> = Vec::new();
+    let mut topic = String::new();
     for item in items {
         if let Some(path) = item.strip_prefix("Dumping ") {
             topic = topic_of(path);
@@ -189,11 +211,8 @@ fn dumped(name: &str) -> Vec<Batch> {
                 records: Vec::new(),
             });
         } else if let Some(record) = item.strip_prefix("| ") {
-            batches
-                .last_mut()
-                .expect("a record is of a batch")
-                .records
-                .push(Record::of_line(record));
+            let batch = batches.last_mut().expect("a record should follow a batch");
+            batch.records.push(Record::parse(record));
         }
     }
     batches
@@ -201,15 +220,14 @@ fn dumped(name: &str) -> Vec<Batch> {
 
 /// The topic of a log, by its path.
 fn topic_of(path: &str) -> String {
-    let folder = path.rsplit('/').nth(1).expect("a log is in a folder");
-    folder
+    let folder = path.rsplit('/').nth(1).expect("a log should be in a folder");
+    let (topic, _partition) = folder
         .rsplit_once('-')
-        .expect("a folder has topic and partition")
-        .0
-        .to_owned()
+        .expect("the folder should be named topic-partition");
+    topic.to_owned()
 }
 
-/// `name: value name: value ...`
+/// Parses `name: value name: value ...`.
 fn fields(line: &str) -> BTreeMap<String, String> {
     let words: Vec<&str> = line.split(' ').collect();
     words
@@ -219,9 +237,11 @@ fn fields(line: &str) -> BTreeMap<String, String> {
 }
 
 impl Record {
-    fn of_line(line: &str) -> Record {
-        let (before, after) = line.split_once(" headerKeys: [").expect("headers are told");
-        let (headers, said) = after.split_once(']').expect("headers end");
+    fn parse(line: &str) -> Record {
+        let (before, after) = line
+            .split_once(" headerKeys: [")
+            .expect("a record should list its header keys");
+        let (headers, rest) = after.split_once(']').expect("the header keys should end");
         let headers = headers
             .split(',')
             .filter(|key| !key.is_empty())
@@ -234,46 +254,54 @@ impl Record {
             value: None,
             control: None,
         };
-        if record.of("keySize") == "4" && !said.starts_with(" key: ") {
-            let (what, says) = said
+        if record.field("keySize") == "4" && !rest.starts_with(" key: ") {
+            let (label, content) = rest
                 .trim_start()
                 .split_once(' ')
-                .expect("a control record says something");
-            record.control = Some((what.trim_end_matches(':').to_owned(), says.to_owned()));
+                .expect("a control record should have content");
+            record.control = Some(ControlRecord {
+                label: label.trim_end_matches(':').to_owned(),
+                content: content.to_owned(),
+            });
             return record;
         }
-        let (key, value) = match said.split_once(" payload: ") {
+        let (key, value) = match rest.split_once(" payload: ") {
             Some((key, value)) => (key, Some(value.to_owned())),
-            None => (said, None),
+            None => (rest, None),
         };
         record.key = key.strip_prefix(" key: ").map(str::to_owned);
         record.value = value;
         record
     }
 
-    fn of(&self, name: &str) -> &String {
+    fn field(&self, name: &str) -> &String {
         &self.fields[name]
     }
 
-    /// What remains of it where it is a message of magic 0 or 1.
-    fn as_message(&self, batch: &Batch) -> Told {
-        let codec = &batch.fields["compresscodec"];
-        let where_and_when = [&batch.topic, codec, self.of("offset"), self.of("CreateTime")].map(String::clone);
-        (where_and_when, self.key.clone(), self.value.clone())
+    /// The parts of the record that remain after conversion to magic 0 or 1.
+    fn as_message(&self, batch: &Batch) -> LegacyMessage {
+        LegacyMessage {
+            topic: batch.topic.clone(),
+            codec: batch.fields["compresscodec"].clone(),
+            offset: self.field("offset").clone(),
+            timestamp: self.field("CreateTime").clone(),
+            key: self.key.clone(),
+            value: self.value.clone(),
+        }
     }
 }
 
-// What is shown.
+// The decoded messages.
 
-/// A batch as it is shown.
-struct Shown {
-    /// Whether it was fetched: it has the offsets of the log.
-    is_of_log: bool,
+/// A batch as the decoder shows it.
+struct DecodedBatch {
+    /// Whether the batch was fetched, and thus has the offsets of the log.
+    is_fetched: bool,
     header: Part,
     records: Vec<Part>,
 }
 
-/// The rows of a batch or of a record, by their names in it.
+/// The rows of a batch or record, with paths relative to it.
 #[derive(Default)]
 struct Part(Vec<Row>);
 
@@ -285,32 +313,26 @@ impl Part {
     fn int(&self, name: &str) -> i64 {
         match self.row(name).map(|row| &row.value) {
             Some(RowValue::Int(value)) => *value,
-            other => panic!("{name} is no number: {other:?}"),
+            other => panic!("{name} is not a number: {other:?}"),
         }
     }
 
     fn flag(&self, name: &str) -> bool {
-        matches!(
-            self.row(name),
-            Some(Row {
-                value: RowValue::Bool(1),
-                ..
-            })
-        )
+        self.row(name).is_some_and(|row| row.value == RowValue::Bool(1))
     }
 
-    /// What a dump makes of a key or a value.
+    /// A key or value as a dump prints it.
     fn text(&self, name: &str) -> Option<String> {
         match self.row(name).map(|row| &row.value) {
             Some(RowValue::Bytes(bytes)) => Some(String::from_utf8_lossy(bytes).into_owned()),
             Some(RowValue::Null) => None,
-            other => panic!("{name} is no text: {other:?}"),
+            other => panic!("{name} is neither bytes nor null: {other:?}"),
         }
     }
 
-    /// Bytes of a key or a value, as a dump has them.
+    /// The size of a key or value as a dump prints it: -1 for null.
     fn size(&self, name: &str) -> i64 {
-        match self.row(name).expect("it is shown") {
+        match self.row(name).expect("the field should be decoded") {
             Row {
                 value: RowValue::Null, ..
             } => -1,
@@ -318,7 +340,7 @@ impl Part {
         }
     }
 
-    /// What stands in something, by the names there.
+    /// The rows whose path starts with `name`, with that prefix removed.
     fn inside(&self, name: &str) -> Vec<Row> {
         let within = |row: &Row| {
             Some(Row {
@@ -330,59 +352,55 @@ impl Part {
     }
 }
 
-/// The messages of a capture that hold records, each with whether they are of a log.
+/// The messages of a capture that hold records, each with whether it is a Fetch or FetchSnapshot response.
 fn with_records(name: &str) -> Vec<(bool, &'static DissectedPdu)> {
-    let holds = |said: &'static DissectedPdu| {
-        let body = said.summary.body?.id;
-        let is = |message: &MessageSpec| message.id == body;
-        let is_of_log = is(&FETCH_RESPONSE) || is(&FETCH_SNAPSHOT_RESPONSE);
-        (is_of_log || is(&PRODUCE_REQUEST)).then_some((is_of_log, said))
-    };
-    pdus_of(&file(&format!("{name}.pcap")))
-        .iter()
-        .filter_map(holds)
-        .collect()
+    let mut messages = Vec::new();
+    for pdu in pdus_of(&file(&format!("{name}.pcap"))) {
+        let Some(body) = pdu.summary.body else { continue };
+        let is_fetched = body.id == FETCH_RESPONSE.id || body.id == FETCH_SNAPSHOT_RESPONSE.id;
+        if is_fetched || body.id == PRODUCE_REQUEST.id {
+            messages.push((is_fetched, pdu));
+        }
+    }
+    messages
 }
 
-/// All batches of a capture that are whole.
-fn shown(name: &str) -> Vec<Shown> {
-    let mut shown = Vec::new();
-    for (is_of_log, said) in with_records(name) {
-        let rows = rows(&said.tape, &said.captured.bytes);
-        for (at, batch) in rows
-            .iter()
-            .enumerate()
-            .filter(|(_, row)| row.path.ends_with(".RecordBatch"))
-        {
-            let of_batch = format!("{}.", batch.path);
-            let Part(inside) = within(&of_batch, &rows[at + 1..]);
-            let (header, records) = inside.split_at(
-                inside
-                    .iter()
-                    .position(|row| row.path == "Records")
-                    .map_or(inside.len(), |at| at + 1),
-            );
-            let each = records.chunk_by(|one, next| element(&one.path) == element(&next.path));
-            let records = each
+/// All complete batches of a capture.
+fn decoded_batches(name: &str) -> Vec<DecodedBatch> {
+    let mut batches = Vec::new();
+    for (is_fetched, pdu) in with_records(name) {
+        let rows = rows(&pdu.tape, &pdu.captured.bytes);
+        for (at, row) in rows.iter().enumerate() {
+            if !row.path.ends_with(".RecordBatch") {
+                continue;
+            }
+            let Part(batch_rows) = within(&format!("{}.", row.path), &rows[at + 1..]);
+            let header_len = match batch_rows.iter().position(|row| row.path == "Records") {
+                Some(records_at) => records_at + 1,
+                None => batch_rows.len(),
+            };
+            let (header, record_rows) = batch_rows.split_at(header_len);
+            let records = record_rows
+                .chunk_by(|one, next| element(&one.path) == element(&next.path))
                 .map(|rows| Part(rows.iter().map(within_element).collect()))
                 .collect();
-            shown.push(Shown {
-                is_of_log,
+            batches.push(DecodedBatch {
+                is_fetched,
                 header: Part(header.to_vec()),
                 records,
             });
         }
     }
-    shown.retain(|shown| is_right(&shown.header));
-    shown
+    batches.retain(|batch| has_valid_crc(&batch.header));
+    batches
 }
 
-/// Whether a batch or a message is whole, and has the right checksum.
-fn is_right(part: &Part) -> bool {
+/// Whether a batch or message is complete and has the correct checksum.
+fn has_valid_crc(part: &Part) -> bool {
     part.row("CrcStatus").is_some_and(|row| row.value == RowValue::Int(1))
 }
 
-/// `Records[3]` of `Records[3].Key`.
+/// Extracts `Records[3]` from `Records[3].Key`.
 fn element(path: &str) -> &str {
     path.split_once('.').map_or(path, |(element, _)| element)
 }
@@ -394,53 +412,66 @@ fn within_element(row: &Row) -> Row {
     }
 }
 
-/// What a message of magic 0 or 1 says: topic, codec, offset and time; key and value.
-type Told = ([String; 4], Option<String>, Option<String>);
+/// A message of magic 0 or 1, with its values as a dump prints them.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct LegacyMessage {
+    topic: String,
+    codec: String,
+    offset: String,
+    timestamp: String,
+    key: Option<String>,
+    value: Option<String>,
+}
 
 /// All messages that were fetched, with the offsets of the log.
-fn messages(name: &str) -> BTreeSet<Told> {
-    let mut all = BTreeSet::new();
-    for (_, said) in with_records(name).into_iter().filter(|(is_of_log, _)| *is_of_log) {
-        let rows = rows(&said.tape, &said.captured.bytes);
-        let of_topic = |row: &&Row| row.path.ends_with(".Topic") && matches!(row.value, RowValue::Text(_));
+fn messages(name: &str) -> BTreeSet<LegacyMessage> {
+    let mut messages = BTreeSet::new();
+    for (_, pdu) in with_records(name).into_iter().filter(|(is_fetched, _)| *is_fetched) {
+        let rows = rows(&pdu.tape, &pdu.captured.bytes);
+        let is_topic_name = |row: &&Row| row.path.ends_with(".Topic") && matches!(row.value, RowValue::Text(_));
         for (at, set) in rows.iter().enumerate().filter(|(_, row)| is_outer(row)) {
-            let of_set = format!("{}.", set.path);
-            let part = within(&of_set, &rows[at + 1..]);
-            let topic = rows[..at].iter().rfind(of_topic).map(|row| row.value.clone());
+            let prefix = format!("{}.", set.path);
+            let part = within(&prefix, &rows[at + 1..]);
+            let topic = rows[..at].iter().rfind(is_topic_name).map(|row| row.value.clone());
             let Some(RowValue::Text(topic)) = topic else {
                 panic!("{name}: records without a topic")
             };
-            // The last one may be cut. A broker that converts ends with one that says nothing and is longer than what is left
-            // (`LazyDownConversionRecordsSend`).
-            if !is_right(&part) {
+            // The last message may be truncated. A broker that converts messages ends with an empty one that is longer
+            // than the remaining bytes (`LazyDownConversionRecordsSend`).
+            if !has_valid_crc(&part) {
                 continue;
             }
-            all.extend(told_by(&String::from_utf8(topic).expect("a topic is text"), &part));
+            messages.extend(legacy_messages_in(
+                &String::from_utf8(topic).expect("a topic name should be UTF-8"),
+                &part,
+            ));
         }
     }
-    all
+    messages
 }
 
-/// The rows that come next and stand in something, by their names there.
-fn within(path: &str, next: &[Row]) -> Part {
-    Part(
-        next.iter()
-            .map_while(|row| {
-                Some(Row {
-                    path: row.path.strip_prefix(path)?.to_owned(),
-                    ..row.clone()
-                })
-            })
-            .collect(),
-    )
+/// The leading rows of `rows` whose path starts with `prefix`, with that prefix removed.
+fn within(prefix: &str, rows: &[Row]) -> Part {
+    let mut nested = Vec::new();
+    for row in rows {
+        let Some(path) = row.path.strip_prefix(prefix) else {
+            break;
+        };
+        nested.push(Row {
+            path: path.to_owned(),
+            ..row.clone()
+        });
+    }
+    Part(nested)
 }
 
 fn is_outer(row: &Row) -> bool {
     row.path.ends_with(".RecordSet") && row.path.matches("RecordSet").count() == 1
 }
 
-/// What a message says, or those that it holds. Of magic 1 these have relative offsets, and it has that of the last one.
-fn told_by(topic: &str, set: &Part) -> Vec<Told> {
+/// The messages in a compressed wrapper, or else the message itself. With magic 1, the inner messages have relative
+/// offsets, and the wrapper has the offset of the last one.
+fn legacy_messages_in(topic: &str, set: &Part) -> Vec<LegacyMessage> {
     let inside: Vec<Part> = (0..set.0.len())
         .filter(|at| set.0[*at].path == "Value.RecordSet")
         .map(|at| within("Value.RecordSet.", &set.0[at + 1..]))
@@ -457,55 +488,65 @@ fn told_by(topic: &str, set: &Part) -> Vec<Told> {
     } else {
         &inside
     };
-    let told = messages.iter().map(|message| {
-        // Magic 0 has no time.
-        let time = message.row("Timestamp").map_or(-1, |_| message.int("Timestamp"));
-        let offset = base + message.int("Offset");
-        let where_and_when = [topic.to_owned(), codec.clone(), offset.to_string(), time.to_string()];
-        (where_and_when, message.text("Key"), message.text("Value"))
-    });
-    told.collect()
+    let mut legacy_messages = Vec::new();
+    for message in messages {
+        // Magic 0 has no timestamp.
+        let timestamp = if message.row("Timestamp").is_some() {
+            message.int("Timestamp")
+        } else {
+            -1
+        };
+        legacy_messages.push(LegacyMessage {
+            topic: topic.to_owned(),
+            codec: codec.clone(),
+            offset: (base + message.int("Offset")).to_string(),
+            timestamp: timestamp.to_string(),
+            key: message.text("Key"),
+            value: message.text("Value"),
+        });
+    }
+    legacy_messages
 }
 
-// Both.
+// The comparison.
 
-/// A value as the dump tells it, and as it is shown.
-struct Pair {
-    what: String,
-    told: String,
-    shown: String,
+/// A value in the dump, and the corresponding decoded value.
+struct ValuePair {
+    name: String,
+    expected: String,
+    decoded: String,
 }
 
-fn pair(what: &str, told: impl Display, shown: impl Display) -> Pair {
-    Pair {
-        what: what.to_owned(),
-        told: told.to_string(),
-        shown: shown.to_string(),
+fn pair(name: &str, expected: impl Display, decoded: impl Display) -> ValuePair {
+    ValuePair {
+        name: name.to_owned(),
+        expected: expected.to_string(),
+        decoded: decoded.to_string(),
     }
 }
 
-/// What follows from the first sequence number of a batch.
+/// The sequence number at `delta` from the first one of a batch; -1 if the batch has none.
 fn sequence(first: i64, delta: i64) -> i64 {
     if first < 0 { -1 } else { first + delta }
 }
 
-impl Shown {
+impl DecodedBatch {
     fn crc(&self) -> String {
         self.header.int("Crc").to_string()
     }
 }
 
 impl Batch {
-    /// All that is told of a batch and of its records, beside what is shown.
-    fn pairs(&self, shown: &Shown) -> Vec<Pair> {
-        let header = &shown.header;
+    /// Pairs all values of the batch and its records with the decoded ones.
+    fn pairs(&self, decoded: &DecodedBatch) -> Vec<ValuePair> {
+        let header = &decoded.header;
         let time = ["CreateTime", "LogAppendTime"][header.int("TimestampType") as usize];
         let first = header.int("BaseSequence");
         let Some(RowValue::Array(count)) = header.row("Records").map(|row| row.value.clone()) else {
             panic!("no records")
         };
         let last = self.number("baseOffset") + header.int("LastOffsetDelta");
-        let mut pairs: Vec<Pair> = [
+        let mut pairs: Vec<ValuePair> = [
             ("lastOffset", last.to_string()),
             ("count", count.to_string()),
             ("baseSequence", first.to_string()),
@@ -521,19 +562,19 @@ impl Batch {
             ("size", (header.int("BatchLength") + 12).to_string()),
             ("magic", header.int("Magic").to_string()),
             ("compresscodec", CODECS[header.int("Compression") as usize].to_owned()),
-            ("crc", shown.crc()),
-            ("isvalid", is_right(header).to_string()),
+            ("crc", decoded.crc()),
+            ("isvalid", has_valid_crc(header).to_string()),
         ]
-        .map(|(what, shown)| pair(what, &self.fields[what], shown))
+        .map(|(name, decoded)| pair(name, &self.fields[name], decoded))
         .into();
         pairs.push(pair(
-            "a horizon",
+            "has a delete horizon",
             self.fields["deleteHorizonMs"] != "OptionalLong.empty",
             header.flag("HasDeleteHorizon"),
         ));
-        pairs.push(pair("records", self.records.len(), shown.records.len()));
-        // A producer knows neither where in the log a batch will stand nor which leader takes it.
-        let base = if shown.is_of_log {
+        pairs.push(pair("records", self.records.len(), decoded.records.len()));
+        // A producer knows neither the base offset of a batch nor the epoch of the leader that will append it.
+        let base = if decoded.is_fetched {
             pairs.push(pair("baseOffset", &self.fields["baseOffset"], header.int("BaseOffset")));
             pairs.push(pair(
                 "epoch",
@@ -544,85 +585,98 @@ impl Batch {
         } else {
             self.number("baseOffset") - header.int("BaseOffset")
         };
-        for (told, record) in iter::zip(&self.records, &shown.records) {
-            told.pairs(record, time, (first, base), &mut pairs);
+        for (expected, record) in iter::zip(&self.records, &decoded.records) {
+            expected.pairs(record, time, first, base, &mut pairs);
         }
         pairs
     }
 
     fn number(&self, name: &str) -> i64 {
-        self.fields[name].parse().expect("a number")
+        self.fields[name].parse().expect("the field should be a number")
     }
 }
 
 impl Record {
-    fn pairs(&self, shown: &Part, time: &str, (first, base): (i64, i64), pairs: &mut Vec<Pair>) {
+    /// Adds the pairs of this record. `time` is the name of the timestamp in the dump, and `base` is added to the decoded offset.
+    fn pairs(&self, decoded: &Part, time: &str, base_sequence: i64, base: i64, pairs: &mut Vec<ValuePair>) {
         let of_record = [
-            ("offset", base + shown.int("Offset")),
-            (time, shown.int("Timestamp")),
-            ("keySize", shown.size("Key")),
-            ("valueSize", shown.size("Value")),
-            ("sequence", sequence(first, shown.int("OffsetDelta"))),
+            ("offset", base + decoded.int("Offset")),
+            (time, decoded.int("Timestamp")),
+            ("keySize", decoded.size("Key")),
+            ("valueSize", decoded.size("Value")),
+            ("sequence", sequence(base_sequence, decoded.int("OffsetDelta"))),
         ];
-        pairs.extend(of_record.map(|(what, shown)| pair(what, self.of(what), shown)));
+        pairs.extend(of_record.map(|(name, decoded)| pair(name, self.field(name), decoded)));
         let is_key = |row: &&Row| row.path.starts_with("Headers[") && row.path.ends_with("].Key");
-        let keys: Vec<String> = shown.0.iter().filter(is_key).map(|row| text(&row.value)).collect();
+        let keys: Vec<String> = decoded.0.iter().filter(is_key).map(|row| text(&row.value)).collect();
         pairs.push(pair("headerKeys", self.headers.join(","), keys.join(",")));
-        if let Some((what, says)) = &self.control {
-            return pairs.extend(control(what, says, shown));
+        if let Some(ControlRecord { label, content }) = &self.control {
+            pairs.extend(control(label, content, decoded));
+            return;
         }
         pairs.push(pair(
             "key",
             format!("{:?}", self.key),
-            format!("{:?}", shown.text("Key")),
+            format!("{:?}", decoded.text("Key")),
         ));
-        match shown.row("Value.MetadataRecord") {
-            Some(_) => pairs.extend(metadata(self.value.as_ref().expect("a record of the log"), shown)),
+        match decoded.row("Value.MetadataRecord") {
+            Some(_) => pairs.extend(metadata(
+                self.value.as_ref().expect("a metadata record should have a value"),
+                decoded,
+            )),
             None => pairs.push(pair(
                 "payload",
                 format!("{:?}", self.value),
-                format!("{:?}", shown.text("Value")),
+                format!("{:?}", decoded.text("Value")),
             )),
         }
     }
 }
 
-fn text(is: &RowValue) -> String {
-    match is {
+fn text(value: &RowValue) -> String {
+    match value {
         RowValue::Text(bytes) => String::from_utf8_lossy(bytes).into_owned(),
-        other => panic!("{other:?} is no text"),
+        other => panic!("{other:?} is not a string"),
     }
 }
 
-/// A record of the metadata log.
-fn metadata(told: &str, shown: &Part) -> Vec<Pair> {
-    let told: Value = serde_json::from_str(told).expect("a record is told in JSON");
-    let kind = shown.int("Value.MetadataRecord.Type");
-    let name = metadata_record(kind as i16).expect("a known record").name();
+/// The pairs of a metadata record.
+fn metadata(expected: &str, decoded: &Part) -> Vec<ValuePair> {
+    let expected: Value = serde_json::from_str(expected).expect("the payload should be JSON");
+    let kind = decoded.int("Value.MetadataRecord.Type");
+    let name = metadata_record(kind as i16)
+        .expect("the record type should be known")
+        .name();
     vec![
-        pair("type", told["type"].as_str().expect("a type"), in_capitals(name)),
-        pair("version", &told["version"], shown.int("Value.MetadataRecord.Version")),
-        fields_of(&told["data"], shown.inside("Value.MetadataRecord..")),
+        pair(
+            "type",
+            expected["type"].as_str().expect("a record should have a type"),
+            upper_snake_case(name),
+        ),
+        pair(
+            "version",
+            &expected["version"],
+            decoded.int("Value.MetadataRecord.Version"),
+        ),
+        fields_of(&expected["data"], decoded.inside("Value.MetadataRecord..")),
     ]
 }
 
-/// `FEATURE_LEVEL_RECORD` of `FeatureLevelRecord`.
-fn in_capitals(name: &str) -> String {
-    let parts = name.split_inclusive(|_: char| true).enumerate();
-    parts
-        .map(|(at, c)| {
-            if at > 0 && c.to_lowercase() != c {
-                format!("_{c}")
-            } else {
-                c.to_uppercase()
-            }
-        })
-        .collect()
+/// Converts `FeatureLevelRecord` to `FEATURE_LEVEL_RECORD`.
+fn upper_snake_case(name: &str) -> String {
+    let mut converted = String::new();
+    for (at, character) in name.char_indices() {
+        if at > 0 && character.is_ascii_uppercase() {
+            converted.push('_');
+        }
+        converted.push(character.to_ascii_uppercase());
+    }
+    converted
 }
 
-/// A control record: in its key is what it is.
-fn control(what: &str, says: &str, shown: &Part) -> Vec<Pair> {
-    let kind = shown.int("Key.ControlRecord.Type");
+/// The pairs of a control record, whose type is in its key.
+fn control(label: &str, content: &str, decoded: &Part) -> Vec<ValuePair> {
+    let kind = decoded.int("Key.ControlRecord.Type");
     let name = [
         "ABORT",
         "COMMIT",
@@ -632,30 +686,32 @@ fn control(what: &str, says: &str, shown: &Part) -> Vec<Pair> {
         "KRaftVersion",
         "KRaftVoters",
     ][kind as usize];
-    match what {
+    match label {
         "endTxnMarker" => {
-            let marker = format!("{name} coordinatorEpoch: {}", shown.int("Value..CoordinatorEpoch"));
-            vec![pair(what, says, marker)]
+            let marker = format!("{name} coordinatorEpoch: {}", decoded.int("Value..CoordinatorEpoch"));
+            vec![pair(label, content, marker)]
         }
-        "controlType" => vec![pair(what, says, format!("{name}({kind})"))],
+        "controlType" => vec![pair(label, content, format!("{name}({kind})"))],
         _ => {
-            let told = serde_json::from_str(says).expect("a control record is told in JSON");
-            let told_name = if what == "LeaderChange" { "LEADER_CHANGE" } else { what };
+            let expected = serde_json::from_str(content).expect("the control record should be JSON");
+            let expected_name = if label == "LeaderChange" {
+                "LEADER_CHANGE"
+            } else {
+                label
+            };
             vec![
-                pair("controlType", told_name, name),
-                fields_of(&told, shown.inside("Value..")),
+                pair("controlType", expected_name, name),
+                fields_of(&expected, decoded.inside("Value..")),
             ]
         }
     }
 }
 
-/// All fields of a record, held against the JSON of it.
-fn fields_of(told: &Value, shown: Vec<Row>) -> Pair {
-    pair(
-        "fields",
-        told,
-        kafka_json::compare_fields(told, shown)
-            .err()
-            .unwrap_or_else(|| told.to_string()),
-    )
+/// Compares all fields of a record with its JSON. The decoded side of the pair is the first difference, if there is
+/// one.
+fn fields_of(expected: &Value, decoded: Vec<Row>) -> ValuePair {
+    match kafka_json::compare_fields(expected, decoded) {
+        Ok(()) => pair("fields", expected, expected),
+        Err(difference) => pair("fields", expected, difference),
+    }
 }

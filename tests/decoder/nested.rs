@@ -26,13 +26,13 @@ use crate::support::standalone::pdu;
 const ENVELOPE: i16 = 58;
 const CREATE_TOPICS: i16 = 19;
 
-struct Talk {
+struct TestConnection {
     analysis: Analysis,
     connection: ConnectionId,
     frame: u32,
 }
 
-/// What was made of a PDU: its rows by path, its Info line, its dump.
+/// The result of dissecting a PDU: its rows by path, its Info column and its tree as text.
 struct Dissected {
     rows: Vec<(String, RowValue)>,
     info: String,
@@ -41,32 +41,35 @@ struct Dissected {
 
 impl Dissected {
     fn find(&self, path: &str) -> Option<&RowValue> {
-        self.rows.iter().find(|(of, _)| of.ends_with(path)).map(|(_, is)| is)
+        self.rows
+            .iter()
+            .find(|(row_path, _)| row_path.ends_with(path))
+            .map(|(_, value)| value)
     }
 }
 
-impl Talk {
-    fn new() -> Talk {
+impl TestConnection {
+    fn new() -> TestConnection {
         let mut analysis = Analysis::new();
-        Talk {
+        TestConnection {
             connection: analysis.state.add_connection(None),
             analysis,
             frame: 0,
         }
     }
 
-    fn say(&mut self, sender: Side, captured: &[u8]) -> Dissected {
+    fn dissect(&mut self, sender: Side, captured: &[u8]) -> Dissected {
         self.frame += 1;
         let pdu = pdu(captured, self.connection, sender, self.frame);
         let mut tape = Tape::new();
         let first: Summary = self.analysis.dissect(&pdu, Pass::First, &mut tape);
         let mut info = String::new();
         let mut dump = String::new();
-        // A later look says the same.
-        let again = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
-        assert_eq!(again.inner, first.inner);
-        again.write_info(captured, &tape, &mut info);
-        dump::tree(&pdu, &tape, &again, &mut dump);
+        // The second pass must agree with the first.
+        let second = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
+        assert_eq!(second.inner, first.inner);
+        second.write_info(captured, &tape, &mut info);
+        dump::tree(&pdu, &tape, &second, &mut dump);
         let rows = rows(&tape, captured)
             .into_iter()
             .map(|row| (row.path, row.value))
@@ -79,7 +82,7 @@ pub fn encoded(message: &impl Encodable, version: i16) -> BytesMut {
     let mut out = BytesMut::new();
     message
         .encode(&mut out, version)
-        .expect("kafka-protocol encodes what it knows");
+        .expect("kafka-protocol should support this version");
     out
 }
 
@@ -96,7 +99,7 @@ fn header(key: i16, version: i16, correlation_id: i32) -> RequestHeader {
         .with_client_id(Some("admin".into()))
 }
 
-/// Type, name and whether a delegation token authenticated it, behind the version (Kafka's `DefaultPrincipalData`).
+/// Encodes Kafka's `DefaultPrincipalData`: the version, the type, the name, and whether a delegation token was used.
 pub fn principal(name: &str) -> Bytes {
     let mut out = BytesMut::new();
     out.put_i16(0);
@@ -125,24 +128,31 @@ pub fn create_topics() -> Vec<u8> {
 
 #[test]
 fn an_envelope_shows_the_request_and_the_response_inside_it() {
-    let mut scenario = Talk::new();
-    let asked = scenario.say(Side::A, &envelope(create_topics(), principal("alice")));
-    assert_eq!(asked.find("RequestHeader.CorrelationId"), Some(&RowValue::Int(5)));
+    let mut connection = TestConnection::new();
+    let dissected_request = connection.dissect(Side::A, &envelope(create_topics(), principal("alice")));
     assert_eq!(
-        asked.find("Topics[0].Name"),
+        dissected_request.find("RequestHeader.CorrelationId"),
+        Some(&RowValue::Int(5))
+    );
+    assert_eq!(
+        dissected_request.find("Topics[0].Name"),
         Some(&RowValue::Text(b"orders".to_vec())),
         "{}",
-        asked.dump
+        dissected_request.dump
     );
     assert!(
-        asked
+        dissected_request
             .rows
             .iter()
-            .any(|(_, is)| *is == RowValue::Text(b"alice".to_vec())),
+            .any(|(_, value)| *value == RowValue::Text(b"alice".to_vec())),
         "{}",
-        asked.dump
+        dissected_request.dump
     );
-    assert!(asked.info.contains(": CreateTopics v7 Request"), "{}", asked.info);
+    assert!(
+        dissected_request.info.contains(": CreateTopics v7 Request"),
+        "{}",
+        dissected_request.info
+    );
     let created = CreateTopicsResponse::default().with_throttle_time_ms(7);
     let inner = [
         encoded(&ResponseHeader::default().with_correlation_id(9), 1),
@@ -150,21 +160,21 @@ fn an_envelope_shows_the_request_and_the_response_inside_it() {
     ]
     .concat();
     let response = EnvelopeResponse::default().with_response_data(Some(inner.into()));
-    let answer = sized(&[
+    let response_bytes = sized(&[
         &encoded(&ResponseHeader::default().with_correlation_id(5), 1),
         &encoded(&response, 0),
     ]);
-    let answered = scenario.say(Side::B, &answer);
+    let dissected_response = connection.dissect(Side::B, &response_bytes);
     assert_eq!(
-        answered.find("ThrottleTimeMs"),
+        dissected_response.find("ThrottleTimeMs"),
         Some(&RowValue::Int(7)),
         "{}",
-        answered.dump
+        dissected_response.dump
     );
     assert!(
-        answered.info.contains(": CreateTopics v7 Response"),
+        dissected_response.info.contains(": CreateTopics v7 Response"),
         "{}",
-        answered.info
+        dissected_response.info
     );
 }
 
@@ -178,12 +188,17 @@ fn nested_messages_with_left_over_bytes_are_not_decoded() {
         vec![],
     ];
     for data in damaged {
-        let said = Talk::new().say(
+        let dissected = TestConnection::new().dissect(
             Side::A,
             &envelope(data.clone(), Bytes::from_static(&[0, 9, 1, 1, 0, 0])),
         );
-        assert_eq!(said.find("RequestData"), Some(&RowValue::Bytes(data)), "{}", said.dump);
-        assert!(said.find("Name").is_none());
+        assert_eq!(
+            dissected.find("RequestData"),
+            Some(&RowValue::Bytes(data)),
+            "{}",
+            dissected.dump
+        );
+        assert!(dissected.find("Name").is_none());
     }
 }
 
@@ -193,8 +208,8 @@ fn nested_envelopes_are_limited() {
     for _ in 0..2000 {
         data = envelope(data, principal("a")).split_off(4);
     }
-    let said = Talk::new().say(Side::A, &envelope(data, principal("a")));
-    assert!(said.info.ends_with(": Envelope v0 Request"), "{}", said.info);
+    let dissected = TestConnection::new().dissect(Side::A, &envelope(data, principal("a")));
+    assert!(dissected.info.ends_with(": Envelope v0 Request"), "{}", dissected.info);
 }
 
 #[test]
@@ -207,13 +222,13 @@ fn secrets_in_damaged_envelopes_are_not_shown() {
     let request = AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion]);
     let whole = [encoded(&header(51, 0, 9), 2), encoded(&request, 0)].concat();
     for data in [whole.clone(), whole[..whole.len() - 2].to_vec()] {
-        let said = Talk::new().say(Side::A, &envelope(data, principal("alice")));
+        let dissected = TestConnection::new().dissect(Side::A, &envelope(data, principal("alice")));
         for secret in [&b"hunter2"[..], b"pepper"] {
             let hex = data_encoding::HEXLOWER.encode(secret);
             assert!(
-                !said.dump.contains(&hex) && !said.dump.contains(std::str::from_utf8(secret).expect("ASCII")),
+                !dissected.dump.contains(&hex) && !dissected.dump.contains(std::str::from_utf8(secret).expect("ASCII")),
                 "{}",
-                said.dump
+                dissected.dump
             );
         }
     }
@@ -225,18 +240,18 @@ fn consumer_subscriptions_are_decoded() {
     let mut metadata = BytesMut::new();
     metadata.put_i16(1);
     metadata.extend(encoded(&subscription, 1));
-    for (protocol_type, opened) in [("consumer", true), ("connect", false)] {
+    for (protocol_type, is_decoded) in [("consumer", true), ("connect", false)] {
         let protocol = JoinGroupRequestProtocol::default()
             .with_name("range".into())
             .with_metadata(metadata.clone().freeze());
         let request = JoinGroupRequest::default()
             .with_protocol_type(protocol_type.into())
             .with_protocols(vec![protocol]);
-        let said = Talk::new().say(
+        let dissected = TestConnection::new().dissect(
             Side::A,
             &sized(&[&encoded(&header(11, 5, 1), 1), &encoded(&request, 5)]),
         );
-        assert_eq!(names_orders(&said), opened, "{}", said.dump);
+        assert_eq!(mentions_orders(&dissected), is_decoded, "{}", dissected.dump);
     }
 }
 
@@ -246,15 +261,15 @@ fn assignments_are_decoded_in_versions_without_a_protocol_type() {
         .with_topic(StrBytes::from("orders").into())
         .with_partitions(vec![7]);
     let assignment = ConsumerProtocolAssignment::default().with_assigned_partitions(vec![orders]);
-    let of_consumer = [&[0, 0][..], &encoded(&assignment, 0)].concat();
+    let consumer_data = [&[0, 0][..], &encoded(&assignment, 0)].concat();
     // A version, no error, the leader, its URL, an offset, and no connectors.
-    let of_connect = b"\0\0\0\0\0\x06orders\0\x04http\0\0\0\0\0\0\0\x01\0\0\0\0".to_vec();
-    for (bytes, opened) in [(Bytes::from(of_consumer), true), (of_connect.into(), false)] {
+    let connect_data = b"\0\0\0\0\0\x06orders\0\x04http\0\0\0\0\0\0\0\x01\0\0\0\0".to_vec();
+    for (bytes, is_decoded) in [(Bytes::from(consumer_data), true), (connect_data.into(), false)] {
         let assignment = SyncGroupRequestAssignment::default().with_assignment(bytes.clone());
         let request = SyncGroupRequest::default().with_assignments(vec![assignment]);
         let response = SyncGroupResponse::default().with_assignment(bytes);
-        for said in exchange((14, 3), &request, &response) {
-            assert_eq!(names_orders(&said), opened, "{}", said.dump);
+        for dissected in exchange((14, 3), &request, &response) {
+            assert_eq!(mentions_orders(&dissected), is_decoded, "{}", dissected.dump);
         }
     }
 }
@@ -262,31 +277,35 @@ fn assignments_are_decoded_in_versions_without_a_protocol_type() {
 #[test]
 fn the_leader_gets_subscriptions_in_versions_without_a_protocol_type() {
     let subscription = ConsumerProtocolSubscription::default().with_topics(vec!["orders".into()]);
-    // The second one is what kafka-go writes.
-    for (declared, written, opened) in [(3, 3, true), (1, 0, true), (0, 1, false), (99, 0, false)] {
+    // The second case is what kafka-go writes.
+    for (declared, written, is_decoded) in [(3, 3, true), (1, 0, true), (0, 1, false), (99, 0, false)] {
         let metadata = [&[0, declared][..], &encoded(&subscription, written)].concat();
         let member = JoinGroupResponseMember::default().with_metadata(metadata.into());
         let response = JoinGroupResponse::default().with_members(vec![member]);
-        let [_, said] = exchange((11, 5), &JoinGroupRequest::default(), &response);
-        assert_eq!(names_orders(&said), opened, "{}", said.dump);
+        let [_, dissected] = exchange((11, 5), &JoinGroupRequest::default(), &response);
+        assert_eq!(mentions_orders(&dissected), is_decoded, "{}", dissected.dump);
     }
 }
 
 /// A request and its response, in a version that is not flexible.
 fn exchange((key, version): (i16, i16), request: &impl Encodable, response: &impl Encodable) -> [Dissected; 2] {
-    let mut scenario = Talk::new();
-    let answers = ResponseHeader::default().with_correlation_id(1);
+    let mut connection = TestConnection::new();
+    let response_header = ResponseHeader::default().with_correlation_id(1);
     [
-        scenario.say(
+        connection.dissect(
             Side::A,
             &sized(&[&encoded(&header(key, version, 1), 1), &encoded(request, version)]),
         ),
-        scenario.say(Side::B, &sized(&[&encoded(&answers, 0), &encoded(response, version)])),
+        connection.dissect(
+            Side::B,
+            &sized(&[&encoded(&response_header, 0), &encoded(response, version)]),
+        ),
     ]
 }
 
-fn names_orders(said: &Dissected) -> bool {
-    said.rows
+fn mentions_orders(dissected: &Dissected) -> bool {
+    dissected
+        .rows
         .iter()
-        .any(|(_, is)| *is == RowValue::Text(b"orders".to_vec()))
+        .any(|(_, value)| *value == RowValue::Text(b"orders".to_vec()))
 }

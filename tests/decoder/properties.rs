@@ -28,13 +28,13 @@ use crate::support::tiling::assert_contiguous;
 
 /// The API of the random messages.
 const KEY: i16 = 62;
-/// Header versions of all versions of that API.
+/// The header versions of all versions of that API.
 const REQUEST_HEADER: i16 = 2;
 const RESPONSE_HEADER: i16 = 1;
 
 /// Unknown tagged fields by their tags.
 type Tags = BTreeMap<i32, Bytes>;
-/// Path and value of a field.
+/// The path and value of each field.
 type Expected = Vec<(String, RowValue)>;
 
 proptest! {
@@ -43,30 +43,30 @@ proptest! {
     #[test]
     fn a_registration_is_decoded_as_it_was_encoded(
         version in 0..=4i16, header in request_header(), request in request(),
-        answer_tags in tags(), response in response(),
+        response_tags in tags(), response in response(),
     ) {
         let header = header.with_request_api_key(KEY).with_request_api_version(version);
         let request = in_version(request, version);
-        let answer = ResponseHeader::default()
+        let response_header = ResponseHeader::default()
             .with_correlation_id(header.correlation_id)
-            .with_unknown_tagged_fields(answer_tags);
-        let mut scenario = Talk::new();
-        let asked = frame(&header, REQUEST_HEADER, &request, version);
+            .with_unknown_tagged_fields(response_tags);
+        let mut connection = TestConnection::new();
+        let request_bytes = frame(&header, REQUEST_HEADER, &request, version);
         let expected = [request_header_rows(&header), request_rows(&request, version)].concat();
-        prop_assert_eq!(scenario.said(Side::A, &asked), with_size(&asked, expected));
-        let answered = frame(&answer, RESPONSE_HEADER, &response, version);
-        let expected = [response_header_rows(&answer), response_rows(&response)].concat();
-        prop_assert_eq!(scenario.said(Side::B, &answered), with_size(&answered, expected));
+        prop_assert_eq!(connection.dissect(Side::A, &request_bytes), with_size(&request_bytes, expected));
+        let response_bytes = frame(&response_header, RESPONSE_HEADER, &response, version);
+        let expected = [response_header_rows(&response_header), response_rows(&response)].concat();
+        prop_assert_eq!(connection.dissect(Side::B, &response_bytes), with_size(&response_bytes, expected));
     }
 }
 
 #[test]
 fn random_messages_are_decoded_to_the_last_byte() {
-    for api in [18, KEY, 63].map(|key| schema::api(key).expect("an API of Kafka")) {
+    for api in [18, KEY, 63].map(|key| schema::api(key).expect("the API should be in the schema")) {
         for direction in [Direction::Request, Direction::Response] {
             let message = api.message(direction);
-            for version in message.versions.first..=known_to_the_encoder(api, message) {
-                reads_to_the_last_byte(message, version, &filled(api, direction, version));
+            for version in message.versions.first..=max_encodable_version(api, message) {
+                assert_decodes_completely(message, version, &filled(api, direction, version));
             }
         }
     }
@@ -95,7 +95,7 @@ fn every_api_has_the_header_versions_that_kafka_gives_it() {
 #[test]
 fn every_api_has_its_name_and_the_versions_that_kafka_gives_it() {
     for api in ApiKey::iter() {
-        let known = schema::api(api as i16).expect("a known key");
+        let known = schema::api(api as i16).expect("the API should be in the schema");
         let kafka = api.valid_versions();
         assert_eq!(known.name, format!("{api:?}"));
         assert!(
@@ -106,16 +106,16 @@ fn every_api_has_its_name_and_the_versions_that_kafka_gives_it() {
     }
 }
 
-/// The newest version that kafka-protocol encodes. What is newer is held against real brokers (`captures.rs`).
-fn known_to_the_encoder(api: &Api, message: &MessageSpec) -> i16 {
+/// The newest version that kafka-protocol encodes. Newer ones are compared with real brokers (`captures.rs`).
+fn max_encodable_version(api: &Api, message: &MessageSpec) -> i16 {
     let encoder = ApiKey::try_from(api.request.key)
-        .expect("a key that kafka-protocol knows")
+        .expect("kafka-protocol should know the API")
         .valid_versions();
     message.versions.last.min(encoder.max)
 }
 
-/// Decoding takes a message as a whole, meets every field of its version, and stops in every shorter one.
-fn reads_to_the_last_byte(message: &'static MessageSpec, version: i16, bytes: &[u8]) {
+/// Asserts that decoding consumes the whole message, visits every field of its version, and stops in every prefix.
+fn assert_decodes_completely(message: &'static MessageSpec, version: i16, bytes: &[u8]) {
     let mut tape = Tape::new();
     let mut reader = ByteReader::new(bytes, bytes.len() as u32);
     assert_eq!(
@@ -125,13 +125,17 @@ fn reads_to_the_last_byte(message: &'static MessageSpec, version: i16, bytes: &[
         message.root.name
     );
     assert_eq!(reader.remaining(), 0, "{} v{version}", message.root.name);
-    message.walk(&mut |ord, above, field| {
-        let is_there = above
+    message.walk(&mut |ord, parents, field| {
+        let is_in_version = parents
             .iter()
             .chain([&field])
             .all(|field| field.versions.contains(version));
-        let is_met = tape.events().iter().any(|event| is_about(event, message.field_id(ord)));
-        assert_eq!(is_met, is_there, "{} v{version}: {}", message.root.name, field.name);
+        let is_decoded = tape.events().iter().any(|event| is_about(event, message.field_id(ord)));
+        assert_eq!(
+            is_decoded, is_in_version,
+            "{} v{version}: {}",
+            message.root.name, field.name
+        );
     });
     for len in 0..bytes.len() {
         let mut reader = ByteReader::new(&bytes[..len], len as u32);
@@ -149,10 +153,10 @@ fn is_about(event: &TapeEvent, id: FieldId) -> bool {
     matches!(*event, TapeEvent::Open { field, .. } | TapeEvent::Leaf { field, .. } if field == id)
 }
 
-/// A message without anything empty or null. Each API has one; an API that has none here fails its test.
+/// A message in which nothing is empty or null. Panics for an API that is not listed here.
 fn filled(api: &Api, direction: Direction, version: i16) -> Bytes {
     let mut out = BytesMut::new();
-    match (api.request.key, direction) {
+    let result = match (api.request.key, direction) {
         (KEY, Direction::Request) => in_version(filled_registration(), version).encode(&mut out, version),
         (KEY, Direction::Response) => {
             let response = BrokerRegistrationResponse::default()
@@ -165,20 +169,18 @@ fn filled(api: &Api, direction: Direction, version: i16) -> Bytes {
             .with_error_code(77)
             .encode(&mut out, version),
         (18, Direction::Request) => {
-            let request = ApiVersionsRequest::default();
-            if version < 3 {
-                request
-            } else {
-                request
+            let mut request = ApiVersionsRequest::default();
+            if version >= 3 {
+                request = request
                     .with_client_software_name("kafka".into())
-                    .with_client_software_version("4".into())
+                    .with_client_software_version("4".into());
             }
-            .encode(&mut out, version)
+            request.encode(&mut out, version)
         }
         (18, Direction::Response) => filled_api_versions(version).encode(&mut out, version),
         (key, direction) => panic!("no filled {direction:?} of API key {key}"),
-    }
-    .expect("kafka-protocol encodes what it knows");
+    };
+    result.expect("kafka-protocol should support this version");
     out.freeze()
 }
 
@@ -242,33 +244,33 @@ fn filled_registration() -> BrokerRegistrationRequest {
         .with_previous_broker_epoch(7)
 }
 
-/// One connection, on which the client has made itself known.
-struct Talk {
+/// A connection whose client has been identified by a first request.
+struct TestConnection {
     analysis: Analysis,
     connection: ConnectionId,
     frame: u32,
 }
 
-impl Talk {
-    fn new() -> Talk {
+impl TestConnection {
+    fn new() -> TestConnection {
         let mut analysis = Analysis::new();
-        let mut scenario = Talk {
+        let mut connection = TestConnection {
             connection: analysis.state.add_connection(None),
             analysis,
             frame: 0,
         };
-        let hello = RequestHeader::default()
+        let header = RequestHeader::default()
             .with_request_api_key(KEY)
             .with_client_id(Some("client".into()));
-        scenario.said(
+        connection.dissect(
             Side::A,
-            &frame(&hello, REQUEST_HEADER, &BrokerRegistrationRequest::default(), 0),
+            &frame(&header, REQUEST_HEADER, &BrokerRegistrationRequest::default(), 0),
         );
-        scenario
+        connection
     }
 
-    /// The rows of a PDU; all of it is decoded, end to end, and nothing is wrong or odd.
-    fn said(&mut self, sender: Side, captured: &[u8]) -> Expected {
+    /// Returns the rows of a PDU, after checking that it is decoded completely and without faults.
+    fn dissect(&mut self, sender: Side, captured: &[u8]) -> Expected {
         self.frame += 1;
         let pdu = Pdu {
             server: None,
@@ -288,12 +290,12 @@ impl Talk {
         );
         rows(&tape, captured)
             .into_iter()
-            .map(|Row { path, value: is, .. }| (path, is))
+            .map(|Row { path, value, .. }| (path, value))
             .collect()
     }
 }
 
-/// A header and a body as one PDU.
+/// Encodes a header and a body, and prepends the size prefix.
 fn frame(header: &impl Encodable, header_version: i16, body: &impl Encodable, version: i16) -> Bytes {
     let mut message = BytesMut::new();
     header
@@ -305,7 +307,7 @@ fn frame(header: &impl Encodable, header_version: i16, body: &impl Encodable, ve
     [&size.to_be_bytes()[..], &message].concat().into()
 }
 
-/// Without what the version does not have; kafka-protocol refuses some of it.
+/// Clears the fields that `version` does not have and that kafka-protocol would reject.
 fn in_version(mut request: BrokerRegistrationRequest, version: i16) -> BrokerRegistrationRequest {
     request.is_migrating_zk_broker &= version >= 1;
     request
@@ -392,27 +394,25 @@ fn response_rows(response: &BrokerRegistrationResponse) -> Expected {
 }
 
 fn array_rows<T>(name: &str, elements: &[T], rows: impl Fn(String, &T) -> Expected) -> Expected {
-    let array = vec![(name.to_owned(), RowValue::Array(elements.len() as u32))];
-    let elements = elements
-        .iter()
-        .enumerate()
-        .flat_map(|(i, element)| rows(format!("{name}[{i}]"), element));
-    array.into_iter().chain(elements).collect()
+    let mut expected = vec![(name.to_owned(), RowValue::Array(elements.len() as u32))];
+    for (index, element) in elements.iter().enumerate() {
+        expected.extend(rows(format!("{name}[{index}]"), element));
+    }
+    expected
 }
 
-fn tag_rows(above: &str, tags: &Tags) -> Expected {
-    let section = vec![(format!("{above}TaggedFields"), RowValue::Tags(tags.len() as u32))];
-    let field = |(i, (tag, data)): (usize, (&i32, &Bytes))| {
-        let path = format!("{above}TaggedFields[{i}]");
-        let value = (format!("{path}.Data"), RowValue::Bytes(data.to_vec()));
-        let tag = int(&format!("{path}.Tag"), *tag);
-        let size = int(&format!("{path}.Size"), data.len() as i64);
-        [(path, RowValue::Struct), tag, size, value]
-    };
-    section
-        .into_iter()
-        .chain(tags.iter().enumerate().flat_map(field))
-        .collect()
+fn tag_rows(prefix: &str, tags: &Tags) -> Expected {
+    let mut expected = vec![(format!("{prefix}TaggedFields"), RowValue::Tags(tags.len() as u32))];
+    for (index, (tag, data)) in tags.iter().enumerate() {
+        let path = format!("{prefix}TaggedFields[{index}]");
+        expected.extend([
+            (path.clone(), RowValue::Struct),
+            int(&format!("{path}.Tag"), *tag),
+            int(&format!("{path}.Size"), data.len() as i64),
+            (format!("{path}.Data"), RowValue::Bytes(data.to_vec())),
+        ]);
+    }
+    expected
 }
 
 fn int(path: &str, value: impl Into<i64>) -> (String, RowValue) {
@@ -484,7 +484,7 @@ fn feature() -> impl Strategy<Value = Feature> {
     })
 }
 
-/// Text: none, such as Kafka's, any, and as long as the lengths that need another byte.
+/// Strings that are empty, typical for Kafka, arbitrary, or around the length at which the prefix needs a second byte.
 fn string() -> impl Strategy<Value = StrBytes> {
     prop_oneof!["", "[a-zA-Z0-9._-]{1,20}", ".{0,20}", "[a-z]{125,130}"].prop_map(StrBytes::from_string)
 }
@@ -497,7 +497,7 @@ fn uuid() -> impl Strategy<Value = uuid::Uuid> {
     any::<[u8; 16]>().prop_map(uuid::Uuid::from_bytes)
 }
 
-/// Mostly no unknown tagged field, otherwise some, whose tags and sizes take one byte or more.
+/// Usually no unknown tagged fields; otherwise a few, whose tags and sizes take one or more bytes.
 fn tags() -> impl Strategy<Value = Tags> {
     let tag = prop_oneof![0..4i32, 126..130i32, any::<u32>().prop_map(|tag| (tag >> 1) as i32)];
     let data = prop_oneof![vec(any::<u8>(), 0..4), vec(any::<u8>(), 126..130)].prop_map(Bytes::from);

@@ -1,5 +1,5 @@
-//! No secret is shown, wherever a message can have one. The schema says where that is. Each message is sent whole and damaged,
-//! and the secret is searched for in all texts.
+//! No secret is shown in any field that can hold one, according to the schema. Each message is sent intact and damaged,
+//! and all output is searched for the secret.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -48,18 +48,18 @@ const WITH_SECRETS: [&str; 16] = [
     "SaslAuthenticateResponse",
 ];
 
-/// What a message is filled with.
+/// The values that a generated message is filled with.
 #[derive(Clone, Copy)]
 struct Filling<'f> {
     /// The name of all configs.
     config: &'static str,
     /// The API of the messages inside an Envelope.
-    inside: i16,
-    /// How many bytes these messages lack at their end.
-    lack: usize,
+    envelope_api: i16,
+    /// The number of bytes that are cut from the end of the messages inside an Envelope.
+    missing_bytes: usize,
     /// The record batches.
     records: &'f [u8],
-    /// The value of the tagged fields that nobody knows.
+    /// The value of all unknown tagged fields.
     unknown: &'static str,
 }
 
@@ -81,19 +81,19 @@ impl Filling<'_> {
 
     /// The message inside an Envelope.
     fn inner(&self, direction: Direction) -> Vec<u8> {
-        let api = &APIS[self.inside as usize];
+        let api = &APIS[self.envelope_api as usize];
         let mut message = self.message(api, direction, api.versions().last);
-        message.truncate(message.len() - self.lack);
+        message.truncate(message.len() - self.missing_bytes);
         message
     }
 
-    /// Header and body.
+    /// Encodes the header and body of a message.
     fn message(&self, api: &'static Api, direction: Direction, version: i16) -> Vec<u8> {
         let (header, header_version) = match direction {
             Direction::Request => (&REQUEST_HEADER, header::request_version(api.request.key, version)),
             Direction::Response => (&RESPONSE_HEADER, header::response_version(api.request.key, version)),
         };
-        let of_header = |field: &'static FieldSpec| match field.name {
+        let choose_header = |field: &'static FieldSpec| match field.name {
             "RequestApiKey" => Some(api.request.key.to_be_bytes().to_vec()),
             "RequestApiVersion" => Some(version.to_be_bytes().to_vec()),
             _ => None,
@@ -105,131 +105,134 @@ impl Filling<'_> {
             self.unknown.as_bytes(),
         );
         [
-            encode_message(header, header_version, &of_header, self.unknown.as_bytes()),
+            encode_message(header, header_version, &choose_header, self.unknown.as_bytes()),
             body,
         ]
         .concat()
     }
 }
 
-/// A message on a connection of its own, after the request that it answers.
+/// A message on its own connection. A response may be preceded by its request.
 pub struct Case {
-    about: String,
+    description: String,
     pub asked: Option<Vec<u8>>,
     pub sender: Side,
     pub bytes: Vec<u8>,
 }
 
-/// A PDU: its size, and its bytes.
+/// Prepends the size prefix.
 fn framed(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u32).to_be_bytes()[..], bytes].concat()
 }
 
-/// The message, whole and damaged in all ways.
-fn cases(filling: &Filling, api: &'static Api, direction: Direction, version: i16, out: &mut Vec<Case>) {
+/// Adds the message, intact and damaged in all ways, if it contains the secret.
+fn add_cases(filling: &Filling, api: &'static Api, direction: Direction, version: i16, out: &mut Vec<Case>) {
     let message = filling.message(api, direction, version);
     let Some(at) = message.windows(SECRET.len()).position(|part| part == SECRET.as_bytes()) else {
         return;
     };
-    let behind = at + SECRET.len();
-    let about = |what: &str| format!("{} v{version}, {what}", api.message(direction).name());
-    let asked = framed(
-        &Filling {
-            config: PASSWORD,
-            ..*filling
-        }
-        .message(api, Direction::Request, version),
-    );
-    // Key and version of a request are at its start.
-    let other = |bytes: &[u8], key: i16, version: i16| {
-        [&bytes[..4], &key.to_be_bytes(), &version.to_be_bytes(), &bytes[8..]].concat()
-    };
+    let secret_end = at + SECRET.len();
     let whole = framed(&message);
-    let sized = |more: i32| [&(message.len() as i32 + more).to_be_bytes()[..], &message].concat();
-    let trailing = [&message, &b"\0\0"[..], SECRET.as_bytes()].concat();
-    let damaged = [
-        (
-            if filling.lack == 0 {
-                "whole"
-            } else {
-                "with a damaged message inside"
-            },
-            whole.clone(),
-        ),
-        ("cut inside the secret", framed(&message[..behind - 1])),
-        ("cut behind the secret", framed(&message[..behind])),
-        ("cut a byte later", framed(&message[..(behind + 1).min(message.len())])),
-        ("cut at its end", framed(&message[..message.len() - 1])),
-        ("with bytes behind it", framed(&trailing)),
-        ("with a size that is too small", sized(-3)),
-        ("with a size that is too large", sized(3)),
-        (
-            "with unknown fields",
-            framed(
-                &Filling {
-                    unknown: SECRET,
-                    ..*filling
-                }
-                .message(api, direction, version),
-            ),
-        ),
-        ("with an impossible size", [&[0x7f; 4], &message[..]].concat()),
-    ];
+    let request_filling = Filling {
+        config: PASSWORD,
+        ..*filling
+    };
+    let request = framed(&request_filling.message(api, Direction::Request, version));
+
     let is_request = direction == Direction::Request;
-    let mut add = |what, asked: Option<&Vec<u8>>, bytes| {
-        let sender = if is_request { Side::A } else { Side::B };
+    let mut add = |damage: &str, request: Option<Vec<u8>>, bytes| {
         out.push(Case {
-            about: about(what),
-            asked: asked.cloned(),
-            sender,
+            description: format!("{} v{version}, {damage}", api.message(direction).name()),
+            asked: request,
+            sender: if is_request { Side::A } else { Side::B },
             bytes,
         });
     };
-    let before = (!is_request).then_some(&asked);
-    for (what, bytes) in damaged {
-        add(what, before, bytes);
+
+    let preceding = if is_request { None } else { Some(request.clone()) };
+    let label = if filling.missing_bytes == 0 {
+        "whole"
+    } else {
+        "with a damaged message inside"
+    };
+    add(label, preceding.clone(), whole.clone());
+
+    let unknown_filling = Filling {
+        unknown: SECRET,
+        ..*filling
+    };
+    let with_unknown_fields = unknown_filling.message(api, direction, version);
+    for (damage, bytes) in damaged_copies(&message, secret_end, &with_unknown_fields) {
+        add(damage, preceding.clone(), bytes);
     }
-    for (what, key, version) in [
+
+    for (damage, key, version) in [
         ("of an unknown version", api.request.key, 99),
         ("of an unknown API", 999, 0),
     ] {
-        match is_request {
-            true => add(what, None, other(&whole, key, version)),
-            false => add(what, Some(&other(&asked, key, version)), whole.clone()),
+        if is_request {
+            add(damage, None, with_api(&whole, key, version));
+        } else {
+            add(damage, Some(with_api(&request, key, version)), whole.clone());
         }
     }
+
     if is_request {
-        // The length of the client id follows key, version and correlation id.
-        let length = (behind as i16 - 10).to_be_bytes();
-        add(
-            "with a client id that goes on too long",
-            None,
-            framed(&[&message[..8], &length, &message[10..]].concat()),
-        );
+        // The length of the client id follows the key, the version and the correlation id.
+        let length = (secret_end as i16 - 10).to_be_bytes();
+        let bytes = framed(&[&message[..8], &length, &message[10..]].concat());
+        add("with a client id that is too long", None, bytes);
     } else {
         add("without its request", None, whole);
     }
 }
 
-/// Nobody writes or reads the metadata log with these. What they carry is shown, as it is the users' own.
-const OF_USERS: [&str; 2] = ["Produce", "ShareFetch"];
+/// Damaged PDUs, each with a description, made from a message whose secret ends at offset `secret_end`.
+fn damaged_copies(message: &[u8], secret_end: usize, with_unknown_fields: &[u8]) -> [(&'static str, Vec<u8>); 9] {
+    let with_size_error = |error: i32| [&(message.len() as i32 + error).to_be_bytes()[..], message].concat();
+    let trailing = [message, b"\0\0", SECRET.as_bytes()].concat();
+    [
+        ("cut inside the secret", framed(&message[..secret_end - 1])),
+        ("cut after the secret", framed(&message[..secret_end])),
+        (
+            "cut a byte later",
+            framed(&message[..(secret_end + 1).min(message.len())]),
+        ),
+        ("cut at its end", framed(&message[..message.len() - 1])),
+        ("with trailing bytes", framed(&trailing)),
+        ("with a size that is too small", with_size_error(-3)),
+        ("with a size that is too large", with_size_error(3)),
+        ("with unknown fields", framed(with_unknown_fields)),
+        ("with an impossible size", [&[0x7f; 4], message].concat()),
+    ]
+}
 
-/// All messages that have a secret with this filling.
-fn all(filling: &Filling, out: &mut Vec<Case>) {
-    for api in APIS.iter().filter(|api| !OF_USERS.contains(&api.name)) {
+/// A copy of a request PDU with another API key and version.
+fn with_api(request: &[u8], key: i16, version: i16) -> Vec<u8> {
+    [&request[..4], &key.to_be_bytes(), &version.to_be_bytes(), &request[8..]].concat()
+}
+
+/// These APIs never carry the metadata log. Their records are user data, which is shown.
+const USER_DATA_APIS: [&str; 2] = ["Produce", "ShareFetch"];
+
+/// Adds the cases of all messages that have a secret with this filling.
+fn add_all_cases(filling: &Filling, out: &mut Vec<Case>) {
+    for api in APIS.iter().filter(|api| !USER_DATA_APIS.contains(&api.name)) {
         for direction in [Direction::Request, Direction::Response] {
             let versions = api.versions();
-            (versions.first..=versions.last).for_each(|version| cases(filling, api, direction, version, out));
+            for version in versions.first..=versions.last {
+                add_cases(filling, api, direction, version, out);
+            }
         }
     }
 }
 
-/// Values of the metadata log with secrets: records as Kafka writes them, newer ones and damaged ones.
+/// Metadata record values with secrets: as Kafka writes them, with unknown versions or types, and damaged.
 fn values() -> Vec<Vec<u8>> {
     let filling = Filling {
         config: PASSWORD,
-        inside: 0,
-        lack: 0,
+        envelope_api: 0,
+        missing_bytes: 0,
         records: &[],
         unknown: "",
     };
@@ -264,7 +267,10 @@ fn values() -> Vec<Vec<u8>> {
             }
         }
     }
-    assert!(values.len() >= 14, "credentials and configs are in the metadata log");
+    assert!(
+        values.len() >= 14,
+        "the metadata log should have credentials and configs"
+    );
     values
 }
 
@@ -272,7 +278,7 @@ fn has_secret(bytes: &[u8]) -> bool {
     bytes.windows(SECRET.len()).any(|part| part == SECRET.as_bytes())
 }
 
-/// Batches of the metadata log, good and damaged.
+/// Batches of the metadata log, intact and damaged.
 fn damaged_batches() -> Vec<Vec<u8>> {
     const MAGIC: usize = 16;
     const CRC: usize = 17;
@@ -285,15 +291,15 @@ fn damaged_batches() -> Vec<Vec<u8>> {
     let count = records.len() as i32;
     let plain = records.concat();
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-    gzip.write_all(&plain).expect("a vector takes all");
-    let gzip = gzip.finish().expect("a vector takes all");
+    gzip.write_all(&plain).expect("writing to a Vec should not fail");
+    let gzip = gzip.finish().expect("writing to a Vec should not fail");
     let good = batches::batch(0, 0, &records);
     let with = |at: usize, byte: u8| {
         let mut batch = good.clone();
         batch[at] = byte;
         batch
     };
-    // An old message: checksum, magic 1, attributes, timestamp, no key, the value.
+    // A legacy message: checksum, magic 1, attributes, timestamp, no key, the value.
     let old = [
         &[0; 4][..],
         &[1, 0],
@@ -306,7 +312,7 @@ fn damaged_batches() -> Vec<Vec<u8>> {
     vec![
         batches::batch_with_payload(0, 1, count, &gzip),
         batches::batch_with_payload(0, 1, count, &gzip[..gzip.len() / 2]),
-        // Not compressed, whatever they say.
+        // These are not compressed, whatever their attributes claim.
         batches::batch_with_payload(0, 1, count, &plain),
         batches::batch_with_payload(0, 2, count, &plain),
         batches::batch_with_payload(0, 3, count, &plain),
@@ -327,60 +333,53 @@ fn damaged_batches() -> Vec<Vec<u8>> {
     ]
 }
 
-/// The messages and what is wrong with them: everything that this test sends.
+/// All cases that these tests send.
 pub fn everything() -> Vec<Case> {
     let mut out = Vec::new();
-    let credential = batches::record(0, values().last().expect("there are some"));
+    let credential = batches::record(0, values().last().expect("there should be values with secrets"));
     let batch = batches::batch(0, 0, &[credential]);
     let filling = Filling {
         config: PASSWORD,
-        inside: 51,
-        lack: 0,
+        envelope_api: 51,
+        missing_bytes: 0,
         records: &batch,
         unknown: "",
     };
-    all(&filling, &mut out);
-    // Configs that only the message calls sensitive. Other messages inside an Envelope.
+    add_all_cases(&filling, &mut out);
+
+    // Configs that only the message marks as sensitive.
+    let sensitive = Filling {
+        config: ORDINARY,
+        ..filling
+    };
     for (key, version) in [(19, 5), (19, 7), (32, 0), (32, 4)] {
-        cases(
-            &Filling {
-                config: ORDINARY,
-                ..filling
-            },
-            &APIS[key],
-            Direction::Response,
-            version,
-            &mut out,
-        );
+        add_cases(&sensitive, &APIS[key], Direction::Response, version, &mut out);
     }
-    for (inside, lack) in [(32, 0), (38, 0), (44, 0), (32, 1), (38, 1), (44, 1), (51, 1)] {
+
+    // Other messages inside an Envelope.
+    for (envelope_api, missing_bytes) in [(32, 0), (38, 0), (44, 0), (32, 1), (38, 1), (44, 1), (51, 1)] {
+        let envelope = Filling {
+            envelope_api,
+            missing_bytes,
+            ..filling
+        };
         for direction in [Direction::Request, Direction::Response] {
-            cases(
-                &Filling {
-                    inside,
-                    lack,
-                    ..filling
-                },
-                &APIS[58],
-                direction,
-                0,
-                &mut out,
-            );
+            add_cases(&envelope, &APIS[58], direction, 0, &mut out);
         }
     }
-    let names: BTreeSet<&str> = out.iter().filter_map(|case| case.about.split(' ').next()).collect();
+    let names: BTreeSet<&str> = out
+        .iter()
+        .filter_map(|case| case.description.split(' ').next())
+        .collect();
     assert_eq!(names, BTreeSet::from(WITH_SECRETS));
+
     // FetchSnapshot, and the oldest and newest Fetch.
     for records in &damaged_batches() {
         for (key, version) in [(1, 4), (1, 17), (59, 0)] {
             let before = out.len();
-            cases(
-                &Filling { records, ..filling },
-                &APIS[key],
-                Direction::Response,
-                version,
-                &mut out,
-            );
+            let with_records = Filling { records, ..filling };
+            add_cases(&with_records, &APIS[key], Direction::Response, version, &mut out);
+            // Only keep the intact message around the batches.
             out.truncate(before + 1);
         }
     }
@@ -398,47 +397,54 @@ fn pdu(bytes: &[u8], length: usize, sender: Side, frame: u32, records: fn() -> R
     }
 }
 
-/// All texts about a message: the object tree, the Info column, the labels and values in the tree, the findings, and
-/// the message of the library.
-fn texts(case: &Case, captured: usize, records: fn() -> RecordsWanted) -> String {
+/// All output for a message: the object tree, the Info column, the labels and values in the tree, the findings, and the
+/// library's `Message`.
+fn all_output(case: &Case, captured: usize, records: fn() -> RecordsWanted) -> String {
     let mut analysis = Analysis::new();
     let mut tape = Tape::new();
     let mut out = String::new();
     assert_eq!(analysis.state.add_connection(None), CONNECTION);
     analysis.state.connection_mut(CONNECTION).expected_client = Some(Side::A);
-    if let Some(asked) = &case.asked {
-        analysis.dissect(&pdu(asked, asked.len(), Side::A, 1, records), Pass::First, &mut tape);
+    if let Some(request) = &case.asked {
+        analysis.dissect(
+            &pdu(request, request.len(), Side::A, 1, records),
+            Pass::First,
+            &mut tape,
+        );
     }
     let pdu = pdu(&case.bytes[..captured], case.bytes.len(), case.sender, 2, records);
-    let found = analysis.dissect(&pdu, Pass::First, &mut tape);
-    dump::tree(&pdu, &tape, &found, &mut out);
-    found.write_line(pdu.captured, &tape, &analysis, &mut out);
-    items(&tape, pdu.captured, &analysis, &mut out);
-    let findings = found.id.map(|id| pdu_expert_items(&analysis, id)).unwrap_or_default();
-    findings.iter().for_each(|finding| out.push_str(&finding.text));
-    out += &format!("\n{:#}", Message::from_pdu(&found, &pdu, &tape, &analysis));
+    let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
+    dump::tree(&pdu, &tape, &summary, &mut out);
+    summary.write_line(pdu.captured, &tape, &analysis, &mut out);
+    write_items(&tape, pdu.captured, &analysis, &mut out);
+    if let Some(id) = summary.id {
+        for item in pdu_expert_items(&analysis, id) {
+            out.push_str(&item.text);
+        }
+    }
+    out += &format!("\n{:#}", Message::from_pdu(&summary, &pdu, &tape, &analysis));
     out
 }
 
-/// The labels of all structs, and the bytes of all values that are not hidden.
-fn items(tape: &Tape, pdu: &[u8], analysis: &Analysis, out: &mut String) {
+/// Writes the labels of all structs, and the bytes of all values that are not hidden.
+fn write_items(tape: &Tape, pdu: &[u8], analysis: &Analysis, out: &mut String) {
     let mut bytes = vec![pdu];
     let hex = |bytes: &[u8], at: u32, len: u32| HEXLOWER.encode(&bytes[at as usize..(at + len) as usize]);
     for (i, event) in tape.events().iter().enumerate() {
         match *event {
             TapeEvent::Open { field, at, len, .. } => {
-                let here = *bytes.last().expect("the PDU is open");
-                let view = StructView::new(node_events(&tape.events()[i..]), here, field.message);
+                let source = *bytes.last().expect("the PDU is open");
+                let view = StructView::new(node_events(&tape.events()[i..]), source, field.message);
                 if !summary::records::write_item(field, &view, &analysis.state, out) {
                     summary::write_label(field, &view, None, out);
                 }
                 out.push('\n');
                 let is_value =
-                    schema::field(field).is_some_and(|of| matches!(of.kind, FieldType::Bytes | FieldType::Records));
+                    schema::field(field).is_some_and(|spec| matches!(spec.kind, FieldType::Bytes | FieldType::Records));
                 if is_value && !contains_hidden(&tape.events()[i..]) {
-                    out.push_str(&hex(here, at, len));
+                    out.push_str(&hex(source, at, len));
                 }
-                bytes.push(here);
+                bytes.push(source);
             }
             TapeEvent::Buffer { number, .. } => *bytes.last_mut().expect("the PDU is open") = tape.buffer(number),
             TapeEvent::Close => drop(bytes.pop()),
@@ -456,7 +462,7 @@ fn items(tape: &Tape, pdu: &[u8], analysis: &Analysis, out: &mut String) {
     }
 }
 
-/// Where the secret is in a text, as text or in hex.
+/// The first line of `text` that contains the secret, as text or in hex.
 pub fn leak(text: &str) -> Option<&str> {
     let hex = HEXLOWER.encode(SECRET.as_bytes());
     text.lines()
@@ -468,41 +474,41 @@ fn no_text_contains_a_secret() {
     for case in everything() {
         let whole = case.bytes.len();
         // With all records decoded, without any, and with a part of the message that was not captured.
-        let looks: [(usize, fn() -> RecordsWanted); 4] = [
+        let variants: [(usize, fn() -> RecordsWanted); 4] = [
             (whole, || RecordsWanted::All),
             (whole, || RecordsWanted::Nothing),
             (whole - 1, || RecordsWanted::All),
             (whole / 2, || RecordsWanted::All),
         ];
-        for (captured, records) in looks {
-            let text = texts(&case, captured, records);
+        for (captured, records) in variants {
+            let text = all_output(&case, captured, records);
             assert!(
                 leak(&text).is_none(),
                 "{}, {captured} bytes: {:?}\n{text}",
-                case.about,
+                case.description,
                 leak(&text)
             );
         }
     }
 }
 
-/// Otherwise, the other tests would prove nothing.
+/// If they were not, the other tests would prove nothing.
 #[test]
 fn whole_messages_are_decoded_to_their_end() {
     for case in everything()
         .iter()
-        .filter(|case| case.about.ends_with("whole") && !case.about.contains("Fetch"))
+        .filter(|case| case.description.ends_with("whole") && !case.description.contains("Fetch"))
     {
-        let text = texts(case, case.bytes.len(), || RecordsWanted::All);
+        let text = all_output(case, case.bytes.len(), || RecordsWanted::All);
         assert!(
             !text.contains("! ") && !text.contains("undecoded"),
             "{}\n{text}",
-            case.about
+            case.description
         );
         assert!(
             text.contains(&format!("{} bytes, not shown", SECRET.len())),
             "{}\n{text}",
-            case.about
+            case.description
         );
     }
 }

@@ -16,7 +16,7 @@ use crate::support::standalone;
 pub const PASSWORD: &str = "hunter2-is-secret";
 pub const SIZE: &str = "1073741824";
 
-/// A request with a size that may be shown and a password that may not, framed.
+/// Encodes a request with its header and size prefix.
 fn frame<R: Request>(version: i16, request: &R) -> Vec<u8> {
     let mut body = BytesMut::new();
     RequestHeader::default()
@@ -25,10 +25,10 @@ fn frame<R: Request>(version: i16, request: &R) -> Vec<u8> {
         .with_correlation_id(1)
         .with_client_id(Some(StrBytes::from_static_str("admin")))
         .encode(&mut body, R::header_version(version))
-        .expect("a header that can be encoded");
+        .expect("kafka-protocol should encode the header");
     request
         .encode(&mut body, version)
-        .expect("a request that can be encoded");
+        .expect("kafka-protocol should encode the request");
     let mut framed = BytesMut::new();
     framed.put_u32(body.len() as u32);
     framed.extend_from_slice(&body);
@@ -68,7 +68,7 @@ pub fn create_topics() -> Vec<u8> {
     frame(7, &CreateTopicsRequest::default().with_topics(vec![topic]))
 }
 
-/// A message of a version that nobody knows, so that its bytes stay raw.
+/// A message with an unknown version, whose bytes stay undecoded.
 pub fn of_an_unknown_version() -> Vec<u8> {
     let mut bytes = alter_configs(1);
     bytes[6..8].copy_from_slice(&99i16.to_be_bytes());
@@ -104,22 +104,23 @@ fn the_text_of_a_message_has_no_password() {
     );
 }
 
-/// The end of a message whose beginning was lost, one behind a size that cannot be right, and an answer to nobody knows what.
+/// Covers the end of a message whose start was lost, bytes after an impossible size, and a response to an unknown
+/// request.
 #[test]
 fn bytes_of_no_known_message_are_not_shown() {
-    let behind = |beginning: &[u8]| [beginning, PASSWORD.as_bytes()].concat();
-    let rest = behind(b"r\0");
-    let unframed = behind(&[0x7f; 8]);
-    let answer = behind(&[0, 0, 0, 4 + PASSWORD.len() as u8, 0, 0, 0, 1]);
+    let with_password = |prefix: &[u8]| [prefix, PASSWORD.as_bytes()].concat();
+    let stray = with_password(b"r\0");
+    let unframed = with_password(&[0x7f; 8]);
+    let response = with_password(&[0, 0, 0, 4 + PASSWORD.len() as u8, 0, 0, 0, 1]);
     for pdu in [
         Pdu {
             is_stray: true,
-            ..pdu(&rest)
+            ..pdu(&stray)
         },
         pdu(&unframed),
         Pdu {
             sender: Side::B,
-            ..pdu(&answer)
+            ..pdu(&response)
         },
     ] {
         let text = dumped(&pdu);

@@ -17,172 +17,209 @@ use crate::support::corpus::{captures, name};
 use crate::support::dissection::{DissectedPdu, pdus_of};
 use crate::support::rows::{Row, RowValue, rows};
 
-/// Differences that are shown.
-const SHOWN: usize = 20;
+/// The maximum number of differences in a failure message.
+const MAX_REPORTED: usize = 20;
 
 #[test]
-fn every_pdu_is_read_at_its_place_with_its_bytes() {
-    hold(|&Case { want, said, .. }| {
-        let read = &said.captured;
-        let end = |end: &str| (want[end].clone(), want[format!("{end}port")].clone());
-        let address = |end: SocketAddr| (Value::from(end.ip().to_string()), Value::from(end.port()));
-        same("source", &end("src"), &address(read.source))?;
-        same("destination", &end("dst"), &address(read.destination))?;
-        same("length", &want["pdu_length"], &read.length.into())?;
-        match want.get("hex").map(bytes) {
-            Some(sent) => same("bytes", &&sent[..read.bytes.len()], &&read.bytes[..]),
-            None => Ok(()),
-        }
-    });
+fn every_pdu_has_the_expected_endpoints_and_bytes() {
+    check_all(
+        |&Case {
+             expected, dissected, ..
+         }| {
+            let captured = &dissected.captured;
+            let end = |end: &str| (expected[end].clone(), expected[format!("{end}port")].clone());
+            let address = |end: SocketAddr| (Value::from(end.ip().to_string()), Value::from(end.port()));
+            expect_equal("source", &end("src"), &address(captured.source))?;
+            expect_equal("destination", &end("dst"), &address(captured.destination))?;
+            expect_equal("length", &expected["pdu_length"], &captured.length.into())?;
+            match expected.get("hex").map(bytes) {
+                Some(sent) => expect_equal("bytes", &&sent[..captured.bytes.len()], &&captured.bytes[..]),
+                None => Ok(()),
+            }
+        },
+    );
 }
 
 #[test]
-fn every_field_is_decoded_at_its_place_with_its_value() {
-    hold(|&Case { want, said, .. }| {
-        let wanted = wanted_rows(want, said);
-        let decoded = decoded_rows(said);
-        for (want, got) in iter::zip(&wanted, &decoded) {
-            same_row(want, got)?;
-        }
-        let missing = wanted
-            .get(decoded.len()..)
-            .unwrap_or_default()
-            .iter()
-            .find(|want| is_due(want, said));
-        let beyond = decoded.get(wanted.len()).filter(|_| want.get("stopped").is_none());
-        match (missing, beyond) {
-            (Some(missing), _) => Err(format!("{} is not decoded", missing.row.path)),
-            (_, Some(beyond)) => Err(format!("{} is no field", beyond.path)),
-            _ => Ok(()),
-        }
-    });
+fn every_field_has_the_expected_offset_and_value() {
+    check_all(
+        |&Case {
+             expected, dissected, ..
+         }| {
+            let expected_rows = expected_rows(expected, dissected);
+            let decoded = decoded_rows(dissected);
+            for (expected_row, actual) in iter::zip(&expected_rows, &decoded) {
+                compare_rows(expected_row, actual)?;
+            }
+
+            let mut undecoded = expected_rows.iter().skip(decoded.len());
+            if let Some(missing) = undecoded.find(|row| must_be_decoded(row, dissected)) {
+                return Err(format!("{} is not decoded", missing.row.path));
+            }
+            let is_sidecar_complete = expected.get("stopped").is_none();
+            match decoded.get(expected_rows.len()) {
+                Some(extra) if is_sidecar_complete => Err(format!("{} is not in the sidecar", extra.path)),
+                _ => Ok(()),
+            }
+        },
+    );
 }
 
 #[test]
 fn decoding_stops_where_an_independent_decoder_stops() {
-    hold(|&Case { want, said, .. }| {
-        if severity(want) != Some("error") || is_unknown_version(said) {
-            return Ok(());
-        }
-        let path = text(&want["stopped"]["path"]);
-        let offset = number(&want["stopped"]["offset"]);
-        let fault = *errors(said).first().ok_or("no error is noted")?;
-        // Of a value with a fault inside, what comes before the fault is decoded: tag and size of a tagged field, a count.
-        let is_between =
-            |row: &&Row| offset <= row.at && row.at < fault && row.len > 0 && row.value != RowValue::Struct;
-        match decoded_rows(said)
-            .iter()
-            .filter(is_between)
-            .find(|row| !row.path.starts_with(path))
-        {
-            _ if fault < offset => Err(format!("an error is noted at {fault}, before {path} at {offset}")),
-            Some(row) => Err(format!(
-                "{} is decoded before the error at {fault}, after {path} at {offset}",
-                row.path
-            )),
-            None => Ok(()),
-        }
-    });
+    check_all(
+        |&Case {
+             expected, dissected, ..
+         }| {
+            if severity(expected) != Some("error") || is_unknown_version(dissected) {
+                return Ok(());
+            }
+            let path = text(&expected["stopped"]["path"]);
+            let offset = number(&expected["stopped"]["offset"]);
+            let fault = *errors(dissected).first().ok_or("no error is reported")?;
+            if fault < offset {
+                return Err(format!("an error is reported at {fault}, before {path} at {offset}"));
+            }
+
+            // The parts of a faulty value that precede the fault are decoded: the tag and size of a tagged field, or a count.
+            for row in decoded_rows(dissected) {
+                let is_between = offset <= row.at && row.at < fault && row.len > 0 && row.value != RowValue::Struct;
+                if is_between && !row.path.starts_with(path) {
+                    return Err(format!(
+                        "{} is decoded before the error at {fault}, after {path} at {offset}",
+                        row.path
+                    ));
+                }
+            }
+            Ok(())
+        },
+    );
 }
 
 #[test]
 fn errors_are_reported_only_where_kafka_rejects_a_message() {
-    hold(|&Case { want, said, .. }| {
-        let errors = errors(said);
-        match severity(want) {
-            Some("maybe") => Ok(()),
-            Some("error") if errors.is_empty() && !is_unknown_version(said) => Err("no error is noted".to_owned()),
-            // Kafka reads this value, an independent reader does not: the sidecar says nothing about what comes after it.
-            Some("lenient") if want.get("stopped").is_some() => {
-                let at = number(&want["stopped"]["offset"]);
-                if errors.contains(&at) {
-                    Err(format!("an error is noted at {at}"))
-                } else {
-                    Ok(())
+    check_all(
+        |&Case {
+             expected, dissected, ..
+         }| {
+            let errors = errors(dissected);
+            match severity(expected) {
+                Some("maybe") => Ok(()),
+                Some("error") if errors.is_empty() && !is_unknown_version(dissected) => {
+                    Err("no error is reported".to_owned())
                 }
+                // Kafka accepts this value, but the independent decoder does not, so the sidecar ends here.
+                Some("lenient") if expected.get("stopped").is_some() => {
+                    let at = number(&expected["stopped"]["offset"]);
+                    if errors.contains(&at) {
+                        Err(format!("an error is reported at {at}"))
+                    } else {
+                        Ok(())
+                    }
+                }
+                None | Some("lenient") if !errors.is_empty() => Err(format!("errors are reported at {errors:?}")),
+                _ => Ok(()),
             }
-            None | Some("lenient") if !errors.is_empty() => Err(format!("errors are noted at {errors:?}")),
-            _ => Ok(()),
-        }
-    });
+        },
+    );
 }
 
 #[test]
 fn bytes_after_the_end_of_a_message_are_counted() {
-    hold(|&Case { want, said, .. }| {
-        let count = said.tape.events().iter().find_map(|event| match event {
-            TapeEvent::Fault {
-                fault: Fault::TrailingBytes { count },
-                ..
-            } => Some(*count),
-            _ => None,
-        });
-        let wanted = want
-            .get("trailing")
-            .map(|_| number(&want["pdu_length"]) - end_of_fields(want));
-        same("trailing bytes", &wanted, &count)
-    });
+    check_all(
+        |&Case {
+             expected, dissected, ..
+         }| {
+            let count = dissected.tape.events().iter().find_map(|event| match event {
+                TapeEvent::Fault {
+                    fault: Fault::TrailingBytes { count },
+                    ..
+                } => Some(*count),
+                _ => None,
+            });
+            let expected_count = if expected.get("trailing").is_some() {
+                Some(number(&expected["pdu_length"]) - end_of_fields(expected))
+            } else {
+                None
+            };
+            expect_equal("trailing bytes", &expected_count, &count)
+        },
+    );
 }
 
 #[test]
-fn requests_and_responses_know_each_other() {
-    hold(|&Case { want, said, scenario }| {
-        let (direction, partner) = match text(&want["direction"]) {
-            "request" => (Direction::Request, &want["response_frame"]),
-            _ => (Direction::Response, &want["request_frame"]),
-        };
-        let is_read = scenario.iter().any(|said| *partner == said.captured.frame);
-        let partner = if is_read { partner } else { &Value::Null };
-        // A sidecar does not list a message that has a hole.
-        let has_hole = |frame| {
-            scenario
-                .iter()
-                .any(|it| it.captured.frame == frame && it.captured.bytes.len() < it.captured.length as usize)
-        };
-        let found = said
-            .summary
-            .partner
-            .map(|found| found.frame)
-            .filter(|frame| is_read || !has_hole(*frame));
-        same("direction", &direction, &said.summary.direction)?;
-        same("partner", partner, &found.into())
-    });
-}
-
-/// A PDU as its sidecar has it, the same PDU dissected, and all PDUs of its capture.
-struct Case<'a> {
-    want: &'a Value,
-    said: &'a DissectedPdu,
-    scenario: &'a [DissectedPdu],
-}
-
-/// Holds `check` against every PDU of every sidecar, and reports all that does not hold.
-fn hold(check: impl Fn(&Case) -> Result<(), String>) {
-    let mut wrong = Vec::new();
-    for (capture, sidecar) in sidecars() {
-        let scenario = pdus_of(&capture);
-        let all = array(&sidecar["pdus"]);
-        for want in all {
-            let is_ahead = |other: &&Value| other["frame"] == want["frame"] && is_before(other, want);
-            let in_frame = |said: &&DissectedPdu| want["frame"] == said.captured.frame && has_ports(want, said);
-            let held = match scenario
-                .iter()
-                .filter(in_frame)
-                .nth(all.iter().filter(is_ahead).count())
-            {
-                Some(said) => check(&Case { want, said, scenario }),
-                None if may_be_missing(want, all) => Ok(()),
-                None => Err("it is not read".to_owned()),
+fn requests_and_responses_are_paired() {
+    check_all(
+        |&Case {
+             expected,
+             dissected,
+             pdus,
+         }| {
+            let (direction, partner) = match text(&expected["direction"]) {
+                "request" => (Direction::Request, &expected["response_frame"]),
+                _ => (Direction::Response, &expected["request_frame"]),
             };
-            let what = || format!("{} PDU {} {}", name(&capture), want["index"], want["malformed"]["case"]);
-            wrong.extend(held.err().map(|why| format!("\n{}: {why}", what())));
+            let is_read = pdus.iter().any(|dissected| *partner == dissected.captured.frame);
+            let partner = if is_read { partner } else { &Value::Null };
+            // A sidecar does not list a message that has a hole.
+            let has_hole = |frame| {
+                pdus.iter()
+                    .any(|pdu| pdu.captured.frame == frame && pdu.captured.bytes.len() < pdu.captured.length as usize)
+            };
+            let found = dissected
+                .summary
+                .partner
+                .map(|found| found.frame)
+                .filter(|frame| is_read || !has_hole(*frame));
+            expect_equal("direction", &direction, &dissected.summary.direction)?;
+            expect_equal("partner", partner, &found.into())
+        },
+    );
+}
+
+/// A PDU as its sidecar describes it, the same PDU dissected, and all PDUs of its capture.
+struct Case<'a> {
+    expected: &'a Value,
+    dissected: &'a DissectedPdu,
+    pdus: &'a [DissectedPdu],
+}
+
+/// Runs `check` on every PDU of every sidecar, and reports all failures.
+fn check_all(check: impl Fn(&Case) -> Result<(), String>) {
+    let mut failures = Vec::new();
+    for (capture, sidecar) in sidecars() {
+        let pdus = pdus_of(&capture);
+        let described = array(&sidecar["pdus"]);
+        for expected in described {
+            let is_ahead = |other: &&Value| other["frame"] == expected["frame"] && is_before(other, expected);
+            let in_frame = |dissected: &&DissectedPdu| {
+                expected["frame"] == dissected.captured.frame && has_ports(expected, dissected)
+            };
+            let index_in_frame = described.iter().filter(is_ahead).count();
+            let result = match pdus.iter().filter(in_frame).nth(index_in_frame) {
+                Some(dissected) => check(&Case {
+                    expected,
+                    dissected,
+                    pdus,
+                }),
+                None if may_be_missing(expected, described) => Ok(()),
+                None => Err("the PDU was not found".to_owned()),
+            };
+            if let Err(error) = result {
+                let case = &expected["malformed"]["case"];
+                failures.push(format!(
+                    "\n{} PDU {} {case}: {error}",
+                    name(&capture),
+                    expected["index"]
+                ));
+            }
         }
     }
-    let shown = wrong[..wrong.len().min(SHOWN)].concat();
+    let shown = failures[..failures.len().min(MAX_REPORTED)].concat();
     assert!(
-        wrong.is_empty(),
-        "{} PDUs are not as their sidecars say{shown}",
-        wrong.len()
+        failures.is_empty(),
+        "{} PDUs differ from their sidecars{shown}",
+        failures.len()
     );
 }
 
@@ -200,81 +237,79 @@ fn sidecar(capture: &Path) -> Option<Value> {
     Some(serde_json::from_slice(&text).unwrap_or_else(|error| panic!("{}: {error}", capture.display())))
 }
 
-fn has_ports(want: &Value, said: &DissectedPdu) -> bool {
-    want["srcport"] == said.captured.source.port() && want["dstport"] == said.captured.destination.port()
+fn has_ports(expected: &Value, dissected: &DissectedPdu) -> bool {
+    expected["srcport"] == dissected.captured.source.port()
+        && expected["dstport"] == dissected.captured.destination.port()
 }
 
-/// Whether the same side has sent one PDU before another one.
+/// Whether `one` precedes `other` in the same direction of the same connection.
 fn is_before(one: &Value, other: &Value) -> bool {
     (&one["stream"], &one["srcport"]) == (&other["stream"], &other["srcport"])
         && one["stream_offset"].as_u64() < other["stream_offset"].as_u64()
 }
 
-/// A PDU is not there for the reader if the capture has not all of it, or if it comes after one with a wrong size.
-fn may_be_missing(want: &Value, all: &[Value]) -> bool {
+/// Whether the reader may skip a PDU: if it was not captured completely, or follows one with a wrong size prefix.
+fn may_be_missing(expected: &Value, described: &[Value]) -> bool {
     let has_wrong_size = |pdu: &Value| {
         pdu.get("hex")
             .is_some_and(|hex| !bytes(hex).starts_with(&(number(&pdu["pdu_length"]) - 4).to_be_bytes()))
     };
-    want["incomplete"] == true || all.iter().any(|other| is_before(other, want) && has_wrong_size(other))
+    expected["incomplete"] == true
+        || described
+            .iter()
+            .any(|other| is_before(other, expected) && has_wrong_size(other))
 }
 
-/// One row of a sidecar. It has no length where the reader that wrote it stopped inside.
-struct Wanted {
+/// One row of a sidecar. It has no length if the decoder that wrote the sidecar stopped inside it.
+struct ExpectedRow {
     row: Row,
-    is_whole: bool,
+    has_length: bool,
 }
 
-/// Whether a row can be decoded: its own bytes are captured, and the version of its message is known. A struct has no byte of
-/// its own, so none begins where the bytes end.
-fn is_due(want: &Wanted, said: &DissectedPdu) -> bool {
-    let Row {
-        at,
-        len,
-        prefix,
-        value: ref is,
-        ..
-    } = want.row;
-    let own = match is {
+/// Whether a row can be decoded: its own bytes were captured, and the version of its message is known. A struct has no
+/// bytes of its own, but cannot start at the end of the captured bytes.
+fn must_be_decoded(expected: &ExpectedRow, dissected: &DissectedPdu) -> bool {
+    let Row { at, len, prefix, .. } = expected.row;
+    let own_bytes = match expected.row.value {
         RowValue::Struct => 1,
         RowValue::Array(_) | RowValue::Tags(_) => u32::from(prefix),
         _ => len,
     };
-    at + own <= said.captured.bytes.len() as u32 && said.summary.api.is_some()
+    at + own_bytes <= dissected.captured.bytes.len() as u32 && dissected.summary.api.is_some()
 }
 
-/// The rows of a sidecar: of the headers, and of the body if its API has a schema here.
-fn wanted_rows(want: &Value, said: &DissectedPdu) -> Vec<Wanted> {
+/// The rows of a sidecar: those of the headers, and those of the body if its API is in the schema.
+fn expected_rows(expected: &Value, dissected: &DissectedPdu) -> Vec<ExpectedRow> {
     let is_header =
         |path: &str| path == "Size" || path.starts_with("RequestHeader") || path.starts_with("ResponseHeader");
-    let rows = array(&want["fields"])
+    let rows = array(&expected["fields"])
         .iter()
-        .filter(|row| said.summary.body.is_some() || is_header(text(&row[0])));
-    let wanted = rows.flat_map(|row| {
+        .filter(|row| dissected.summary.body.is_some() || is_header(text(&row[0])));
+    let expected_rows = rows.flat_map(|row| {
         if row[1] == "tagged_field" {
             tagged_field(row)
         } else {
-            vec![wanted(row)]
+            vec![expected_row(row)]
         }
     });
-    wanted.map(|wanted| as_captured(wanted, said)).collect()
+    expected_rows.map(|row| as_captured(row, dissected)).collect()
 }
 
-/// What the capture cuts off reaches as far as the capture does.
-fn as_captured(mut wanted: Wanted, said: &DissectedPdu) -> Wanted {
-    let captured = said.captured.bytes.len() as u32;
+/// Removes the length of a container that extends beyond the captured bytes.
+fn as_captured(mut expected_row: ExpectedRow, dissected: &DissectedPdu) -> ExpectedRow {
+    let captured = dissected.captured.bytes.len() as u32;
     if matches!(
-        wanted.row.value,
+        expected_row.row.value,
         RowValue::Array(_) | RowValue::Tags(_) | RowValue::Struct
-    ) && wanted.row.at + wanted.row.len > captured
+    ) && expected_row.row.at + expected_row.row.len > captured
     {
-        wanted.row.len = 0;
-        wanted.is_whole = false;
+        expected_row.row.len = 0;
+        expected_row.has_length = false;
     }
-    wanted
+    expected_row
 }
 
-fn wanted(row: &Value) -> Wanted {
+fn expected_row(row: &Value) -> ExpectedRow {
     let prefix = row.get(5).and_then(Value::as_u64).unwrap_or(0) as u8;
     let at = number(&row[2]);
     let len = row[3].as_u64();
@@ -283,15 +318,15 @@ fn wanted(row: &Value) -> Wanted {
         at,
         len: len.unwrap_or(0) as u32,
         prefix,
-        value: is(row),
+        value: row_value(row),
     };
-    Wanted {
+    ExpectedRow {
         row,
-        is_whole: len.is_some(),
+        has_length: len.is_some(),
     }
 }
 
-fn is(row: &Value) -> RowValue {
+fn row_value(row: &Value) -> RowValue {
     let kind = text(&row[1]);
     let value = &row[4];
     let hex = row[6].get("value_hex").map(bytes);
@@ -300,89 +335,95 @@ fn is(row: &Value) -> RowValue {
         "tagged_fields" => RowValue::Tags(number(value)),
         _ if value.is_null() => RowValue::Null,
         "array" => RowValue::Array(number(value)),
-        "bool" => RowValue::Bool(value.as_bool().expect("a boolean").into()),
-        "uuid" => RowValue::Uuid(uuid::Uuid::parse_str(text(value)).expect("a UUID").into_bytes()),
+        "bool" => RowValue::Bool(value.as_bool().expect("the value should be a boolean").into()),
+        "uuid" => RowValue::Uuid(
+            uuid::Uuid::parse_str(text(value))
+                .expect("the value should be a UUID")
+                .into_bytes(),
+        ),
         "string" => RowValue::Text(hex.unwrap_or_else(|| text(value).into())),
         _ => RowValue::Int(value.as_i64().unwrap_or_else(|| panic!("{kind} {value}"))),
     }
 }
 
-/// One row of the sidecar for what are four rows here, or two if the schema knows the field, whose value has its own rows.
-fn tagged_field(row: &Value) -> Vec<Wanted> {
+/// Expands a tagged field of a sidecar to four rows, or to two if it is in the schema, because its value then has its
+/// own rows.
+fn tagged_field(row: &Value) -> Vec<ExpectedRow> {
     let path = text(&row[0]);
     let at = number(&row[2]);
-    let more = &row[6];
-    let part = |name: &str, at, len, is| Wanted {
+    let details = &row[6];
+    let part = |name: &str, at, len, value| ExpectedRow {
         row: Row {
             path: format!("{path}{name}"),
             at,
             len,
             prefix: 0,
-            value: is,
+            value,
         },
-        is_whole: true,
+        has_length: true,
     };
-    let int = |key: &str| RowValue::Int(number(&more[key]).into());
-    let tag_length = number(&more["tag_length"]);
-    let size_length = number(&more["size_length"]);
+    let int = |key: &str| RowValue::Int(number(&details[key]).into());
+    let tag_length = number(&details["tag_length"]);
+    let size_length = number(&details["size_length"]);
     let tag = part(".Tag", at, tag_length, int("tag"));
     let size = part(".Size", at + tag_length, size_length, int("size"));
-    if !more["known"].is_null() {
+    if !details["known"].is_null() {
         return vec![tag, size];
     }
     let data = bytes(&row[4]);
     let data = part(
         ".Data",
-        number(&more["data_offset"]),
+        number(&details["data_offset"]),
         data.len() as u32,
         RowValue::Bytes(data),
     );
     vec![part("", at, number(&row[3]), RowValue::Struct), tag, size, data]
 }
 
-fn decoded_rows(said: &DissectedPdu) -> Vec<Row> {
-    rows(&said.tape, &said.captured.bytes)
+fn decoded_rows(dissected: &DissectedPdu) -> Vec<Row> {
+    rows(&dissected.tape, &dissected.captured.bytes)
         .into_iter()
         .filter(|row| !row.path.ends_with("Undecoded"))
         .collect()
 }
 
-/// What is not whole has no length to hold: the independent reader stopped inside, or the capture ends there.
-fn same_row(want: &Wanted, got: &Row) -> Result<(), String> {
-    let mut got = got.clone();
-    if !want.is_whole {
-        got.len = 0;
+/// Compares two rows. The length is ignored if the independent decoder stopped inside the row, or the capture ends
+/// there.
+fn compare_rows(expected: &ExpectedRow, actual: &Row) -> Result<(), String> {
+    let mut actual = actual.clone();
+    if !expected.has_length {
+        actual.len = 0;
     }
-    if let RowValue::Bool(byte) = &mut got.value {
+    if let RowValue::Bool(byte) = &mut actual.value {
         *byte = (*byte != 0).into();
     }
-    same(&want.row.path, &want.row, &got)
+    expect_equal(&expected.row.path, &expected.row, &actual)
 }
 
-fn same<T: PartialEq + std::fmt::Debug>(what: &str, want: &T, got: &T) -> Result<(), String> {
-    if want == got {
+fn expect_equal<T: PartialEq + std::fmt::Debug>(name: &str, expected: &T, actual: &T) -> Result<(), String> {
+    if expected == actual {
         Ok(())
     } else {
-        Err(format!("{what}: want {want:?}, got {got:?}"))
+        Err(format!("{name}: expected {expected:?}, found {actual:?}"))
     }
 }
 
-fn severity(want: &Value) -> Option<&str> {
-    want["malformed"]["severity"].as_str()
+fn severity(expected: &Value) -> Option<&str> {
+    expected["malformed"]["severity"].as_str()
 }
 
-/// Where the things are that Kafka rejects.
-fn errors(said: &DissectedPdu) -> Vec<u32> {
+/// The offsets of the faults for which Kafka would reject the message.
+fn errors(dissected: &DissectedPdu) -> Vec<u32> {
     let error = |event: &TapeEvent| match event {
         TapeEvent::Fault { at, fault, .. } if fault.expert_info().severity == Severity::Error => Some(*at),
         _ => None,
     };
-    said.tape.events().iter().filter_map(error).collect()
+    dissected.tape.events().iter().filter_map(error).collect()
 }
 
-/// Kafka rejects a version that it does not know. Here it may just be newer than the schema, which is worth a warning.
-fn is_unknown_version(said: &DissectedPdu) -> bool {
-    let is_so = |event: &TapeEvent| {
+/// Kafka rejects an unknown version. The decoder only warns, because the version may just be newer than the schema.
+fn is_unknown_version(dissected: &DissectedPdu) -> bool {
+    let is_unknown = |event: &TapeEvent| {
         matches!(
             event,
             TapeEvent::Fault {
@@ -391,11 +432,11 @@ fn is_unknown_version(said: &DissectedPdu) -> bool {
             }
         )
     };
-    said.tape.events().iter().any(is_so)
+    dissected.tape.events().iter().any(is_unknown)
 }
 
-fn end_of_fields(want: &Value) -> u32 {
-    array(&want["fields"])
+fn end_of_fields(expected: &Value) -> u32 {
+    array(&expected["fields"])
         .iter()
         .map(|row| number(&row[2]) + row[3].as_u64().unwrap_or(0) as u32)
         .max()
@@ -403,22 +444,22 @@ fn end_of_fields(want: &Value) -> u32 {
 }
 
 fn array(value: &Value) -> &[Value] {
-    value.as_array().unwrap_or_else(|| panic!("{value} is no array"))
+    value.as_array().unwrap_or_else(|| panic!("{value} is not an array"))
 }
 
 fn bytes(hex: &Value) -> Vec<u8> {
     data_encoding::HEXLOWER
         .decode(text(hex).as_bytes())
-        .expect("bytes in hex")
+        .expect("the value should be hex")
 }
 
 fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_else(|| panic!("{value} is no text"))
+    value.as_str().unwrap_or_else(|| panic!("{value} is not a string"))
 }
 
 fn number(value: &Value) -> u32 {
     value
         .as_u64()
         .and_then(|value| value.try_into().ok())
-        .unwrap_or_else(|| panic!("{value} is no number"))
+        .unwrap_or_else(|| panic!("{value} is not a number"))
 }

@@ -9,7 +9,7 @@ use kraft::internals::net::recognize::Side;
 use crate::support::dump;
 use crate::support::standalone::pdu;
 
-/// The smallest legal request: zero numbers, empty strings, one element an array (79 bytes).
+/// The smallest legal request: all numbers are zero, all strings empty, and each array has one element (79 bytes).
 const REQUEST: &str = "0000004b 003e0004 00000000 0000 00 00000000 01 00000000000000000000000000000000 \
                        02 01 01 0000 0000 00 02 01 0000 0000 00 01 00 02 00000000000000000000000000000000 \
                        0000000000000000 00";
@@ -45,7 +45,7 @@ fn both_sample_messages_give_the_object_tree_of_the_specification_page() {
     );
 }
 
-/// The page describes each field behind its offset, in words that are not ours.
+/// Removes the descriptions that the page has after the offset of each field.
 fn without_descriptions(page: &str) -> String {
     let end = |line: &str| line.find("B]").map_or(line.len(), |at| at + 2);
     page.lines().map(|line| format!("{}\n", &line[..end(line)])).collect()
