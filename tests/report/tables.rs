@@ -13,9 +13,9 @@ use kraft::internals::report::rows::Cell;
 use kraft::internals::report::taps::{REPORT_TAP, Tap, Taps};
 use kraft::internals::state::changes::Change;
 
-use crate::rules::group::reads;
-use crate::rules::messages::{accepted, alive, heartbeat, incarnation, refused, registration};
-use crate::rules::quorum::{fetch, fetched as fetched_log, vote, voted};
+use crate::rules::group::consume_with_lag;
+use crate::rules::messages::{accepted, heartbeat, incarnation, registration, rejected, unfenced};
+use crate::rules::quorum::{log_fetch_request, log_fetch_response as fetched_log, vote_request, vote_response};
 use crate::support::batches::{METADATA_TOPIC, batch, fetch_response, record, register};
 use crate::support::scenario::{HOST_1, HOST_2, Scenario};
 
@@ -112,8 +112,8 @@ fn two_processes_with_one_id_have_a_row_each() {
     let mut scenario = Scenario::new();
     for (host, process, answer) in [
         (HOST_1, 1, accepted(7)),
-        (HOST_2, 2, refused(101)),
-        (HOST_2, 2, refused(101)),
+        (HOST_2, 2, rejected(101)),
+        (HOST_2, 2, rejected(101)),
     ] {
         let line = scenario.connect(host);
         scenario.request(line, 4, &registration(1).with_incarnation_id(incarnation(process)));
@@ -133,7 +133,7 @@ fn a_refusal_takes_the_place_of_the_warning_that_foretold_it() {
         let line = scenario.connect(HOST_1);
         for _ in 0..3 {
             scenario.request(line, 4, &registration(1).with_log_dirs(vec![uuid::Uuid::nil()]));
-            scenario.respond(line, &refused(error));
+            scenario.respond(line, &rejected(error));
         }
         let all = cells(&rows(&scenario, "report", |_| true), &["Count", "Description"]);
         all.into_iter()
@@ -155,7 +155,7 @@ fn a_refusal_does_not_hide_a_second_fault() {
         4,
         &registration(1).with_log_dirs([0, 1].map(uuid::Uuid::from_u128).into()),
     );
-    scenario.respond(line, &refused(119));
+    scenario.respond(line, &rejected(119));
     let told = story(&scenario).concat();
     assert_eq!(
         ["AAA is reserved", "AAQ is reserved"].map(|fault| told.matches(fault).count()),
@@ -168,7 +168,7 @@ fn a_refusal_does_not_hide_a_second_fault() {
 fn a_new_refusal_does_not_bring_back_an_old_trouble() {
     let mut scenario = Scenario::new();
     let line = scenario.connect(HOST_1);
-    for answer in [refused(31), accepted(7), refused(119)] {
+    for answer in [rejected(31), accepted(7), rejected(119)] {
         scenario.pause(1000);
         scenario.request(line, 4, &registration(1));
         scenario.respond(line, &answer);
@@ -245,7 +245,7 @@ fn brokers_of_two_clusters_have_a_trouble_each() {
             4,
             &registration(1).with_cluster_id(StrBytes::from_static_str(cluster)),
         );
-        scenario.respond(line, &refused(error));
+        scenario.respond(line, &rejected(error));
     }
     assert_eq!(troubles(&scenario), ["not_authorized", "invalid_registration"]);
 }
@@ -270,7 +270,7 @@ fn two_nodes_with_one_id_have_a_row_each() {
         let mut scenario = Scenario::new();
         let lines = [HOST_1, HOST_2].map(|host| scenario.connect(host));
         for place in [0, 0, 0, 1, 1] {
-            scenario.request(lines[place], 12, &fetch(9, 40));
+            scenario.request(lines[place], 12, &log_fetch_request(9, 40));
             scenario.respond(lines[place], &fetched_log(0, (2, 7), 40, Vec::new()));
             if closes && place == 0 {
                 scenario.pause(500);
@@ -288,7 +288,7 @@ fn a_filter_does_not_change_the_state_of_a_broker() {
     let mut scenario = Scenario::new();
     let line = scenario.connect(HOST_1);
     scenario.request(line, 4, &registration(1));
-    scenario.respond(line, &refused(101));
+    scenario.respond(line, &rejected(101));
     for passes in [|_| true, |frame| frame == 1, |frame| frame == 2] {
         assert_eq!(
             cells(&rows(&scenario, "brokers", passes), &["Broker", "State"]),
@@ -304,7 +304,7 @@ fn heartbeats_are_counted_and_the_longest_gap_is_measured() {
     for pause in [0, 2000, 6000, 2000] {
         scenario.pause(pause);
         scenario.request(line, 1, &heartbeat(1, 7));
-        scenario.respond(line, &alive());
+        scenario.respond(line, &unfenced());
     }
     let counted = |passes: fn(u32) -> bool| {
         let rows = rows(&scenario, "brokers", passes);
@@ -332,8 +332,8 @@ fn votes_are_counted_for_their_candidate() {
     let mut scenario = Scenario::new();
     for (pre_vote, granted) in [(true, true), (true, false), (false, true)] {
         let line = scenario.connect(HOST_1);
-        scenario.request(line, 2, &vote(1, 5, pre_vote));
-        scenario.respond(line, &voted(granted, (-1, 5)));
+        scenario.request(line, 2, &vote_request(1, 5, pre_vote));
+        scenario.respond(line, &vote_response(granted, (-1, 5)));
     }
     let rows = rows(&scenario, "quorum", |_| true);
     let counts = cells(
@@ -346,7 +346,7 @@ fn votes_are_counted_for_their_candidate() {
 #[test]
 fn the_attempts_of_a_process_are_told_once_with_their_number() {
     let mut scenario = Scenario::new();
-    for (process, answer) in [(1, refused(101)), (1, refused(101)), (2, accepted(7))] {
+    for (process, answer) in [(1, rejected(101)), (1, rejected(101)), (2, accepted(7))] {
         let line = scenario.connect(HOST_1);
         scenario.request(line, 4, &registration(1).with_incarnation_id(incarnation(process)));
         scenario.respond(line, &answer);
@@ -411,7 +411,7 @@ fn the_report_says_how_many_changes_are_missing() {
 #[test]
 fn a_group_has_its_members_and_how_far_it_is_behind() {
     let mut scenario = Scenario::new();
-    reads(&mut scenario, 10, [183, 399]);
+    consume_with_lag(&mut scenario, 10, [183, 399]);
     let columns = [
         "Group",
         "State",
@@ -434,9 +434,9 @@ fn a_group_has_its_members_and_how_far_it_is_behind() {
 #[test]
 fn a_group_that_is_behind_at_the_end_is_a_trouble() {
     let mut scenario = Scenario::new();
-    reads(&mut scenario, 2000, [183, 399]);
+    consume_with_lag(&mut scenario, 2000, [183, 399]);
     assert_eq!(troubles(&scenario), ["backlog_growing"]);
-    reads(&mut scenario, 10, [36, 40]);
+    consume_with_lag(&mut scenario, 10, [36, 40]);
     assert!(troubles(&scenario).is_empty());
 }
 

@@ -17,44 +17,44 @@ use kafka_protocol::messages::{
     FetchRequest, HeartbeatRequest, ListOffsetsRequest, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
 };
 
-use super::connections::greets;
+use super::connections::connect_to_kafka_4;
 use super::pair::Pair;
 use crate::report::tables::{story, troubles};
 use crate::support::batches::fetch_response;
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 /// All pairs.
-pub const PAIRS: &[&[Pair]] = &[RIGHTS, TOPICS, FINDING, RECORDS, PRODUCERS, CONSUMERS];
+pub const PAIRS: &[&[Pair]] = &[AUTHORIZATION, TOPICS, DISCOVERY, RECORDS, PRODUCERS, CONSUMERS];
 
-const RIGHTS: &[Pair] = &[
+const AUTHORIZATION: &[Pair] = &[
     Pair {
         rule: "access_denied",
-        triggers: |scenario| finds(scenario, 29),
-        does_not_trigger: |scenario| finds(scenario, 5),
+        triggers: |scenario| look_up_topic(scenario, 29),
+        does_not_trigger: |scenario| look_up_topic(scenario, 5),
         field: "Topics[0].ErrorCode",
         evidence_frame: None,
         text: "Client shop is not authorized for DESCRIBE on topic orders. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "access_denied",
-        triggers: |scenario| produces(scenario, 29, None),
-        does_not_trigger: |scenario| produces(scenario, 0, None),
+        triggers: |scenario| produce(scenario, 29, None),
+        does_not_trigger: |scenario| produce(scenario, 0, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
         text: "Client shop is not authorized for WRITE on topic orders. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "access_denied",
-        triggers: |scenario| joins(scenario, 30),
-        does_not_trigger: |scenario| joins(scenario, 15),
+        triggers: |scenario| find_coordinator(scenario, 30),
+        does_not_trigger: |scenario| find_coordinator(scenario, 15),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Client shop is not authorized for READ on group billing. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "access_denied",
-        triggers: |scenario| begins(scenario, "shop", None, 31),
-        does_not_trigger: |scenario| begins(scenario, "shop", None, 14),
+        triggers: |scenario| init_producer_id(scenario, "shop", None, 31),
+        does_not_trigger: |scenario| init_producer_id(scenario, "shop", None, 14),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Client shop is not authorized for WRITE on its topic. Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but \
@@ -62,16 +62,16 @@ const RIGHTS: &[Pair] = &[
     },
     Pair {
         rule: "access_denied",
-        triggers: |scenario| begins(scenario, "shop", Some("pay-1"), 53),
-        does_not_trigger: |scenario| begins(scenario, "shop", Some("pay-1"), 51),
+        triggers: |scenario| init_producer_id(scenario, "shop", Some("pay-1"), 53),
+        does_not_trigger: |scenario| init_producer_id(scenario, "shop", Some("pay-1"), 51),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Client shop is not authorized for WRITE on transactional.id pay-1. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "sasl_not_used",
-        triggers: |scenario| logs_in(scenario, 34),
-        does_not_trigger: |scenario| logs_in(scenario, 33),
+        triggers: |scenario| sasl_handshake(scenario, 34),
+        does_not_trigger: |scenario| sasl_handshake(scenario, 33),
         field: "ErrorCode",
         evidence_frame: None,
         text: "[::]:9093 does not use SASL, but a client tries to authenticate. Check security.protocol of the client: this listener needs \
@@ -79,8 +79,8 @@ const RIGHTS: &[Pair] = &[
     },
     Pair {
         rule: "access_denied",
-        triggers: |scenario| creates(scenario, 31),
-        does_not_trigger: |scenario| creates(scenario, 36),
+        triggers: |scenario| create_topic(scenario, 31),
+        does_not_trigger: |scenario| create_topic(scenario, 36),
         field: "Topics[0].ErrorCode",
         evidence_frame: None,
         text: "Client shop is not authorized to send CreateTopics requests. Add an ACL on the cluster resource",
@@ -90,16 +90,16 @@ const RIGHTS: &[Pair] = &[
 const TOPICS: &[Pair] = &[
     Pair {
         rule: "topic_missing",
-        triggers: |scenario| misses(scenario, 20),
-        does_not_trigger: |scenario| misses(scenario, 19),
+        triggers: |scenario| look_up_missing_topic(scenario, 20),
+        does_not_trigger: |scenario| look_up_missing_topic(scenario, 19),
         field: "Topics[0].ErrorCode",
         evidence_frame: Some(4),
         text: "Topic orders does not exist, but shop keeps requesting it. Check the name, or create the topic",
     },
     Pair {
         rule: "no_partition_leader",
-        triggers: |scenario| lacks_leader(scenario, 5),
-        does_not_trigger: |scenario| lacks_leader(scenario, 4),
+        triggers: |scenario| look_up_leaderless_topic(scenario, 5),
+        does_not_trigger: |scenario| look_up_leaderless_topic(scenario, 4),
         field: "Topics[0].ErrorCode",
         evidence_frame: Some(4),
         text: "Topic orders has partitions without a leader: clients cannot produce to or consume from them. The brokers with their data are likely \
@@ -107,8 +107,8 @@ const TOPICS: &[Pair] = &[
     },
     Pair {
         rule: "retriable_error",
-        triggers: |scenario| produces(scenario, 6, None),
-        does_not_trigger: |scenario| produces(scenario, 19, None),
+        triggers: |scenario| produce(scenario, 6, None),
+        does_not_trigger: |scenario| produce(scenario, 19, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
         text: "Client shop cannot produce to partition orders-0: the broker is not its leader. The error is \
@@ -116,8 +116,8 @@ const TOPICS: &[Pair] = &[
     },
     Pair {
         rule: "advertised_name",
-        triggers: |scenario| searches(scenario, false),
-        does_not_trigger: |scenario| searches(scenario, true),
+        triggers: |scenario| bootstrap_producer(scenario, false),
+        does_not_trigger: |scenario| bootstrap_producer(scenario, true),
         field: "",
         evidence_frame: None,
         text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Can it resolve this name? Otherwise check \
@@ -125,8 +125,8 @@ const TOPICS: &[Pair] = &[
     },
     Pair {
         rule: "advertised_name",
-        triggers: |scenario| is_not_found(scenario, false),
-        does_not_trigger: |scenario| is_not_found(scenario, true),
+        triggers: |scenario| bootstrap_with_nxdomain(scenario, false),
+        does_not_trigger: |scenario| bootstrap_with_nxdomain(scenario, true),
         field: "",
         evidence_frame: None,
         text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. DNS cannot resolve this name: \
@@ -134,11 +134,11 @@ const TOPICS: &[Pair] = &[
     },
 ];
 
-const FINDING: &[Pair] = &[
+const DISCOVERY: &[Pair] = &[
     Pair {
         rule: "advertised_name",
-        triggers: |scenario| polls(scenario, 1000),
-        does_not_trigger: |scenario| polls(scenario, 5000),
+        triggers: |scenario| poll_metadata(scenario, 1000),
+        does_not_trigger: |scenario| poll_metadata(scenario, 5000),
         field: "",
         evidence_frame: None,
         text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Can it resolve this name? Otherwise check \
@@ -146,8 +146,8 @@ const FINDING: &[Pair] = &[
     },
     Pair {
         rule: "brokers_share_address",
-        triggers: |scenario| _ = is_told_of(scenario, &[9092, 9092]),
-        does_not_trigger: |scenario| _ = is_told_of(scenario, &[9092, 9094]),
+        triggers: |scenario| _ = discover_brokers(scenario, &[9092, 9092]),
+        does_not_trigger: |scenario| _ = discover_brokers(scenario, &[9092, 9094]),
         field: "",
         evidence_frame: None,
         text: "Brokers 1, 2 advertise the same address, localhost:9092. Each needs its own in advertised.listeners, unless a proxy there knows \
@@ -155,8 +155,8 @@ const FINDING: &[Pair] = &[
     },
     Pair {
         rule: "wrong_broker",
-        triggers: |scenario| misses_leader(scenario, &[9092, 9092], 100),
-        does_not_trigger: |scenario| misses_leader(scenario, &[9092, 9094], 100),
+        triggers: |scenario| produce_to_non_leader(scenario, &[9092, 9092], 100),
+        does_not_trigger: |scenario| produce_to_non_leader(scenario, &[9092, 9094], 100),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
         text: "Brokers 1, 2 advertise the same address, localhost:9092. So requests reach the wrong one, and get NOT_LEADER_OR_FOLLOWER (6). \
@@ -164,16 +164,16 @@ const FINDING: &[Pair] = &[
     },
     Pair {
         rule: "request_keeps_failing",
-        triggers: |scenario| misses_leader(scenario, &[9092], 15_000),
-        does_not_trigger: |scenario| misses_leader(scenario, &[9092], 14_999),
+        triggers: |scenario| produce_to_non_leader(scenario, &[9092], 15_000),
+        does_not_trigger: |scenario| produce_to_non_leader(scenario, &[9092], 14_999),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
         text: "Client shop has tried for 30 s to produce to partition orders-0: the broker is not its leader. The error is NOT_LEADER_OR_FOLLOWER (6). Does each address lead to its broker?",
     },
     Pair {
         rule: "request_often_fails",
-        triggers: |scenario| times_out(scenario, 0),
-        does_not_trigger: |scenario| times_out(scenario, 7),
+        triggers: |scenario| produce_with_timeouts(scenario, 0),
+        does_not_trigger: |scenario| produce_with_timeouts(scenario, 7),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
         text: "Client shop often fails to produce to partition orders-0: the request timed out on the server. The error is REQUEST_TIMED_OUT (7). \
@@ -181,8 +181,8 @@ const FINDING: &[Pair] = &[
     },
     Pair {
         rule: "too_few_brokers",
-        triggers: |scenario| lacks_coordinator(scenario, &[9092]),
-        does_not_trigger: |scenario| lacks_coordinator(scenario, &[9092, 9094, 9096]),
+        triggers: |scenario| find_unavailable_coordinator(scenario, &[9092]),
+        does_not_trigger: |scenario| find_unavailable_coordinator(scenario, &[9092, 9094, 9096]),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Client shop finds no coordinator: __consumer_offsets likely cannot be created on 1 broker. Set offsets.topic.replication.factor \
@@ -193,8 +193,8 @@ const FINDING: &[Pair] = &[
 const RECORDS: &[Pair] = &[
     Pair {
         rule: "records_rejected",
-        triggers: |scenario| produces(scenario, 10, None),
-        does_not_trigger: |scenario| produces(scenario, 7, None),
+        triggers: |scenario| produce(scenario, 10, None),
+        does_not_trigger: |scenario| produce(scenario, 7, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(3),
         text: "A batch of 20000 bytes from shop is too large for topic orders. Raise max.message.bytes of the topic, or send smaller \
@@ -202,8 +202,8 @@ const RECORDS: &[Pair] = &[
     },
     Pair {
         rule: "records_rejected",
-        triggers: |scenario| produces(scenario, 87, Some("Compacted topic cannot accept message without key")),
-        does_not_trigger: |scenario| produces(scenario, 0, None),
+        triggers: |scenario| produce(scenario, 87, Some("Compacted topic cannot accept message without key")),
+        does_not_trigger: |scenario| produce(scenario, 0, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(3),
         text: "Records of shop for topic orders are rejected: INVALID_RECORD (87). The broker says: Compacted topic cannot accept \
@@ -211,8 +211,8 @@ const RECORDS: &[Pair] = &[
     },
     Pair {
         rule: "not_enough_replicas",
-        triggers: |scenario| produces(scenario, 19, None),
-        does_not_trigger: |scenario| produces(scenario, 5, None),
+        triggers: |scenario| produce(scenario, 19, None),
+        does_not_trigger: |scenario| produce(scenario, 5, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(3),
         text: "shop cannot produce to topic orders: it has too few in-sync replicas (ISR). Start the brokers that are down. If none is, min.insync.replicas may be above the replication factor. \
@@ -220,8 +220,8 @@ const RECORDS: &[Pair] = &[
     },
     Pair {
         rule: "request_failed",
-        triggers: |scenario| produces(scenario, 45, None),
-        does_not_trigger: |scenario| produces(scenario, 46, None),
+        triggers: |scenario| produce(scenario, 45, None),
+        does_not_trigger: |scenario| produce(scenario, 46, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
         text: "Client shop cannot produce to partition orders-0: earlier batches of this producer are missing. The error is \
@@ -232,16 +232,16 @@ const RECORDS: &[Pair] = &[
 const PRODUCERS: &[Pair] = &[
     Pair {
         rule: "quota_exceeded",
-        triggers: |scenario| waits(scenario, 800),
-        does_not_trigger: |scenario| waits(scenario, 0),
+        triggers: |scenario| produce_throttled(scenario, 800),
+        does_not_trigger: |scenario| produce_throttled(scenario, 0),
         field: "ThrottleTimeMs",
         evidence_frame: None,
         text: "shop exceeds its quota producer_byte_rate and is throttled. Raise the quota (kafka-configs.sh), or reduce the load. The first throttle time was 800 ms",
     },
     Pair {
         rule: "producer_fenced",
-        triggers: |scenario| is_fenced(scenario, &["shop", "shop-b"], 47),
-        does_not_trigger: |scenario| is_fenced(scenario, &["shop", "shop-b"], 51),
+        triggers: |scenario| produce_after_init_by(scenario, &["shop", "shop-b"], 47),
+        does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop", "shop-b"], 51),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(8),
         text: "Producer shop was fenced: shop-b uses transactional.id pay-1, too. Give each instance of the application a \
@@ -249,8 +249,8 @@ const PRODUCERS: &[Pair] = &[
     },
     Pair {
         rule: "producer_fenced",
-        triggers: |scenario| is_fenced(scenario, &["shop", "shop"], 90),
-        does_not_trigger: |scenario| is_fenced(scenario, &["shop", "shop"], 0),
+        triggers: |scenario| produce_after_init_by(scenario, &["shop", "shop"], 90),
+        does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop", "shop"], 0),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(8),
         text: "Producer shop was fenced: another instance uses transactional.id pay-1, too. Give each instance of the application \
@@ -258,8 +258,8 @@ const PRODUCERS: &[Pair] = &[
     },
     Pair {
         rule: "producer_fenced",
-        triggers: |scenario| is_fenced(scenario, &["shop"], 47),
-        does_not_trigger: |scenario| is_fenced(scenario, &["shop-b"], 47),
+        triggers: |scenario| produce_after_init_by(scenario, &["shop"], 47),
+        does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop-b"], 47),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(4),
         text: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise transaction.timeout.ms. \
@@ -270,8 +270,8 @@ const PRODUCERS: &[Pair] = &[
 const CONSUMERS: &[Pair] = &[
     Pair {
         rule: "offset_out_of_range",
-        triggers: |scenario| is_out_of_range(scenario, "worker-1"),
-        does_not_trigger: |scenario| is_out_of_range(scenario, "broker-1-fetcher-0"),
+        triggers: |scenario| fetch_out_of_range(scenario, "worker-1"),
+        does_not_trigger: |scenario| fetch_out_of_range(scenario, "broker-1-fetcher-0"),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: Some(3),
         text: "Records of topic orders were likely deleted before worker-1 consumed them: its offset is out of range. Raise retention.ms of \
@@ -279,8 +279,8 @@ const CONSUMERS: &[Pair] = &[
     },
     Pair {
         rule: "lock_expired",
-        triggers: |scenario| acknowledges(scenario, 121),
-        does_not_trigger: |scenario| acknowledges(scenario, 6),
+        triggers: |scenario| share_acknowledge(scenario, 121),
+        does_not_trigger: |scenario| share_acknowledge(scenario, 6),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: Some(3),
         text: "worker-1 acknowledges records of its topic too late: their lock has likely expired. Process records faster, or raise \
@@ -288,8 +288,8 @@ const CONSUMERS: &[Pair] = &[
     },
     Pair {
         rule: "no_common_version",
-        triggers: |scenario| stays_in_group(scenario, false),
-        does_not_trigger: |scenario| stays_in_group(scenario, true),
+        triggers: |scenario| run_old_consumer(scenario, false),
+        does_not_trigger: |scenario| run_old_consumer(scenario, true),
         field: "",
         evidence_frame: Some(2),
         text: "worker-1 is likely too old for [::]:9093: it never fetches records. Upgrade its Kafka library: it sends requests of \
@@ -300,32 +300,32 @@ const CONSUMERS: &[Pair] = &[
 #[test]
 fn a_topic_is_missing_until_that_topic_is_found() {
     let mut scenario = Scenario::new();
-    misses(&mut scenario, 20);
-    let line = opens(&mut scenario, "shop");
-    scenario.request(line, 9, &MetadataRequest::default());
-    scenario.respond(line, &MetadataResponse::default());
+    look_up_missing_topic(&mut scenario, 20);
+    let connection = connect_client(&mut scenario, "shop");
+    scenario.request(connection, 9, &MetadataRequest::default());
+    scenario.respond(connection, &MetadataResponse::default());
     assert_eq!(troubles(&scenario), ["topic_missing"]);
-    let line = opens(&mut scenario, "admin");
-    asks_for_orders(&mut scenario, line, 0);
+    let connection = connect_client(&mut scenario, "admin");
+    exchange_metadata(&mut scenario, connection, 0);
     assert!(troubles(&scenario).is_empty());
 }
 
 #[test]
-fn missing_replicas_come_back_but_refused_records_stay_lost() {
+fn a_successful_produce_resolves_missing_replicas_but_not_rejected_records() {
     let mut scenario = Scenario::new();
-    [10, 19]
-        .into_iter()
-        .for_each(|error| produces(&mut scenario, error, None));
+    for error in [10, 19] {
+        produce(&mut scenario, error, None);
+    }
     assert_eq!(troubles(&scenario), ["records_rejected", "not_enough_replicas"]);
-    produces(&mut scenario, 0, None);
+    produce(&mut scenario, 0, None);
     assert_eq!(troubles(&scenario), ["records_rejected"]);
 }
 
 #[test]
-fn the_story_says_how_long_a_moved_partition_was_not_available() {
+fn the_timeline_shows_how_long_a_moved_partition_was_unavailable() {
     let mut scenario = Scenario::new();
     for error in [6, 6, 0, 0] {
-        produces(&mut scenario, error, None);
+        produce(&mut scenario, error, None);
         scenario.pause(60);
     }
     assert_eq!(
@@ -334,26 +334,29 @@ fn the_story_says_how_long_a_moved_partition_was_not_available() {
     );
 }
 
-fn is_out_of_range(scenario: &mut Scenario, client: &'static str) {
-    let line = opens(scenario, client);
+fn fetch_out_of_range(scenario: &mut Scenario, client: &'static str) {
+    let connection = connect_client(scenario, client);
     let mut response = fetch_response("orders", Vec::new());
     response.responses[0].partitions[0].error_code = 1;
-    scenario.request(line, 12, &FetchRequest::default());
-    scenario.respond(line, &response);
+    scenario.request(connection, 12, &FetchRequest::default());
+    scenario.respond(connection, &response);
 }
 
-fn acknowledges(scenario: &mut Scenario, error: i16) {
-    let line = opens(scenario, "worker-1");
+fn share_acknowledge(scenario: &mut Scenario, error: i16) {
+    let connection = connect_client(scenario, "worker-1");
     let topic =
         ShareAcknowledgeTopicResponse::default().with_partitions(vec![PartitionData::default().with_error_code(error)]);
-    scenario.request(line, 1, &ShareAcknowledgeRequest::default());
-    scenario.respond(line, &ShareAcknowledgeResponse::default().with_responses(vec![topic]));
+    scenario.request(connection, 1, &ShareAcknowledgeRequest::default());
+    scenario.respond(
+        connection,
+        &ShareAcknowledgeResponse::default().with_responses(vec![topic]),
+    );
 }
 
-/// A consumer of Kafka 0.10 asks for its offsets, may fetch on another connection, and sends a heartbeat.
-fn stays_in_group(scenario: &mut Scenario, fetches: bool) {
+/// A Kafka 0.10 consumer lists its offsets, optionally fetches on another connection, and sends a heartbeat.
+fn run_old_consumer(scenario: &mut Scenario, fetches: bool) {
     scenario.client_id = "worker-1";
-    let [coordinator, leader, other] = [(); 3].map(|()| greets(scenario));
+    let [coordinator, leader, other] = [(); 3].map(|()| connect_to_kafka_4(scenario));
     scenario.request(leader, 1, &ListOffsetsRequest::default());
     if fetches {
         scenario.request(other, 4, &FetchRequest::default());
@@ -363,10 +366,10 @@ fn stays_in_group(scenario: &mut Scenario, fetches: bool) {
 }
 
 #[test]
-fn a_consumer_may_have_fetched_in_what_was_not_read() {
+fn a_consumer_may_have_fetched_in_a_request_that_was_not_captured() {
     let mut scenario = Scenario::new();
     scenario.client_id = "worker-1";
-    let [coordinator, leader] = [(); 2].map(|()| greets(&mut scenario));
+    let [coordinator, leader] = [(); 2].map(|()| connect_to_kafka_4(&mut scenario));
     scenario.request(leader, 1, &ListOffsetsRequest::default());
     scenario.lose_request(leader);
     scenario.pause(5000);
@@ -374,23 +377,27 @@ fn a_consumer_may_have_fetched_in_what_was_not_read() {
     assert!(!troubles(&scenario).iter().any(|rule| *rule == "no_common_version"));
 }
 
-/// A client connects: two frames.
-fn opens(scenario: &mut Scenario, client: &'static str) -> ConnectionHandle {
+/// Connects a client and exchanges ApiVersions (two frames).
+fn connect_client(scenario: &mut Scenario, client: &'static str) -> ConnectionHandle {
     scenario.client_id = client;
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 3, &ApiVersionsRequest::default());
-    scenario.respond(line, &ApiVersionsResponse::default());
-    line
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 3, &ApiVersionsRequest::default());
+    scenario.respond(connection, &ApiVersionsResponse::default());
+    connection
 }
 
 fn orders() -> TopicName {
     TopicName("orders".into())
 }
 
-/// A client asks for the topic `orders`, and gets this error: two frames.
-fn asks_for_orders(scenario: &mut Scenario, line: ConnectionHandle, error: i16) {
+/// Requests the metadata of topic `orders`, and responds with `error` for it (two frames).
+fn exchange_metadata(scenario: &mut Scenario, connection: ConnectionHandle, error: i16) {
     let topic = MetadataRequestTopic::default().with_name(Some(orders()));
-    scenario.request(line, 9, &MetadataRequest::default().with_topics(Some(vec![topic])));
+    scenario.request(
+        connection,
+        9,
+        &MetadataRequest::default().with_topics(Some(vec![topic])),
+    );
     let topic = MetadataResponseTopic::default()
         .with_name(Some(orders()))
         .with_error_code(error);
@@ -399,182 +406,200 @@ fn asks_for_orders(scenario: &mut Scenario, line: ConnectionHandle, error: i16) 
         .with_port(9092);
     let broker = broker.with_host("kafka-1.internal".into());
     scenario.respond(
-        line,
+        connection,
         &MetadataResponse::default()
             .with_topics(vec![topic])
             .with_brokers(vec![broker]),
     );
 }
 
-fn finds(scenario: &mut Scenario, error: i16) {
-    let line = opens(scenario, "shop");
-    asks_for_orders(scenario, line, error);
+fn look_up_topic(scenario: &mut Scenario, error: i16) {
+    let connection = connect_client(scenario, "shop");
+    exchange_metadata(scenario, connection, error);
 }
 
-/// The topic is missing, and some seconds later it still is.
-fn misses(scenario: &mut Scenario, seconds: i64) {
-    let line = opens(scenario, "shop");
-    asks_for_orders(scenario, line, 3);
+/// Looks up a missing topic twice, `seconds` apart.
+fn look_up_missing_topic(scenario: &mut Scenario, seconds: i64) {
+    let connection = connect_client(scenario, "shop");
+    exchange_metadata(scenario, connection, 3);
     scenario.pause(seconds * 1000);
-    asks_for_orders(scenario, line, 3);
+    exchange_metadata(scenario, connection, 3);
 }
 
-/// The same. The name server answers that the name of the broker does not exist.
-fn is_not_found(scenario: &mut Scenario, connects: bool) {
-    finds(scenario, 0);
+/// Like [`bootstrap_producer`], after DNS has returned NXDOMAIN for the broker's name.
+fn bootstrap_with_nxdomain(scenario: &mut Scenario, connects: bool) {
+    look_up_topic(scenario, 0);
     scenario.analysis.state.advertised.record_nxdomain(b"kafka-1.internal");
-    searches(scenario, connects);
+    bootstrap_producer(scenario, connects);
 }
 
-/// The topic has no leader, and some seconds later it still has none.
-fn lacks_leader(scenario: &mut Scenario, seconds: i64) {
-    let line = opens(scenario, "shop");
-    asks_for_orders(scenario, line, 5);
+/// Looks up a topic without a leader twice, `seconds` apart.
+fn look_up_leaderless_topic(scenario: &mut Scenario, seconds: i64) {
+    let connection = connect_client(scenario, "shop");
+    exchange_metadata(scenario, connection, 5);
     scenario.pause(seconds * 1000);
-    asks_for_orders(scenario, line, 5);
+    exchange_metadata(scenario, connection, 5);
 }
 
-/// A producer asks where the brokers are, and may connect to one of them.
-fn searches(scenario: &mut Scenario, connects: bool) {
-    let line = opens(scenario, "shop");
+/// A producer requests metadata repeatedly. If `connects`, it also produces on a second connection.
+fn bootstrap_producer(scenario: &mut Scenario, connects: bool) {
+    let connection = connect_client(scenario, "shop");
     if connects {
-        let other = opens(scenario, "shop");
+        let other = connect_client(scenario, "shop");
         scenario.request(other, 9, &ProduceRequest::default().with_acks(1));
     }
-    scenario.request(line, 4, &InitProducerIdRequest::default());
-    scenario.respond(line, &InitProducerIdResponse::default());
+    scenario.request(connection, 4, &InitProducerIdRequest::default());
+    scenario.respond(connection, &InitProducerIdResponse::default());
     for _ in 0..3 {
-        asks_for_orders(scenario, line, 0);
+        exchange_metadata(scenario, connection, 0);
         scenario.pause(2000);
     }
 }
 
-/// A client that does nothing else asks for a topic seven times.
-fn polls(scenario: &mut Scenario, pause_ms: i64) {
-    let line = opens(scenario, "shop");
+/// A client requests the metadata of a topic seven times, and does nothing else.
+fn poll_metadata(scenario: &mut Scenario, pause_ms: i64) {
+    let connection = connect_client(scenario, "shop");
     for _ in 0..7 {
-        asks_for_orders(scenario, line, 0);
+        exchange_metadata(scenario, connection, 0);
         scenario.pause(pause_ms);
     }
 }
 
-/// A client learns of brokers with these ports on localhost.
-fn is_told_of(scenario: &mut Scenario, ports: &[i32]) -> ConnectionHandle {
-    let line = opens(scenario, "shop");
+/// A client gets metadata that lists brokers at these ports on localhost.
+fn discover_brokers(scenario: &mut Scenario, ports: &[i32]) -> ConnectionHandle {
+    let connection = connect_client(scenario, "shop");
     let broker = |(id, port): (i32, &i32)| {
         MetadataResponseBroker::default()
             .with_node_id(BrokerId(id))
             .with_host("localhost".into())
             .with_port(*port)
     };
-    scenario.request(line, 9, &MetadataRequest::default());
+    scenario.request(connection, 9, &MetadataRequest::default());
     scenario.respond(
-        line,
+        connection,
         &MetadataResponse::default().with_brokers((1..).zip(ports).map(broker).collect()),
     );
-    line
+    connection
 }
 
-fn misses_leader(scenario: &mut Scenario, ports: &[i32], pause_ms: i64) {
-    let line = is_told_of(scenario, ports);
+fn produce_to_non_leader(scenario: &mut Scenario, ports: &[i32], pause_ms: i64) {
+    let connection = discover_brokers(scenario, ports);
     for _ in 0..3 {
-        sends(scenario, line, 6, None, 0);
+        exchange_produce(scenario, connection, 6, None, 0);
         scenario.pause(pause_ms);
     }
 }
 
-/// Nine writes time out. Those in between get this error.
-fn times_out(scenario: &mut Scenario, between: i16) {
-    let line = opens(scenario, "shop");
+/// Nine Produce requests time out. Each follows one that gets the error code `between`.
+fn produce_with_timeouts(scenario: &mut Scenario, between: i16) {
+    let connection = connect_client(scenario, "shop");
     for error in [[between, 7]; 9].concat() {
-        sends(scenario, line, error, None, 0);
+        exchange_produce(scenario, connection, error, None, 0);
         scenario.pause(2000);
     }
 }
 
-fn lacks_coordinator(scenario: &mut Scenario, ports: &[i32]) {
-    let line = is_told_of(scenario, ports);
+fn find_unavailable_coordinator(scenario: &mut Scenario, ports: &[i32]) {
+    let connection = discover_brokers(scenario, ports);
     for _ in 0..3 {
-        scenario.request(line, 3, &FindCoordinatorRequest::default().with_key("billing".into()));
-        scenario.respond(line, &FindCoordinatorResponse::default().with_error_code(15));
+        scenario.request(
+            connection,
+            3,
+            &FindCoordinatorRequest::default().with_key("billing".into()),
+        );
+        scenario.respond(connection, &FindCoordinatorResponse::default().with_error_code(15));
         scenario.pause(15_000);
     }
 }
 
-fn joins(scenario: &mut Scenario, error: i16) {
-    let line = opens(scenario, "shop");
-    scenario.request(line, 3, &FindCoordinatorRequest::default().with_key("billing".into()));
-    scenario.respond(line, &FindCoordinatorResponse::default().with_error_code(error));
+fn find_coordinator(scenario: &mut Scenario, error: i16) {
+    let connection = connect_client(scenario, "shop");
+    scenario.request(
+        connection,
+        3,
+        &FindCoordinatorRequest::default().with_key("billing".into()),
+    );
+    scenario.respond(connection, &FindCoordinatorResponse::default().with_error_code(error));
 }
 
-fn logs_in(scenario: &mut Scenario, error: i16) {
-    let line = opens(scenario, "shop");
-    scenario.request(line, 1, &SaslHandshakeRequest::default().with_mechanism("PLAIN".into()));
-    scenario.respond(line, &SaslHandshakeResponse::default().with_error_code(error));
+fn sasl_handshake(scenario: &mut Scenario, error: i16) {
+    let connection = connect_client(scenario, "shop");
+    scenario.request(
+        connection,
+        1,
+        &SaslHandshakeRequest::default().with_mechanism("PLAIN".into()),
+    );
+    scenario.respond(connection, &SaslHandshakeResponse::default().with_error_code(error));
 }
 
-fn creates(scenario: &mut Scenario, error: i16) {
-    let line = opens(scenario, "shop");
-    scenario.request(line, 5, &CreateTopicsRequest::default());
+fn create_topic(scenario: &mut Scenario, error: i16) {
+    let connection = connect_client(scenario, "shop");
+    scenario.request(connection, 5, &CreateTopicsRequest::default());
     let topic = CreatableTopicResult::default()
         .with_name(orders())
         .with_error_code(error);
-    scenario.respond(line, &CreateTopicsResponse::default().with_topics(vec![topic]));
+    scenario.respond(connection, &CreateTopicsResponse::default().with_topics(vec![topic]));
 }
 
-fn begins(scenario: &mut Scenario, client: &'static str, transaction: Option<&'static str>, error: i16) {
-    let line = opens(scenario, client);
+fn init_producer_id(scenario: &mut Scenario, client: &'static str, transaction: Option<&'static str>, error: i16) {
+    let connection = connect_client(scenario, client);
     let transaction = transaction.map(|id| TransactionalId(id.into()));
     scenario.request(
-        line,
+        connection,
         4,
         &InitProducerIdRequest::default().with_transactional_id(transaction),
     );
-    scenario.respond(line, &InitProducerIdResponse::default().with_error_code(error));
+    scenario.respond(connection, &InitProducerIdResponse::default().with_error_code(error));
 }
 
-/// A client sends a batch of 20,000 bytes to the partition `orders-0`, and gets this error.
-fn sends(scenario: &mut Scenario, line: ConnectionHandle, error: i16, message: Option<&'static str>, throttle_ms: i32) {
+/// Produces a batch of 20,000 bytes to partition `orders-0`, and responds with `error`.
+fn exchange_produce(
+    scenario: &mut Scenario,
+    connection: ConnectionHandle,
+    error: i16,
+    message: Option<&'static str>,
+    throttle_ms: i32,
+) {
     let batch = PartitionProduceData::default().with_records(Some(vec![0; 20_000].into()));
     let topic = TopicProduceData::default()
         .with_name(orders())
         .with_partition_data(vec![batch]);
     scenario.request(
-        line,
+        connection,
         9,
         &ProduceRequest::default().with_acks(1).with_topic_data(vec![topic]),
     );
     let partition = PartitionProduceResponse::default().with_error_code(error);
-    let of_record =
-        message.map(|words| BatchIndexAndErrorMessage::default().with_batch_index_error_message(Some(words.into())));
+    let record_error =
+        message.map(|text| BatchIndexAndErrorMessage::default().with_batch_index_error_message(Some(text.into())));
     let partition = partition.with_error_message(message.map(|_| "One or more records have been rejected".into()));
-    let partition = partition.with_record_errors(of_record.into_iter().collect());
+    let partition = partition.with_record_errors(record_error.into_iter().collect());
     let topic = TopicProduceResponse::default()
         .with_name(orders())
         .with_partition_responses(vec![partition]);
     scenario.respond(
-        line,
+        connection,
         &ProduceResponse::default()
             .with_responses(vec![topic])
             .with_throttle_time_ms(throttle_ms),
     );
 }
 
-fn produces(scenario: &mut Scenario, error: i16, message: Option<&'static str>) {
-    let line = opens(scenario, "shop");
-    sends(scenario, line, error, message, 0);
+fn produce(scenario: &mut Scenario, error: i16, message: Option<&'static str>) {
+    let connection = connect_client(scenario, "shop");
+    exchange_produce(scenario, connection, error, message, 0);
 }
 
-fn waits(scenario: &mut Scenario, throttle_ms: i32) {
-    let line = opens(scenario, "shop");
-    sends(scenario, line, 0, None, throttle_ms);
+fn produce_throttled(scenario: &mut Scenario, throttle_ms: i32) {
+    let connection = connect_client(scenario, "shop");
+    exchange_produce(scenario, connection, 0, None, throttle_ms);
 }
 
-/// Some clients get the same transactional id one after the other. Then `shop` sends records, and gets this error.
-fn is_fenced(scenario: &mut Scenario, clients: &[&'static str], error: i16) {
+/// Each of `clients` initializes the same transactional id in turn. Then `shop` produces and gets `error`.
+fn produce_after_init_by(scenario: &mut Scenario, clients: &[&'static str], error: i16) {
     for client in clients {
-        begins(scenario, client, Some("pay-1"), 0);
+        init_producer_id(scenario, client, Some("pay-1"), 0);
     }
-    let line = opens(scenario, "shop");
-    sends(scenario, line, error, None, 0);
+    let connection = connect_client(scenario, "shop");
+    exchange_produce(scenario, connection, error, None, 0);
 }

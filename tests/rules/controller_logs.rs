@@ -13,179 +13,179 @@ use crate::support::corpus::{captures, files, is_capture, name};
 use crate::support::dissection::{DissectedCapture, DissectedPdu, dissect_capture};
 use crate::support::expert_items::{ExpertItem, connection_expert_items, pdu_expert_items};
 
-/// A cause in the words of the controller's log, and in those of the finding beside it.
-struct Cause {
+/// The cause of a rejected registration, as the controller's log and the finding describe it.
+struct RegistrationError {
     capture: &'static str,
     /// Part of the log line; `{}` stands for a word.
     log: &'static str,
-    /// The rule that speaks of the response.
+    /// The rule that reports the response.
     rule: &'static str,
-    /// Part of what it says; `{0}` is the first word of the log line.
-    says: &'static str,
-    /// How the message in the frame of the evidence is summed up.
-    by: Option<&'static str>,
-    /// The rules that foresaw it in the request.
-    foreseen: &'static [&'static str],
+    /// Part of the finding's text; `{0}` is the first word that `log` matched.
+    text_part: &'static str,
+    /// The start of the Info column of the message in the evidence frame.
+    evidence_info: Option<&'static str>,
+    /// The rules that predict the error from the request.
+    predicted_by: &'static [&'static str],
 }
 
-const CAUSES: &[Cause] = &[
-    Cause {
+const REGISTRATION_ERRORS: &[RegistrationError] = &[
+    RegistrationError {
         capture: "problem-duplicate-id.pcap",
         log: "DuplicateBrokerRegistrationException in {} microseconds. Exception message: Another broker is registered \
               with that broker id.",
         rule: "duplicate_registration",
-        says: "Two brokers likely have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094.",
-        by: Some("BrokerRegistration v4 Request, broker 1, "),
-        foreseen: &["second_process"],
+        text_part: "Two brokers likely have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094.",
+        evidence_info: Some("BrokerRegistration v4 Request, broker 1, "),
+        predicted_by: &["second_process"],
     },
-    Cause {
-        // As soon as the holder sends a heartbeat, it is known to be alive.
+    RegistrationError {
+        // Once the registered broker sends a heartbeat, it is known to be alive.
         capture: "problem-duplicate-id.pcap",
         log: "DuplicateBrokerRegistrationException in {} microseconds. Exception message: Another broker is registered \
               with that broker id.",
         rule: "duplicate_registration",
-        says: "Two brokers have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094",
-        by: Some("BrokerHeartbeat v1 Request, broker 1, "),
-        foreseen: &["second_process"],
+        text_part: "Two brokers have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094",
+        evidence_info: Some("BrokerHeartbeat v1 Request, broker 1, "),
+        predicted_by: &["second_process"],
     },
-    Cause {
+    RegistrationError {
         capture: "problem-fast-restart.pcap",
         log: "Another broker is registered with that broker id.",
         rule: "duplicate_registration",
-        says: "Broker 1 has likely restarted: wait until its old session times out (default 9 s).",
-        by: Some("BrokerRegistration v4 Request, broker 1, "),
-        foreseen: &[],
+        text_part: "Broker 1 has likely restarted: wait until its old session times out (default 9 s).",
+        evidence_info: Some("BrokerRegistration v4 Request, broker 1, "),
+        predicted_by: &[],
     },
-    Cause {
+    RegistrationError {
         capture: "problem-clean-restart.pcap",
         log: "Another broker is registered with that broker id. If the broker was recently restarted this should \
               self-resolve once the heartbeat manager expires the broker's session.",
         rule: "session_not_expired",
-        says: "must wait until its old session times out (default 9 s).",
-        by: Some("BrokerHeartbeat v2 Response, "),
-        foreseen: &[],
+        text_part: "must wait until its old session times out (default 9 s).",
+        evidence_info: Some("BrokerHeartbeat v2 Response, "),
+        predicted_by: &[],
     },
-    Cause {
+    RegistrationError {
         capture: "problem-cluster-id.pcap",
         log: "Expected cluster ID {}, but got cluster ID {} (",
         rule: "wrong_cluster",
-        says: "Controller 127.0.0.1:9093 does not belong to cluster {1}. Was its storage reformatted?",
-        by: Some("BrokerRegistration v4 Request, broker 1, "),
-        foreseen: &[],
+        text_part: "Controller 127.0.0.1:9093 does not belong to cluster {1}. Was its storage reformatted?",
+        evidence_info: Some("BrokerRegistration v4 Request, broker 1, "),
+        predicted_by: &[],
     },
-    Cause {
+    RegistrationError {
         capture: "problem-old-broker.pcap",
         log: "the broker does not support finalized version {} of metadata.version. The broker wants a version between {} \
               and {}, inclusive.",
         rule: "unsupported_feature",
-        says: "The broker supports metadata.version {1}-{2}, but the finalized level is {0} (",
-        by: Some("ApiVersions v3 Response"),
-        foreseen: &["level_not_supported"],
+        text_part: "The broker supports metadata.version {1}-{2}, but the finalized level is {0} (",
+        evidence_info: Some("ApiVersions v3 Response"),
+        predicted_by: &["level_not_supported"],
     },
-    Cause {
+    RegistrationError {
         capture: "problem-no-directories.pcap",
         log: "No directories specified in request",
         rule: "invalid_registration",
-        says: "The broker has no log directories.",
-        by: Some("BrokerRegistration v1 Request, broker 2, "),
+        text_part: "The broker has no log directories.",
+        evidence_info: Some("BrokerRegistration v1 Request, broker 2, "),
         // It is too old as well, but the controller looks at the directories first.
-        foreseen: &["no_log_dirs", "level_not_supported"],
+        predicted_by: &["no_log_dirs", "level_not_supported"],
     },
-    Cause {
+    RegistrationError {
         capture: "problem-stolen-directory.pcap",
         log: "Broker {} is already registered with directory {} (",
         rule: "invalid_registration",
-        says: "Log directory {1} belongs to broker {0}.",
-        by: Some("BrokerRegistration v4 Request, broker 1, "),
-        foreseen: &["foreign_log_dir"],
+        text_part: "Log directory {1} belongs to broker {0}.",
+        evidence_info: Some("BrokerRegistration v4 Request, broker 1, "),
+        predicted_by: &["foreign_log_dir"],
     },
-    Cause {
+    RegistrationError {
         capture: "problem-no-authority.pcap",
         log: "Principal = User:{} is Denied operation = CLUSTER_ACTION from host = {} on resource = \
               Cluster:LITERAL:kafka-cluster for request = BrokerRegistration ",
         rule: "not_authorized",
-        says: "SASL user {0} is not authorized for ClusterAction on the cluster",
-        by: None,
-        foreseen: &[],
+        text_part: "SASL user {0} is not authorized for ClusterAction on the cluster",
+        evidence_info: None,
+        predicted_by: &[],
     },
 ];
 
-/// What is refused before a broker registers, or beside that, in the words of a log and in those of the finding that names it in
-/// each release.
-struct Named {
+/// An error in a request other than a registration, as a log and the finding describe it in each Kafka release.
+struct OtherError {
     scene: &'static str,
     /// Part of a log line; `{}` stands for a word.
     log: &'static str,
-    /// The rule that speaks once.
+    /// The rule that reports the error, exactly once.
     rule: &'static str,
-    /// Parts of what it says; `{0}` is the first word of the log line, `{cluster}` the id of the controller's cluster.
-    says: &'static [&'static str],
-    /// How the message in the frame of the evidence is summed up.
-    by: Option<&'static str>,
-    /// Whether it comes again, and is counted.
-    again: bool,
+    /// Parts of the finding's text; `{0}` is the first word that `log` matched, `{cluster}` the controller's cluster
+    /// id.
+    text_part: &'static [&'static str],
+    /// The start of the Info column of the message in the evidence frame.
+    evidence_info: Option<&'static str>,
+    /// Whether the error repeats, so that the finding counts its occurrences.
+    repeats: bool,
 }
 
-const NAMED: &[Named] = &[
-    Named {
+const OTHER_ERRORS: &[OtherError] = &[
+    OtherError {
         scene: "broker-port",
         log: "\"clientId\":\"raft-client-{}\",\"requestApiKeyName\":\"FETCH\"",
         rule: "wrong_listener",
-        says: &["Node {0} is connected to a broker (127.0.0.1:", "), not a controller."],
-        by: Some("ApiVersions v"),
-        again: true,
+        text_part: &["Node {0} is connected to a broker (127.0.0.1:", "), not a controller."],
+        evidence_info: Some("ApiVersions v"),
+        repeats: true,
     },
-    Named {
+    OtherError {
         scene: "duplicate-voter",
         log: "\"requestApiKey\":80,",
         rule: "duplicate_voter",
-        says: &["Voter 3001 is already in the voter set"],
-        by: None,
-        again: false,
+        text_part: &["Voter 3001 is already in the voter set"],
+        evidence_info: None,
+        repeats: false,
     },
-    Named {
+    OtherError {
         scene: "foreign-storage",
         log: "Unexpected error INCONSISTENT_CLUSTER_ID in FETCH response",
         rule: "quorum_wrong_cluster",
-        says: &[
+        text_part: &[
             "Node 2 and controller 127.0.0.1:9093 belong to different clusters.",
             "the controller has {cluster}",
         ],
-        by: Some("Fetch v"),
-        again: true,
+        evidence_info: Some("Fetch v"),
+        repeats: true,
     },
-    Named {
+    OtherError {
         scene: "no-cluster-action",
         log: "Principal = User:{} is Denied operation = CLUSTER_ACTION from host = ",
         rule: "quorum_not_authorized",
-        says: &["SASL user {0} of node 2 is not authorized for ClusterAction on the cluster"],
-        by: None,
-        again: false,
+        text_part: &["SASL user {0} of node 2 is not authorized for ClusterAction on the cluster"],
+        evidence_info: None,
+        repeats: false,
     },
-    Named {
+    OtherError {
         scene: "wrong-mechanism",
         log: "Client SASL mechanism '{}' not enabled in the server, enabled mechanisms are [{}]",
         rule: "sasl_mechanism",
-        says: &["SASL mechanism {0} is not enabled on the server", ", only {1}. "],
-        by: None,
-        again: true,
+        text_part: &["SASL mechanism {0} is not enabled on the server", ", only {1}. "],
+        evidence_info: None,
+        repeats: true,
     },
-    Named {
+    OtherError {
         scene: "wrong-password",
         log: "(Authentication failed: Invalid username or password)",
         rule: "sasl_failed",
-        says: &[
+        text_part: &[
             "SASL user broker-2 failed to authenticate",
             "The server says: Authentication failed: Invalid username or password",
         ],
-        by: None,
-        again: true,
+        evidence_info: None,
+        repeats: true,
     },
 ];
 
-/// Scenes, in one or more releases, in which a broker fails before it registers or after it was accepted, and the log line
-/// that says so.
-const NOT_REFUSED: &[(&str, &str)] = &[
+/// Scenes in which a broker fails before it registers or after it was accepted, each with the log line that shows the
+/// failure. A scene is recorded with one or more Kafka releases.
+const OTHER_FAILURES: &[(&str, &str)] = &[
     ("no-controller", "could not be established. "),
     ("twin-controller", "\"errorCode\":125,"),
     ("controller-down", "could not be established. "),
@@ -216,8 +216,9 @@ const NOT_REFUSED: &[(&str, &str)] = &[
     ),
 ];
 
-/// What a rule says in each recording of a scene of [`NOT_REFUSED`], the cause that the log line tells.
-const SPOKEN: &[(&str, &str, &str)] = &[
+/// Scene, rule and part of the text of a finding that every recording of a scene in [`OTHER_FAILURES`] must have. The
+/// finding names the same cause as the log line.
+const FAILURE_FINDINGS: &[(&str, &str, &str)] = &[
     (
         "twin-controller",
         "quorum_voter_key",
@@ -252,8 +253,9 @@ const SPOKEN: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// Scenes in which connections go nowhere: what is said of them, once in each release, beside the log line that says so above.
-const GO_NOWHERE: &[(&str, &str, &str)] = &[
+/// Scene, rule and start of the text of a finding about failed connections. It occurs once in each release, and matches
+/// the log line in [`OTHER_FAILURES`].
+const CONNECTION_FINDINGS: &[(&str, &str, &str)] = &[
     (
         "controller-down",
         "controller_refuses_connections",
@@ -277,29 +279,29 @@ const GO_NOWHERE: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// What else is rightly said in a scene: a rule.
-const BESIDE: &[(&str, &str)] = &[
-    // What the client is at shows before it is refused.
+/// Scene and rule of other findings that are correct in that scene.
+const ALLOWED_FINDINGS: &[(&str, &str)] = &[
+    // The kind of listener is known before the request fails.
     ("broker-port", "raft_at_broker"),
-    // The broker is refused before it registers, too.
+    // The broker's requests also fail before it registers.
     ("cluster-id", "quorum_wrong_cluster"),
     ("no-authority", "quorum_not_authorized"),
     // Both read the log before the second one registers.
     ("duplicate-id", "duplicate_node_id"),
     ("full-disk", "log_dir_offline"),
     ("controller-id", "duplicate_controller_id"),
-    // Those that have crashed.
+    // The controllers that have crashed.
     ("no-majority", "controller_refuses_connections"),
-    // The broker asks again before the first answer comes, and 3.3 registers it again.
+    // The broker retries before the first response arrives, and Kafka 3.3 registers it again.
     ("no-commit", "epoch_changed"),
-    // The broker waits for an answer that does not come.
+    // The broker waits for a response that never arrives.
     ("silent-controller", "heartbeat_gap"),
     ("long-session", "fetch_gap"),
-    // Only where the process goes on by a connection that was open before it stopped.
+    // Only if the process resumes on a connection that was open before it stopped.
     ("stopped-process", "fetch_gap"),
 ];
 
-/// Captures that were rebuilt after reports: a rule, how often it speaks, and what it says first.
+/// Captures that were rebuilt from bug reports: capture, rule, number of findings, and part of the first text.
 const REBUILT: &[(&str, &str, usize, &str)] = &[
     (
         "fenced-behind-a-busy-log.pcap",
@@ -345,113 +347,125 @@ const REBUILT: &[(&str, &str, usize, &str)] = &[
 #[test]
 fn rebuilt_problems_are_explained() {
     for &(capture, rule, times, first) in REBUILT {
-        let spoken = spoken(capture, rule);
-        assert_eq!(spoken.len(), times, "{capture}: {rule}: {spoken:?}");
-        assert!(times == 0 || spoken[0].contains(first), "{capture}: {rule}: {spoken:?}");
+        let texts = finding_texts(capture, rule);
+        assert_eq!(texts.len(), times, "{capture}: {rule}: {texts:?}");
+        assert!(times == 0 || texts[0].contains(first), "{capture}: {rule}: {texts:?}");
     }
 }
 
 #[test]
-fn no_active_controller_is_reported_after_all_have_refused() {
-    let spoken = spoken("no-active-controller.pcap", "not_controller");
-    let nobody: Vec<bool> = spoken
+fn no_active_controller_is_reported_after_all_controllers_have_rejected() {
+    let texts = finding_texts("no-active-controller.pcap", "not_controller");
+    let no_active_controller: Vec<bool> = texts
         .iter()
         .map(|text| text.contains("likely no active controller"))
         .collect();
-    assert_eq!(nobody, [false, false, false, true, true, true, true, true, true]);
+    assert_eq!(
+        no_active_controller,
+        [false, false, false, true, true, true, true, true, true]
+    );
 }
 
-/// What a rule says in a capture, in order.
-fn spoken(capture: &str, rule: &str) -> Vec<String> {
+/// The texts of the findings of `rule` in a capture, in order.
+fn finding_texts(capture: &str, rule: &str) -> Vec<String> {
     let path = captures()
         .into_iter()
         .find(|path| name(path) == capture)
-        .expect("the capture is there");
-    let DissectedCapture {
-        pdus: scenario,
-        analysis,
-    } = dissect_capture(&path);
-    let told = scenario
-        .iter()
-        .flat_map(|said| pdu_expert_items(&analysis, said.summary.id.expect("it is recorded")));
-    told.filter(|told| told.rule.name == rule)
-        .map(|told| told.text)
+        .expect("the capture should exist");
+    message_findings(&dissect_capture(&path))
+        .filter(|item| item.rule.name == rule)
+        .map(|item| item.text)
         .collect()
+}
+
+/// The findings about the PDUs of a capture, in order.
+fn message_findings(dissected: &DissectedCapture) -> impl Iterator<Item = ExpertItem> {
+    dissected
+        .pdus
+        .iter()
+        .flat_map(|pdu| pdu_expert_items(&dissected.analysis, pdu.summary.id.expect("the PDU should be recorded")))
 }
 
 #[test]
 fn failed_connections_are_reported_once() {
-    for &(scene_of, rule, says) in GO_NOWHERE {
-        let scenes: Vec<PathBuf> = trouble()
+    for &(scene_name, rule, text_part) in CONNECTION_FINDINGS {
+        let scenes: Vec<PathBuf> = problem_captures()
             .into_iter()
-            .filter(|path| scene(name(path)) == scene_of)
+            .filter(|path| scene(name(path)) == scene_name)
             .collect();
-        assert!(!scenes.is_empty(), "{scene_of}");
+        assert!(!scenes.is_empty(), "{scene_name}");
         for capture in scenes {
-            let told: Vec<ExpertItem> = said_of_connections(&capture)
+            let items: Vec<ExpertItem> = connection_findings(&capture)
                 .into_iter()
-                .filter(|told| told.rule.name == rule)
+                .filter(|item| item.rule.name == rule)
                 .collect();
-            let is_it =
-                matches!(&told[..], [told] if told.text.starts_with(says) && told.rule.severity > Severity::Note);
+            let is_match =
+                matches!(&items[..], [item] if item.text.starts_with(text_part) && item.rule.severity > Severity::Note);
             assert!(
-                is_it,
+                is_match,
                 "{}: {:?}",
                 name(&capture),
-                told.iter().map(ToString::to_string).collect::<Vec<_>>()
+                items.iter().map(ToString::to_string).collect::<Vec<_>>()
             );
         }
     }
 }
 
-/// What is said of the connections in a capture.
-fn said_of_connections(capture: &Path) -> Vec<ExpertItem> {
+/// The findings about the connections in a capture.
+fn connection_findings(capture: &Path) -> Vec<ExpertItem> {
     connection_expert_items(&dissect_capture(capture).analysis)
         .into_iter()
-        .map(|(_, told)| told)
+        .map(|(_, item)| item)
         .collect()
 }
 
 #[test]
-fn every_refusal_is_explained_as_the_controller_explains_it() {
+fn every_rejected_registration_is_explained_as_in_the_controller_log() {
     let mut confirmed = BTreeSet::new();
-    for capture in trouble() {
-        let scenario = dissect_capture(&capture);
-        for (registration, reason) in refusals(&log(&capture)) {
-            let answer = answer(&scenario, &registration);
-            let told = pdu_expert_items(&scenario.analysis, answer.summary.id.expect("it is recorded"));
-            let is_it = |(_, cause): &(usize, &Cause)| {
-                cause.capture == name(&capture) && cause.tells(&reason, &told, &scenario)
+    for capture in problem_captures() {
+        let dissected = dissect_capture(&capture);
+        for (registration, reason) in rejected_registrations(&log(&capture)) {
+            let response = find_response(&dissected, &registration);
+            let items = pdu_expert_items(
+                &dissected.analysis,
+                response.summary.id.expect("the PDU should be recorded"),
+            );
+            let is_match = |(_, cause): &(usize, &RegistrationError)| {
+                cause.capture == name(&capture) && cause.matches(&reason, &items, &dissected)
             };
-            let cause = CAUSES.iter().enumerate().find(is_it);
-            let lines: Vec<String> = told.iter().map(ToString::to_string).collect();
+            let cause = REGISTRATION_ERRORS.iter().enumerate().find(is_match);
+            let lines: Vec<String> = items.iter().map(ToString::to_string).collect();
             let (index, _) = cause.unwrap_or_else(|| panic!("{}:\n{reason}\n{}", name(&capture), lines.join("\n")));
             confirmed.insert(index);
         }
     }
-    assert_eq!(confirmed.len(), CAUSES.len(), "only these causes occur: {confirmed:?}");
+    assert_eq!(
+        confirmed.len(),
+        REGISTRATION_ERRORS.len(),
+        "only these causes occur: {confirmed:?}"
+    );
 }
 
 #[test]
-fn refusals_before_a_registration_are_explained_as_in_kafkas_log() {
+fn errors_before_a_registration_are_explained_as_in_the_kafka_log() {
     let mut confirmed = BTreeMap::new();
-    for capture in trouble() {
-        for named in NAMED.iter().filter(|named| named.scene == scene(name(&capture))) {
-            named.confirm(&capture);
-            *confirmed.entry(named.scene).or_insert(0) += 1;
+    for capture in problem_captures() {
+        for error in OTHER_ERRORS.iter().filter(|error| error.scene == scene(name(&capture))) {
+            error.assert_matches(&capture);
+            *confirmed.entry(error.scene).or_insert(0) += 1;
         }
     }
-    // Three releases, but for changes of the voters, which the newest ones have.
-    let want = NAMED
+    // Each scene is recorded with three releases, except voter changes, which only the newest supports.
+    let expected = OTHER_ERRORS
         .iter()
-        .map(|named| (named.scene, if named.scene == "duplicate-voter" { 1 } else { 3 }));
-    assert_eq!(confirmed, want.collect());
+        .map(|error| (error.scene, if error.scene == "duplicate-voter" { 1 } else { 3 }));
+    assert_eq!(confirmed, expected.collect());
 }
 
-impl Named {
-    /// Fails where log and finding do not tell the same.
-    fn confirm(&self, capture: &Path) {
-        let scenario = dissect_capture(capture);
+impl OtherError {
+    /// Asserts that the log and the finding name the same cause.
+    fn assert_matches(&self, capture: &Path) {
+        let dissected = dissect_capture(capture);
         let log = log(capture);
         let lines = log["quotes"]
             .as_array()
@@ -459,85 +473,83 @@ impl Named {
             .iter()
             .filter_map(|quote| quote["line"].as_str());
         let words = lines
-            .filter_map(|line| words(line, self.log))
+            .filter_map(|line| match_pattern(line, self.log))
             .next()
-            .expect("the log says so");
-        let told = scenario
-            .pdus
-            .iter()
-            .flat_map(|said| pdu_expert_items(&scenario.analysis, said.summary.id.expect("it is recorded")));
-        let spoken: Vec<ExpertItem> = told.filter(|told| told.rule.name == self.rule).collect();
-        let [told] = &spoken[..] else {
-            panic!("{}: {} times", name(capture), spoken.len())
+            .expect("the log should have a matching line");
+
+        let items: Vec<ExpertItem> = message_findings(&dissected)
+            .filter(|item| item.rule.name == self.rule)
+            .collect();
+        let [item] = &items[..] else {
+            panic!("{}: {} times", name(capture), items.len())
         };
         let cluster = log["cluster_id"].as_str().expect("a log has a cluster id");
-        for part in self.says {
-            let fill = |says: String, (i, word): (usize, &&str)| says.replace(&format!("{{{i}}}"), word);
-            let says = words.iter().enumerate().fold(part.replace("{cluster}", cluster), fill);
-            assert!(told.text.contains(&says), "{}: {says}\n{told}", name(capture));
+        for part in self.text_part {
+            let text_part = fill_in(&part.replace("{cluster}", cluster), &words);
+            assert!(item.text.contains(&text_part), "{}: {text_part}\n{item}", name(capture));
         }
-        assert_eq!(told.rule.severity, Severity::Error);
-        assert_eq!(told.occurrences.is_some(), self.again, "{}: {told}", name(capture));
-        assert!(is_proved(self.by, told, &scenario), "{}: {told}", name(capture));
+        assert_eq!(item.rule.severity, Severity::Error);
+        assert_eq!(item.occurrences.is_some(), self.repeats, "{}: {item}", name(capture));
+        assert!(
+            has_evidence(self.evidence_info, item, &dissected),
+            "{}: {item}",
+            name(capture)
+        );
     }
 }
 
-/// Whether the evidence of a finding is a message that is summed up like this.
-fn is_proved(by: Option<&str>, told: &ExpertItem, scenario: &DissectedCapture) -> bool {
-    match (by, told.evidence) {
-        (Some(by), Some((_, frame))) => scenario
+/// Whether the Info column of the finding's evidence frame starts with `evidence_info`. `None` expects no evidence.
+fn has_evidence(evidence_info: Option<&str>, item: &ExpertItem, dissected: &DissectedCapture) -> bool {
+    match (evidence_info, item.evidence) {
+        (Some(evidence_info), Some((_, frame))) => dissected
             .pdus
             .iter()
-            .any(|said| said.captured.frame == frame && info(said).starts_with(by)),
-        (by, evidence) => by.is_none() && evidence.is_none(),
+            .any(|pdu| pdu.captured.frame == frame && info(pdu).starts_with(evidence_info)),
+        (evidence_info, evidence) => evidence_info.is_none() && evidence.is_none(),
     }
 }
 
 #[test]
 fn recordings_of_problems_have_no_unexpected_findings() {
-    for capture in trouble() {
-        let expected: Vec<&str> = CAUSES
-            .iter()
-            .filter(|cause| cause.capture == name(&capture))
-            .flat_map(|cause| cause.foreseen.iter().copied().chain([cause.rule]))
-            .chain(
-                BESIDE
-                    .iter()
-                    .filter(|beside| beside.0 == scene(name(&capture)))
-                    .map(|(_, rule)| *rule),
-            )
-            .chain(
-                NAMED
-                    .iter()
-                    .filter(|named| named.scene == scene(name(&capture)))
-                    .map(|named| named.rule),
-            )
-            .chain(
-                SPOKEN
-                    .iter()
-                    .filter(|spoken| spoken.0 == scene(name(&capture)))
-                    .map(|(_, rule, _)| *rule),
-            )
-            .chain(
-                GO_NOWHERE
-                    .iter()
-                    .filter(|known| known.0 == scene(name(&capture)))
-                    .map(|(_, rule, _)| *rule),
-            )
-            .collect();
-        let unexpected = worrying(&capture, |told| !expected.contains(&told.rule.name));
+    for capture in problem_captures() {
+        let expected = expected_rules(name(&capture));
+        let unexpected = warnings_and_errors(&capture, |item| !expected.contains(&item.rule.name));
         assert!(unexpected.is_empty(), "{}", unexpected.join("\n"));
     }
 }
 
+/// The rules that the tables above expect or allow in a capture.
+fn expected_rules(capture: &str) -> Vec<&'static str> {
+    let capture_scene = scene(capture);
+    let mut rules = Vec::new();
+    for cause in REGISTRATION_ERRORS.iter().filter(|cause| cause.capture == capture) {
+        rules.extend_from_slice(cause.predicted_by);
+        rules.push(cause.rule);
+    }
+    for error in OTHER_ERRORS.iter().filter(|error| error.scene == capture_scene) {
+        rules.push(error.rule);
+    }
+    for &(scene, rule) in ALLOWED_FINDINGS {
+        if scene == capture_scene {
+            rules.push(rule);
+        }
+    }
+    for &(scene, rule, _) in FAILURE_FINDINGS.iter().chain(CONNECTION_FINDINGS) {
+        if scene == capture_scene {
+            rules.push(rule);
+        }
+    }
+    rules
+}
+
 #[test]
-fn problems_without_a_refusal_are_explained() {
-    for capture in trouble() {
-        for (_, rule, says) in SPOKEN.iter().filter(|spoken| spoken.0 == scene(name(&capture))) {
-            let spoken = spoken(name(&capture), rule);
+fn problems_without_an_error_response_are_explained() {
+    for capture in problem_captures() {
+        for (_, rule, text_part) in FAILURE_FINDINGS.iter().filter(|entry| entry.0 == scene(name(&capture))) {
+            let texts = finding_texts(name(&capture), rule);
             assert!(
-                spoken.iter().any(|text| text.contains(says)),
-                "{}: {rule}: {spoken:?}",
+                texts.iter().any(|text| text.contains(text_part)),
+                "{}: {rule}: {texts:?}",
                 name(&capture)
             );
         }
@@ -547,67 +559,66 @@ fn problems_without_a_refusal_are_explained() {
 /// People read findings in a list, which shows equal texts once.
 #[test]
 fn a_repeated_cause_has_the_same_text() {
-    const MOST: usize = 3;
-    let mut many = Vec::new();
-    for capture in trouble() {
-        let DissectedCapture {
-            pdus: scenario,
-            analysis,
-        } = dissect_capture(&capture);
+    const MAX_TEXTS: usize = 3;
+    let mut too_varied = Vec::new();
+    for capture in problem_captures() {
+        let DissectedCapture { pdus, analysis } = dissect_capture(&capture);
         let mut texts: BTreeMap<(&str, String), BTreeSet<String>> = BTreeMap::new();
-        for said in &scenario {
-            let id = said.summary.id.expect("it is recorded");
-            for told in pdu_expert_items(&analysis, id)
+        for pdu in &pdus {
+            let id = pdu.summary.id.expect("the PDU should be recorded");
+            for item in pdu_expert_items(&analysis, id)
                 .into_iter()
-                .filter(|told| told.rule.severity > Severity::Chat)
+                .filter(|item| item.rule.severity > Severity::Chat)
             {
-                let about = format!("{:?}", analysis.state.pdus.named_broker(id));
-                texts.entry((told.rule.name, about)).or_default().insert(told.text);
+                let broker = format!("{:?}", analysis.state.pdus.named_broker(id));
+                texts.entry((item.rule.name, broker)).or_default().insert(item.text);
             }
         }
-        many.extend(
-            texts
-                .into_iter()
-                .filter(|(_, texts)| texts.len() > MOST)
-                .map(|of| (name(&capture).to_owned(), of)),
-        );
+        for (subject, variants) in texts {
+            if variants.len() > MAX_TEXTS {
+                too_varied.push((name(&capture).to_owned(), subject, variants));
+            }
+        }
     }
-    assert!(many.is_empty(), "{many:#?}");
+    assert!(too_varied.is_empty(), "{too_varied:#?}");
 }
 
 #[test]
-fn a_pause_within_a_long_session_is_no_trouble() {
+fn a_pause_within_a_long_session_is_not_a_problem() {
     // Broker 2 is silent for 13 s first, with a session timeout of 20 s.
-    assert_eq!(spoken("problem-long-session.pcap", "heartbeat_gap").len(), 1);
+    assert_eq!(finding_texts("problem-long-session.pcap", "heartbeat_gap").len(), 1);
 }
 
 #[test]
 fn a_quorum_without_majority_names_the_voters_that_are_down() {
     for capture in ["problem-no-majority.pcap", "problem-no-majority-3.9.pcap"] {
-        let spoken = spoken(capture, "no_leader");
-        assert_eq!(spoken.len(), 1, "{spoken:?}");
-        assert!(spoken[0].contains("voters 3001, 3002 are silent"), "{spoken:?}");
+        let texts = finding_texts(capture, "no_leader");
+        assert_eq!(texts.len(), 1, "{texts:?}");
+        assert!(texts[0].contains("voters 3001, 3002 are silent"), "{texts:?}");
     }
 }
 
 #[test]
-fn logs_name_the_cause_when_nobody_is_refused() {
-    for capture in recorded().iter().filter(|capture| !is_refused(capture)) {
+fn logs_name_the_cause_when_no_registration_is_rejected() {
+    for capture in all_problem_captures()
+        .iter()
+        .filter(|capture| !has_rejected_registration(capture))
+    {
         let log = log(capture);
         let scene = scene(name(capture));
-        assert_eq!(refusals(&log).count(), 0);
+        assert_eq!(rejected_registrations(&log).count(), 0);
         let quotes = log["quotes"].as_array().expect("a log has quotes");
-        let named = NAMED.iter().map(|named| (named.scene, named.log));
-        let lines = NOT_REFUSED
+        let error = OTHER_ERRORS.iter().map(|error| (error.scene, error.log));
+        let lines = OTHER_FAILURES
             .iter()
             .copied()
-            .chain(named)
+            .chain(error)
             .filter(|known| known.0 == scene)
             .map(|known| known.1);
         let is_quoted = |line: &str| {
             quotes
                 .iter()
-                .any(|quote| words(quote["line"].as_str().unwrap_or(""), line).is_some())
+                .any(|quote| match_pattern(quote["line"].as_str().unwrap_or(""), line).is_some())
         };
         assert!(
             lines.clone().any(is_quoted),
@@ -620,21 +631,21 @@ fn logs_name_the_cause_when_nobody_is_refused() {
 
 #[test]
 fn every_known_problem_has_a_recording() {
-    let there: BTreeSet<String> = recorded()
+    let recorded_scenes: BTreeSet<String> = all_problem_captures()
         .iter()
         .map(|capture| scene(name(capture)).to_owned())
         .collect();
-    for &(scene, _) in NOT_REFUSED.iter().chain(BESIDE) {
-        assert!(there.contains(scene), "{scene}");
+    for &(scene, _) in OTHER_FAILURES.iter().chain(ALLOWED_FINDINGS) {
+        assert!(recorded_scenes.contains(scene), "{scene}");
     }
-    for named in NAMED {
-        assert!(there.contains(named.scene), "{}", named.scene);
+    for error in OTHER_ERRORS {
+        assert!(recorded_scenes.contains(error.scene), "{}", error.scene);
     }
-    for (scene, ..) in SPOKEN {
-        assert!(NOT_REFUSED.iter().any(|known| known.0 == *scene), "{scene}");
+    for (scene, ..) in FAILURE_FINDINGS {
+        assert!(OTHER_FAILURES.iter().any(|known| known.0 == *scene), "{scene}");
     }
-    for cause in CAUSES {
-        assert!(there.contains(scene(cause.capture)), "{}", cause.capture);
+    for cause in REGISTRATION_ERRORS {
+        assert!(recorded_scenes.contains(scene(cause.capture)), "{}", cause.capture);
     }
 }
 
@@ -645,35 +656,37 @@ fn healthy_clusters_have_no_warnings() {
         .filter(|path| name(path).contains("-kafka-"))
         .collect();
     assert!(healthy.len() >= 6, "only {healthy:?}");
-    let worrying: Vec<String> = healthy.iter().flat_map(|capture| worrying(capture, |_| true)).collect();
-    assert!(worrying.is_empty(), "{}", worrying.join("\n"));
+    let warnings: Vec<String> = healthy
+        .iter()
+        .flat_map(|capture| warnings_and_errors(capture, |_| true))
+        .collect();
+    assert!(warnings.is_empty(), "{}", warnings.join("\n"));
 }
 
-impl Cause {
-    /// Whether log and finding both tell this cause.
-    fn tells(&self, reason: &str, told: &[ExpertItem], scenario: &DissectedCapture) -> bool {
-        let Some(words) = words(reason, self.log) else {
+impl RegistrationError {
+    /// Whether both the log line `reason` and one of the findings name this cause.
+    fn matches(&self, reason: &str, items: &[ExpertItem], dissected: &DissectedCapture) -> bool {
+        let Some(words) = match_pattern(reason, self.log) else {
             return false;
         };
-        let fill = |says: String, (i, word): (usize, &&str)| says.replace(&format!("{{{i}}}"), word);
-        let says = words.iter().enumerate().fold(self.says.to_owned(), fill);
-        // Who has shut down cleanly has only to wait.
+        let text_part = fill_in(self.text_part, &words);
+        // A broker that has shut down cleanly only has to wait.
         let severity = if self.rule == "session_not_expired" {
             Severity::Note
         } else {
             Severity::Error
         };
-        told.iter().any(|told| {
-            told.rule.name == self.rule
-                && told.rule.severity == severity
-                && told.text.contains(&says)
-                && is_proved(self.by, told, scenario)
+        items.iter().any(|item| {
+            item.rule.name == self.rule
+                && item.rule.severity == severity
+                && item.text.contains(&text_part)
+                && has_evidence(self.evidence_info, item, dissected)
         })
     }
 }
 
-/// The words of a line that stand where `pattern` has `{}`, if the line has such a part.
-fn words<'a>(line: &'a str, pattern: &str) -> Option<Vec<&'a str>> {
+/// The words of `line` at the places where `pattern` has `{}`, or `None` if the line does not contain the pattern.
+fn match_pattern<'a>(line: &'a str, pattern: &str) -> Option<Vec<&'a str>> {
     let mut parts = pattern.split("{}");
     let (_, mut rest) = line.split_once(parts.next()?)?;
     let mut words = Vec::new();
@@ -682,31 +695,43 @@ fn words<'a>(line: &'a str, pattern: &str) -> Option<Vec<&'a str>> {
         words.push(word);
         rest = after;
     }
-    words.iter().all(|word| !word.contains(' ')).then_some(words)
+    if words.iter().any(|word| word.contains(' ')) {
+        return None;
+    }
+    Some(words)
 }
 
-fn info(said: &DissectedPdu) -> String {
+/// Replaces `{0}`, `{1}` and so on in `template` with `words`.
+fn fill_in(template: &str, words: &[&str]) -> String {
+    let mut text = template.to_owned();
+    for (index, word) in words.iter().enumerate() {
+        text = text.replace(&format!("{{{index}}}"), word);
+    }
+    text
+}
+
+fn info(pdu: &DissectedPdu) -> String {
     let mut info = String::new();
-    said.summary.write_info(&said.captured.bytes, &said.tape, &mut info);
+    pdu.summary.write_info(&pdu.captured.bytes, &pdu.tape, &mut info);
     info
 }
 
-fn trouble() -> Vec<PathBuf> {
+fn problem_captures() -> Vec<PathBuf> {
     captures()
         .into_iter()
         .filter(|path| name(path).starts_with("problem-"))
         .collect()
 }
 
-/// Those with TLS as well, which cannot be read here.
-fn recorded() -> Vec<PathBuf> {
+/// The captures of problems, including those with TLS, which these tests cannot read.
+fn all_problem_captures() -> Vec<PathBuf> {
     files()
         .into_iter()
         .filter(|path| is_capture(path) && name(path).starts_with("problem-"))
         .collect()
 }
 
-/// What a capture shows, in whatever release: `dead-port` of `problem-dead-port-3.3.pcap`.
+/// The scene of a capture, without the Kafka release: `dead-port` for `problem-dead-port-3.3.pcap`.
 fn scene(capture: &str) -> &str {
     let scene = capture.trim_start_matches("problem-");
     let scene = scene
@@ -719,9 +744,9 @@ fn scene(capture: &str) -> &str {
         .unwrap_or(scene)
 }
 
-/// Whether the controller refuses a registration.
-fn is_refused(capture: &Path) -> bool {
-    CAUSES.iter().any(|cause| cause.capture == name(capture))
+/// Whether the controller rejects a registration in this capture.
+fn has_rejected_registration(capture: &Path) -> bool {
+    REGISTRATION_ERRORS.iter().any(|cause| cause.capture == name(capture))
 }
 
 fn log(capture: &Path) -> Value {
@@ -729,45 +754,47 @@ fn log(capture: &Path) -> Value {
     serde_json::from_slice(&log).expect("a log is JSON")
 }
 
-/// The refused registrations of a log, each with the line of the controller's log that says why.
-fn refusals(log: &Value) -> impl Iterator<Item = (Value, String)> {
+/// The rejected registrations of a log, each with the line of the controller's log that gives the reason.
+fn rejected_registrations(log: &Value) -> impl Iterator<Item = (Value, String)> {
     let registrations = log["registrations"].as_array().expect("a log has registrations").iter();
-    let refused = registrations.filter(|registration| registration["response"]["errorCode"] != 0);
+    let rejected = registrations.filter(|registration| registration["response"]["errorCode"] != 0);
     let reason = |registration: &Value| registration["evidence"]["reason"]["line"].as_str().map(str::to_owned);
-    refused.map(move |refused| (refused.clone(), reason(refused).expect("the controller says why")))
+    rejected.map(move |rejected| {
+        (
+            rejected.clone(),
+            reason(rejected).expect("the controller should log the reason"),
+        )
+    })
 }
 
-/// The response to a registration: to the port of its broker, with its correlation id behind the size prefix.
-fn answer<'a>(scenario: &'a DissectedCapture, registration: &Value) -> &'a DissectedPdu {
-    let is_it = |said: &&DissectedPdu| {
-        let id = said
+/// Finds the response to a registration by the broker's port and the correlation id, which follows the size prefix.
+fn find_response<'a>(dissected: &'a DissectedCapture, registration: &Value) -> &'a DissectedPdu {
+    let is_match = |pdu: &&DissectedPdu| {
+        let id = pdu
             .captured
             .bytes
             .get(4..8)
             .and_then(|id| Some(i32::from_be_bytes(*id.first_chunk()?)));
-        said.summary.direction == Direction::Response
-            && registration["client_port"] == said.captured.destination.port()
+        pdu.summary.direction == Direction::Response
+            && registration["client_port"] == pdu.captured.destination.port()
             && registration["correlation_id"] == Value::from(id)
     };
-    scenario
+    dissected
         .pdus
         .iter()
-        .find(is_it)
+        .find(is_match)
         .unwrap_or_else(|| panic!("the capture has no response to {registration}"))
 }
 
-/// What is said above a note in a capture.
-fn worrying(capture: &Path, counts: impl Fn(&ExpertItem) -> bool) -> Vec<String> {
-    let DissectedCapture {
-        pdus: scenario,
-        analysis,
-    } = dissect_capture(capture);
-    let told = scenario
-        .iter()
-        .flat_map(|said| pdu_expert_items(&analysis, said.summary.id.expect("it is recorded")));
-    let of_connections = connection_expert_items(&analysis).into_iter().map(|(_, told)| told);
-    let worrying = told
-        .chain(of_connections)
-        .filter(|told| told.rule.severity > Severity::Note && counts(told));
-    worrying.map(|told| format!("{}: {told}", name(capture))).collect()
+/// The warnings and errors in a capture that match `include`.
+fn warnings_and_errors(capture: &Path, include: impl Fn(&ExpertItem) -> bool) -> Vec<String> {
+    let dissected = dissect_capture(capture);
+    let connection_items = connection_expert_items(&dissected.analysis)
+        .into_iter()
+        .map(|(_, item)| item);
+    message_findings(&dissected)
+        .chain(connection_items)
+        .filter(|item| item.rule.severity > Severity::Note && include(item))
+        .map(|item| format!("{}: {item}", name(capture)))
+        .collect()
 }

@@ -1,4 +1,4 @@
-//! Tests the rules about connections that fail before any message is answered: those of TCP and of SASL logins.
+//! Tests the rules about connections that fail before the first response, in TCP or in SASL authentication.
 
 use std::net::SocketAddr;
 
@@ -16,16 +16,16 @@ const SERVER: Side = Side::A;
 const CLIENT: Side = Side::B;
 const OPEN: u8 = seen::SYN | seen::SYN_ACK | seen::DATA;
 
-/// How a connection ends: what TCP has seen of it, and who sends the last frame.
-type End = (u8, Side);
-const REFUSED: End = (seen::SYN | seen::RST, SERVER);
-const ASKED: End = (seen::SYN, CLIENT);
-const ACCEPTED: End = (seen::SYN | seen::SYN_ACK, SERVER);
-const CLOSED: End = (OPEN | seen::FIN, SERVER);
-const GIVEN_UP: End = (OPEN | seen::FIN, CLIENT);
+/// How a connection ends: its TCP completeness flags, and the sender of its last frame.
+type Outcome = (u8, Side);
+const REFUSED: Outcome = (seen::SYN | seen::RST, SERVER);
+const SYN_ONLY: Outcome = (seen::SYN, CLIENT);
+const ACCEPTED: Outcome = (seen::SYN | seen::SYN_ACK, SERVER);
+const CLOSED: Outcome = (OPEN | seen::FIN, SERVER);
+const GIVEN_UP: Outcome = (OPEN | seen::FIN, CLIENT);
 
-const ONE: &str = "10.0.0.1:9093";
-const TWO: &str = "10.0.0.2:9093";
+const FIRST: &str = "10.0.0.1:9093";
+const SECOND: &str = "10.0.0.2:9093";
 
 /// The connections of one host to several servers.
 #[derive(Default)]
@@ -34,20 +34,20 @@ struct OneClient {
     /// The time in tenths of a second. It is also the number of each connection and of its last frame.
     tenths: u32,
     is_tls: bool,
-    login: Option<SaslTurn>,
+    sasl_turn: Option<SaslTurn>,
     /// The bytes that the server and the client have sent, unless only the client has sent some.
     sent: Option<[u32; 2]>,
 }
 
 impl OneClient {
-    /// A client that has had an answer from this controller.
+    /// A client that has had a response from the controller at `server`.
     fn knowing(server: &str) -> OneClient {
         let mut client = OneClient::default();
-        client.answers(server);
+        client.record_response(server);
         client
     }
 
-    /// A voter has not been seen yet.
+    /// Adds a quorum of which a voter has not been seen yet.
     fn awaiting_voter(mut self) -> OneClient {
         let state = &mut self.analysis.state;
         state.quorums.get_or_insert(state.unknown_cluster());
@@ -61,27 +61,37 @@ impl OneClient {
         }
     }
 
-    /// A controller answers a heartbeat in plaintext.
-    fn answers(&mut self, server: &str) {
-        let server = self.analysis.state.names.endpoint(ends(server)[0]);
+    /// Records that the controller at `server` responded to a heartbeat in plaintext.
+    fn record_response(&mut self, server: &str) {
+        let server = self.analysis.state.names.endpoint(socket_addresses(server)[0]);
         let now = self.now().time;
         self.analysis.state.servers.record_first_response(server, true);
         self.analysis.state.servers.record_controller_response(server, now);
     }
 
-    /// So many connections to a server end in the same way, one every so many tenths of a second.
-    fn come_to(&mut self, server: &str, times: u32, every: u32, (bits, sender): End) -> &mut OneClient {
-        let ends = ends(server);
+    /// Makes `times` connections to `server` with the same outcome, one every `interval` tenths of a second.
+    fn connect(
+        &mut self,
+        server: &str,
+        times: u32,
+        interval: u32,
+        (completeness_flags, sender): Outcome,
+    ) -> &mut OneClient {
+        let endpoints = socket_addresses(server);
         for _ in 0..times {
-            self.tenths += every;
+            self.tenths += interval;
             let last = TcpFrame {
-                stream: if bits == seen::SYN { 0 } else { self.tenths },
-                completeness: bits,
+                stream: if completeness_flags == seen::SYN {
+                    0
+                } else {
+                    self.tenths
+                },
+                completeness: completeness_flags,
                 frame_ref: self.now(),
                 sender,
                 client: Some(CLIENT),
-                addresses: ends,
-                is_controller_port: ends[0].port() == 9093,
+                addresses: endpoints,
+                is_controller_port: endpoints[0].port() == 9093,
                 is_tls: self.is_tls,
                 sent: self.sent.unwrap_or([0, 100]).map(Some),
                 unacknowledged: [None; 2],
@@ -89,9 +99,9 @@ impl OneClient {
                 seq_analysis: Default::default(),
                 last_ack: None,
             };
-            let connection = self.login.map(|login| {
-                let id = self.analysis.state.add_connection(Some(ends));
-                self.analysis.state.connection_mut(id).session.sasl_turn = Some(login);
+            let connection = self.sasl_turn.map(|sasl_turn| {
+                let id = self.analysis.state.add_connection(Some(endpoints));
+                self.analysis.state.connection_mut(id).session.sasl_turn = Some(sasl_turn);
                 id
             });
             if last.has(seen::DATA) {
@@ -109,94 +119,98 @@ impl OneClient {
         self
     }
 
-    fn told(&self) -> Vec<ExpertItem> {
+    fn expert_items(&self) -> Vec<ExpertItem> {
         connection_expert_items(&self.analysis)
             .into_iter()
-            .map(|(_, told)| told)
+            .map(|(_, item)| item)
             .collect()
     }
 
     fn rules(&self) -> Vec<&'static str> {
-        self.told().iter().map(|told| told.rule.name).collect()
+        self.expert_items().iter().map(|item| item.rule.name).collect()
     }
 }
 
-fn ends(server: &str) -> [SocketAddr; 2] {
-    [server, "10.0.0.9:40000"].map(|end| end.parse().expect("an address"))
+fn socket_addresses(server: &str) -> [SocketAddr; 2] {
+    [server, "10.0.0.9:40000"].map(|end| end.parse().expect("the address should be valid"))
 }
 
 #[test]
 fn lasting_problems_are_warnings() {
-    let mut client = OneClient::knowing(ONE);
-    assert_eq!(client.come_to(ONE, 20, 3, REFUSED).rules(), ["connection_refused"]);
+    let mut client = OneClient::knowing(FIRST);
+    assert_eq!(client.connect(FIRST, 20, 3, REFUSED).rules(), ["connection_refused"]);
     assert_eq!(
-        client.come_to(ONE, 20, 3, REFUSED).rules()[1..],
+        client.connect(FIRST, 20, 3, REFUSED).rules()[1..],
         ["controller_refuses_connections"]
     );
-    assert_eq!(client.come_to(ONE, 200, 3, REFUSED).rules().len(), 2, "it is said once");
-    let told = &client.told()[1];
+    assert_eq!(
+        client.connect(FIRST, 200, 3, REFUSED).rules().len(),
+        2,
+        "it is reported once"
+    );
+    let item = &client.expert_items()[1];
     assert!(
-        told.text
+        item.text
             .starts_with("10.0.0.1:9093 refuses all connections: is this controller down?"),
-        "{told}"
+        "{item}"
     );
     assert_eq!(
-        (told.evidence.map(|(_, frame)| frame), told.occurrences),
+        (item.evidence.map(|(_, frame)| frame), item.occurrences),
         (Some(3), Some(240))
     );
 }
 
 #[test]
-fn refusals_are_one_trouble_until_the_server_accepts() {
-    let mut client = OneClient::knowing(ONE);
+fn refused_connections_are_one_problem_until_the_server_accepts() {
+    let mut client = OneClient::knowing(FIRST);
     client
-        .come_to(ONE, 2, 5, REFUSED)
-        .come_to(ONE, 1, 5, ACCEPTED)
-        .come_to(ONE, 1, 5, REFUSED);
-    let troubles = client.analysis.journal.problems();
-    let counts: Vec<_> = troubles
+        .connect(FIRST, 2, 5, REFUSED)
+        .connect(FIRST, 1, 5, ACCEPTED)
+        .connect(FIRST, 1, 5, REFUSED);
+    let problems = client.analysis.journal.problems();
+    let counts: Vec<_> = problems
         .iter()
-        .map(|(_, it)| (it.occurrences.count, it.resolved_at.is_some()))
+        .map(|(_, problem)| (problem.occurrences.count, problem.resolved_at.is_some()))
         .collect();
     assert_eq!(counts, [(2, true), (1, false)]);
 }
 
 #[test]
 fn only_a_repeated_attempt_is_unanswered() {
-    let mut client = OneClient::knowing(ONE);
-    assert!(client.come_to(ONE, 1, 10, ASKED).rules().is_empty());
+    let mut client = OneClient::knowing(FIRST);
+    assert!(client.connect(FIRST, 1, 10, SYN_ONLY).rules().is_empty());
     assert!(
-        client.come_to(ONE, 1, 0, ASKED).rules().is_empty(),
+        client.connect(FIRST, 1, 0, SYN_ONLY).rules().is_empty(),
         "the packet was captured twice"
     );
-    assert_eq!(client.come_to(ONE, 1, 10, ASKED).rules(), ["syn_unanswered"]);
+    assert_eq!(client.connect(FIRST, 1, 10, SYN_ONLY).rules(), ["syn_unanswered"]);
 }
 
 #[test]
-fn a_controller_that_stays_down_is_a_trouble_even_if_another_one_leads() {
-    let mut client = OneClient::knowing(ONE);
-    client.answers(TWO);
+fn a_controller_that_stays_down_is_a_problem_even_if_another_one_leads() {
+    let mut client = OneClient::knowing(FIRST);
+    client.record_response(SECOND);
     for _ in 0..20 {
-        client.come_to(ONE, 4, 5, REFUSED).answers(TWO);
+        client.connect(FIRST, 4, 5, REFUSED).record_response(SECOND);
     }
     assert_eq!(client.rules(), ["connection_refused", "controller_refuses_connections"]);
 }
 
 #[test]
 fn one_controller_may_be_down_for_a_restart() {
-    let mut client = OneClient::knowing(ONE);
-    client.answers(TWO);
+    let mut client = OneClient::knowing(FIRST);
+    client.record_response(SECOND);
     for _ in 0..12 {
-        client.come_to(ONE, 4, 5, REFUSED).answers(TWO);
+        client.connect(FIRST, 4, 5, REFUSED).record_response(SECOND);
     }
     assert_eq!(client.rules(), ["connection_refused"]);
     assert_eq!(
-        client.come_to(ONE, 50, 5, REFUSED).rules()[1..],
+        client.connect(FIRST, 50, 5, REFUSED).rules()[1..],
         ["controller_refuses_connections"],
         "that one is down, too"
     );
     assert_eq!(
-        client.come_to(ONE, 12, 10, ASKED).rules()[2..],
+        client.connect(FIRST, 12, 10, SYN_ONLY).rules()[2..],
         ["syn_unanswered", "controller_unreachable"]
     );
 }
@@ -204,32 +218,32 @@ fn one_controller_may_be_down_for_a_restart() {
 #[test]
 fn an_unreachable_controller_is_named_among_others() {
     assert_eq!(
-        OneClient::knowing(TWO).come_to(ONE, 20, 5, REFUSED).rules(),
+        OneClient::knowing(SECOND).connect(FIRST, 20, 5, REFUSED).rules(),
         ["connection_refused", "controller_refuses_connections"]
     );
 }
 
 #[test]
 fn a_port_next_to_a_controller_port_is_likely_wrong() {
-    let mut client = OneClient::knowing(ONE);
+    let mut client = OneClient::knowing(FIRST);
     let wrong = ["no_controller_found", "controller_refuses_connections"];
-    assert_eq!(client.come_to("10.0.0.1:9099", 20, 5, REFUSED).rules(), wrong);
+    assert_eq!(client.connect("10.0.0.1:9099", 20, 5, REFUSED).rules(), wrong);
     assert_eq!(
-        client.come_to("10.0.0.1:9098", 12, 10, ASKED).rules()[2..],
+        client.connect("10.0.0.1:9098", 12, 10, SYN_ONLY).rules()[2..],
         ["controller_unreachable"]
     );
     assert_eq!(
-        client.come_to("10.0.0.1:29093", 20, 5, REFUSED).rules()[3..],
+        client.connect("10.0.0.1:29093", 20, 5, REFUSED).rules()[3..],
         wrong,
-        "a port by custom"
+        "a customary controller port"
     );
     assert_eq!(
-        client.come_to("10.0.0.1:8080", 40, 5, REFUSED).rules().len(),
+        client.connect("10.0.0.1:8080", 40, 5, REFUSED).rules().len(),
         5,
         "that is another program"
     );
     assert_eq!(
-        client.come_to("10.0.0.1:9092", 40, 5, REFUSED).rules()[5..],
+        client.connect("10.0.0.1:9092", 40, 5, REFUSED).rules()[5..],
         ["no_broker_found"]
     );
 }
@@ -237,41 +251,44 @@ fn a_port_next_to_a_controller_port_is_likely_wrong() {
 #[test]
 fn late_controllers_are_waited_for() {
     let mut client = OneClient::default().awaiting_voter();
-    client.come_to("10.0.0.1:9094", 50, 5, REFUSED).answers(ONE);
+    client.connect("10.0.0.1:9094", 50, 5, REFUSED).record_response(FIRST);
     assert_eq!(
-        client.come_to("10.0.0.1:9094", 50, 5, REFUSED).rules(),
+        client.connect("10.0.0.1:9094", 50, 5, REFUSED).rules(),
         ["no_controller_found"]
     );
     assert_eq!(
-        client.come_to("10.0.0.1:9094", 20, 5, REFUSED).rules()[1..],
+        client.connect("10.0.0.1:9094", 20, 5, REFUSED).rules()[1..],
         ["controller_refuses_connections"]
     );
 }
 
 #[test]
-fn controllers_that_come_late_are_no_trouble() {
-    let mut client = OneClient::knowing(ONE).awaiting_voter();
+fn controllers_that_start_late_are_not_a_problem() {
+    let mut client = OneClient::knowing(FIRST).awaiting_voter();
     assert_eq!(
-        client.come_to("10.0.0.1:9094", 50, 5, REFUSED).rules(),
+        client.connect("10.0.0.1:9094", 50, 5, REFUSED).rules(),
         ["no_controller_found"]
     );
-    assert_eq!(client.come_to(TWO, 50, 5, REFUSED).rules()[1..], ["connection_refused"]);
     assert_eq!(
-        client.come_to(TWO, 50, 5, REFUSED).rules()[2..],
+        client.connect(SECOND, 50, 5, REFUSED).rules()[1..],
+        ["connection_refused"]
+    );
+    assert_eq!(
+        client.connect(SECOND, 50, 5, REFUSED).rules()[2..],
         ["controller_refuses_connections"],
-        "it does not come"
+        "the controller never starts"
     );
     // Two short restarts, one after the other.
-    let mut client = OneClient::knowing(ONE);
-    client.come_to(ONE, 15, 5, REFUSED).tenths += 100;
-    assert_eq!(client.come_to(ONE, 15, 5, REFUSED).rules(), ["connection_refused"; 2]);
+    let mut client = OneClient::knowing(FIRST);
+    client.connect(FIRST, 15, 5, REFUSED).tenths += 100;
+    assert_eq!(client.connect(FIRST, 15, 5, REFUSED).rules(), ["connection_refused"; 2]);
 }
 
 #[test]
-fn customary_controller_ports_are_recognized_by_the_pace() {
-    let rules = |port: u16, every| {
+fn customary_controller_ports_are_recognized_by_the_retry_interval() {
+    let rules = |port: u16, interval| {
         OneClient::default()
-            .come_to(&format!("10.0.0.1:{port}"), 200, every, REFUSED)
+            .connect(&format!("10.0.0.1:{port}"), 200, interval, REFUSED)
             .rules()
     };
     assert_eq!(rules(19093, 5), ["no_controller_found"]);
@@ -281,28 +298,28 @@ fn customary_controller_ports_are_recognized_by_the_pace() {
 }
 
 #[test]
-fn other_programs_on_the_port_of_controllers_are_left_alone() {
+fn other_programs_on_the_controller_port_are_ignored() {
     let mut client = OneClient::default();
     assert!(
-        client.come_to(ONE, 50, 150, REFUSED).rules().is_empty(),
+        client.connect(FIRST, 50, 150, REFUSED).rules().is_empty(),
         "Kafka does not wait for 15 s"
     );
     assert!(
         client
-            .come_to(ONE, 5, 30, ASKED)
-            .come_to(ONE, 9, 10, CLOSED)
-            .come_to(ONE, 9, 10, GIVEN_UP)
+            .connect(FIRST, 5, 30, SYN_ONLY)
+            .connect(FIRST, 9, 10, CLOSED)
+            .connect(FIRST, 9, 10, GIVEN_UP)
             .rules()
             .is_empty()
     );
     let mut client = OneClient::default();
     assert_eq!(
-        client.come_to(ONE, 30, 5, REFUSED).rules(),
+        client.connect(FIRST, 30, 5, REFUSED).rules(),
         ["no_controller_found"],
-        "as stubborn as Kafka"
+        "it retries as fast as Kafka"
     );
     assert_eq!(
-        client.come_to(ONE, 40, 5, REFUSED).rules()[1..],
+        client.connect(FIRST, 40, 5, REFUSED).rules()[1..],
         ["controller_refuses_connections"]
     );
 }
@@ -310,45 +327,48 @@ fn other_programs_on_the_port_of_controllers_are_left_alone() {
 #[test]
 fn the_side_that_closes_an_unanswered_connection_matters() {
     assert_eq!(
-        OneClient::knowing(ONE).come_to(ONE, 9, 5, CLOSED).rules(),
+        OneClient::knowing(FIRST).connect(FIRST, 9, 5, CLOSED).rules(),
         ["closed_without_response", "closed_without_response_again"]
     );
     assert_eq!(
-        OneClient::knowing(ONE).come_to(ONE, 9, 20, GIVEN_UP).rules(),
+        OneClient::knowing(FIRST).connect(FIRST, 9, 20, GIVEN_UP).rules(),
         ["client_gave_up", "controller_unresponsive"]
     );
-    // The server has answered, or the client has not asked. A FIN counts as one byte.
+    // The server has responded, or the client has sent no request. A FIN counts as one byte.
     for sent in [[30, 50], [1, 0]] {
         let mut client = OneClient {
             sent: Some(sent),
-            ..OneClient::knowing(ONE)
+            ..OneClient::knowing(FIRST)
         };
-        assert!(client.come_to(ONE, 9, 5, CLOSED).rules().is_empty(), "{sent:?}");
+        assert!(client.connect(FIRST, 9, 5, CLOSED).rules().is_empty(), "{sent:?}");
     }
 }
 
 #[test]
-fn a_listener_that_answers_in_plaintext_has_no_tls() {
+fn a_listener_that_responds_in_plaintext_has_no_tls() {
     let rules = |known| {
         OneClient {
             is_tls: true,
             ..OneClient::knowing(known)
         }
-        .come_to(ONE, 9, 5, CLOSED)
+        .connect(FIRST, 9, 5, CLOSED)
         .rules()
     };
-    assert_eq!(rules(ONE), ["tls_to_plaintext_listener"]);
-    assert_eq!(rules(TWO), ["tls_closed_without_response", "tls_to_plaintext_listener"]);
+    assert_eq!(rules(FIRST), ["tls_to_plaintext_listener"]);
+    assert_eq!(
+        rules(SECOND),
+        ["tls_closed_without_response", "tls_to_plaintext_listener"]
+    );
 }
 
 #[test]
-fn unfinished_logins_are_reported_on_any_port() {
-    let rules = |login, end| {
+fn incomplete_sasl_authentication_is_reported_on_any_port() {
+    let rules = |sasl_turn, end| {
         OneClient {
-            login: Some(login),
+            sasl_turn: Some(sasl_turn),
             ..OneClient::default()
         }
-        .come_to("10.0.0.1:7777", 9, 5, end)
+        .connect("10.0.0.1:7777", 9, 5, end)
         .rules()
     };
     assert_eq!(
@@ -367,8 +387,8 @@ fn unfinished_logins_are_reported_on_any_port() {
 #[test]
 fn no_text_about_a_connection_is_longer_than_wireshark_shows() {
     let mut client = OneClient::knowing("[2001:db8:1234:5678:9abc:def:0:1]:65535");
-    client.come_to("[2001:db8:1234:5678:9abc:def:0:1]:65534", 20, 5, REFUSED);
-    client.come_to("[2001:db8:1234:5678:9abc:def:0:1]:65533", 20, 10, ASKED);
+    client.connect("[2001:db8:1234:5678:9abc:def:0:1]:65534", 20, 5, REFUSED);
+    client.connect("[2001:db8:1234:5678:9abc:def:0:1]:65533", 20, 10, SYN_ONLY);
     assert_eq!(
         client.rules(),
         [
@@ -377,8 +397,7 @@ fn no_text_about_a_connection_is_longer_than_wireshark_shows() {
             "controller_unreachable"
         ]
     );
-    client
-        .told()
-        .iter()
-        .for_each(|told| assert!(told.text.len() <= SHOWN, "{told}"));
+    for item in client.expert_items() {
+        assert!(item.text.len() <= SHOWN, "{item}");
+    }
 }

@@ -1,4 +1,4 @@
-//! Tests that no error of any API goes unnoticed, and how the report tells errors whose cause it does not know.
+//! Tests that no error of any API goes unnoticed, and how the report describes errors whose cause it does not know.
 
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::{
@@ -20,10 +20,10 @@ use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 const UNKNOWN: i64 = 999;
 
-/// A request of an API, and a response with this error in one field.
-fn is_refused(
+/// Sends a request of `api`, and responds with the error `code` in `field`.
+fn exchange_with_error(
     scenario: &mut Scenario,
-    line: ConnectionHandle,
+    connection: ConnectionHandle,
     (api, version): (&'static Api, i16),
     field: &'static FieldSpec,
     code: i64,
@@ -40,66 +40,70 @@ fn is_refused(
     let client: &[u8] = [&b""[..], b"\0\x04shop", b"\0\x04shop\0"][header::request_version(key, version) as usize];
     let request = encode_message(api.request, version, &choose, &[]);
     scenario.client_bytes(
-        line,
+        connection,
         framed(&[&key.to_be_bytes(), &version.to_be_bytes(), &id, client, &request]),
     );
     let tags = vec![0; header::response_version(key, version) as usize];
     scenario.server_bytes(
-        line,
+        connection,
         framed(&[&id, &tags, &encode_message(api.response, version, &choose, &[])]),
     );
 }
 
-/// The places of error codes in all responses, each with the newest version that has it.
-fn places() -> impl Iterator<Item = (&'static Api, i16, &'static FieldSpec)> {
-    fn below(field: &'static FieldSpec, version: i16, found: &mut Vec<(i16, &'static FieldSpec)>) {
+/// The error code fields of all responses, each with the newest version that has it.
+fn error_fields() -> impl Iterator<Item = (&'static Api, i16, &'static FieldSpec)> {
+    fn collect_error_fields(field: &'static FieldSpec, version: i16, found: &mut Vec<(i16, &'static FieldSpec)>) {
         if field.names == ValueNames::ErrorCodes && !found.iter().any(|(_, known)| std::ptr::eq(*known, field)) {
             found.push((version, field));
         }
-        field
-            .children()
-            .iter()
-            .filter(|inner| inner.versions.contains(version))
-            .for_each(|inner| below(inner, version, found));
+        for inner in field.children().iter().filter(|inner| inner.versions.contains(version)) {
+            collect_error_fields(inner, version, found);
+        }
     }
     (0..).map_while(schema::api).flat_map(|api| {
         let mut found = Vec::new();
-        (0..=30)
+        for version in (0..=30)
             .rev()
             .filter(|version| api.response.versions.contains(*version))
-            .for_each(|version| below(&api.response.root, version, &mut found));
+        {
+            collect_error_fields(&api.response.root, version, &mut found);
+        }
         found.into_iter().map(move |(version, field)| (api, version, field))
     })
 }
 
-/// Controllers tell each other with some errors who leads. The trouble is then that nobody does, and other tests are about that.
+/// Whether an error is routine. Controllers use some errors to tell each other who the leader is. If those last, the
+/// problem is that there is no leader, which other tests cover.
 fn is_part_of_protocol(api: &Api, code: i64) -> bool {
-    let is_of_quorum = ["Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "FetchSnapshot"].contains(&api.name);
+    let is_quorum_api = ["Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "FetchSnapshot"].contains(&api.name);
     client_reaction(api.request.key, code) == ClientReaction::Routine
-        || (is_of_quorum && [-1, 6, 7, 8, 74, 75, 98].contains(&code))
+        || (is_quorum_api && [-1, 6, 7, 8, 74, 75, 98].contains(&code))
 }
 
 #[test]
-fn every_error_at_every_place_of_every_api_is_a_trouble_if_it_lasts() {
+fn every_lasting_error_in_every_field_of_every_api_is_a_problem() {
     let mut missed = Vec::new();
     let mut tried = 0;
-    for (api, version, field) in places().filter(|(.., field)| field.name != "TopicConfigErrorCode") {
-        let codes = ValueNames::ErrorCodes.all().map(|(code, _)| code).chain([UNKNOWN]);
-        let is_missed = |code: &i64| {
+    for (api, version, field) in error_fields().filter(|(.., field)| field.name != "TopicConfigErrorCode") {
+        let mut missed_codes = Vec::new();
+        for code in ValueNames::ErrorCodes.all().map(|(code, _)| code).chain([UNKNOWN]) {
+            if is_part_of_protocol(api, code) {
+                continue;
+            }
             let mut scenario = Scenario::new();
-            let line = scenario.connect(HOST_1);
-            for time in 0..8 {
-                scenario.pause(if time == 0 { 0 } else { 5000 });
-                is_refused(&mut scenario, line, (api, version), field, *code);
+            let connection = scenario.connect(HOST_1);
+            for attempt in 0..8 {
+                scenario.pause(if attempt == 0 { 0 } else { 5000 });
+                exchange_with_error(&mut scenario, connection, (api, version), field, code);
             }
             tried += 1;
-            report(&scenario).verdict != Verdict::Problems
-        };
-        let codes: Vec<i64> = codes
-            .filter(|code| !is_part_of_protocol(api, *code))
-            .filter(is_missed)
-            .collect();
-        missed.extend((!codes.is_empty()).then(|| format!("{} v{version} {}: {codes:?}", api.name, field.name)));
+            if report(&scenario).verdict != Verdict::Problems {
+                missed_codes.push(code);
+            }
+        }
+        if !missed_codes.is_empty() {
+            missed.push(format!("{} v{version} {}: {missed_codes:?}", api.name, field.name));
+        }
     }
     assert!(
         missed.is_empty() && tried > 15_000,
@@ -109,56 +113,56 @@ fn every_error_at_every_place_of_every_api_is_a_trouble_if_it_lasts() {
 }
 
 #[test]
-fn every_final_error_counts_at_once_and_is_told_by_its_name() {
+fn every_fatal_error_is_a_problem_at_once_and_is_named() {
     let codes = ValueNames::ErrorCodes.all().chain([(UNKNOWN, "an unknown error")]);
     for (code, name) in codes.filter(|(code, _)| client_reaction(19, *code) == ClientReaction::Fatal) {
-        let report = report(&creates(code as i16, None));
+        let report = report(&failed_create_topics(code as i16, None));
         let [entry] = &report.problems[..] else {
             panic!("{name}: {report}")
         };
         let meaning = ErrorCode::from_code(code).unwrap_or(&ErrorCode::UNKNOWN).meaning;
-        let is_told = entry.text.contains(meaning) && entry.remedy.contains(name) && !entry.remedy.contains('`');
-        assert!(is_told || entry.rule != "request_failed", "{name}: {entry}");
+        let is_explained = entry.text.contains(meaning) && entry.remedy.contains(name) && !entry.remedy.contains('`');
+        assert!(is_explained || entry.rule != "request_failed", "{name}: {entry}");
     }
 }
 
-fn creates(code: i16, words: Option<String>) -> Scenario {
+fn failed_create_topics(code: i16, message: Option<String>) -> Scenario {
     let mut scenario = Scenario::new();
-    let line = scenario.connect(HOST_1);
+    let connection = scenario.connect(HOST_1);
     let topic = CreatableTopicResult::default()
         .with_name(orders())
         .with_error_code(code)
-        .with_error_message(words.map(Into::into));
-    scenario.request(line, 7, &CreateTopicsRequest::default());
-    scenario.respond(line, &CreateTopicsResponse::default().with_topics(vec![topic]));
+        .with_error_message(message.map(Into::into));
+    scenario.request(connection, 7, &CreateTopicsRequest::default());
+    scenario.respond(connection, &CreateTopicsResponse::default().with_topics(vec![topic]));
     scenario
 }
 
 #[test]
-fn the_words_of_the_server_are_never_cut() {
-    let words = format!("{}the end", "Much comes before ".repeat(1000));
+fn the_error_message_of_the_server_is_never_truncated() {
+    let message = format!("{}the end", "Much comes before ".repeat(1000));
     assert!(
-        report(&creates(44, Some(words.clone()))).problems[0]
+        report(&failed_create_topics(44, Some(message.clone()))).problems[0]
             .text
-            .ends_with(&words)
+            .ends_with(&message)
     );
 }
 
-/// A producer gets these errors, each some seconds after the one before.
-fn tries(errors: &[i16], seconds: i64) -> (Scenario, ConnectionHandle) {
+/// A producer gets these error codes, `seconds` apart.
+fn produce_with_errors(errors: &[i16], seconds: i64) -> (Scenario, ConnectionHandle) {
     let mut scenario = Scenario::new();
-    let line = scenario.connect(HOST_1);
+    let connection = scenario.connect(HOST_1);
     for error in errors {
         scenario.pause(seconds * 1000);
-        writes(&mut scenario, line, "orders", 0..1000, *error);
+        writes(&mut scenario, connection, "orders", 0..1000, *error);
     }
-    (scenario, line)
+    (scenario, connection)
 }
 
 #[test]
 fn an_error_that_clients_retry_is_a_note_until_it_lasts() {
     let sections = |errors: &[i16], seconds| {
-        let report = report(&tries(errors, seconds).0);
+        let report = report(&produce_with_errors(errors, seconds).0);
         [report.problems, report.resolved, report.notes].map(|entries| entries.len())
     };
     assert_eq!(sections(&[6, 6, 6], 14), [0, 0, 1]);
@@ -166,21 +170,25 @@ fn an_error_that_clients_retry_is_a_note_until_it_lasts() {
     assert_eq!(sections(&[6, 6, 6], 15), [1, 0, 0]);
     assert_eq!(sections(&[6, 6, 6, 0], 15), [0, 1, 0]);
     assert_eq!(sections(&[6, 6, 0, 6, 6], 15), [0, 0, 1], "it has worked in between");
-    assert_eq!(sections(&[6, 6, 6], 61), [0, 0, 1], "each is a case of its own");
+    assert_eq!(
+        sections(&[6, 6, 6], 61),
+        [0, 0, 1],
+        "the errors are too far apart to be related"
+    );
 }
 
 #[test]
-fn a_client_that_gives_up_has_a_trouble() {
-    for (by, rules) in [(Side::A, &["retriable_error"][..]), (Side::B, &[])] {
-        let (mut scenario, line) = tries(&[6, 6, 6], 3);
-        scenario.close(line, by);
+fn a_retriable_error_is_a_problem_if_the_client_gives_up() {
+    for (closed_by, rules) in [(Side::A, &["retriable_error"][..]), (Side::B, &[])] {
+        let (mut scenario, connection) = produce_with_errors(&[6, 6, 6], 3);
+        scenario.close(connection, closed_by);
         assert_eq!(troubles(&scenario), rules);
     }
 }
 
 #[test]
 fn one_error_in_many_partitions_is_one_entry() {
-    let text = &report(&tries(&[6, 6, 6], 15).0).problems[0].text;
+    let text = &report(&produce_with_errors(&[6, 6, 6], 15).0).problems[0].text;
     assert!(
         text.ends_with("Also affects orders-1, orders-2, orders-3 and 996 more"),
         "{text}"
@@ -188,7 +196,7 @@ fn one_error_in_many_partitions_is_one_entry() {
 }
 
 #[test]
-fn advice_has_the_names_of_the_library_of_the_client() {
+fn advice_uses_the_setting_names_of_the_client_library() {
     for (software, setting) in [
         ("apache-kafka-java", "session.timeout.ms"),
         ("kafka-python", "session_timeout_ms"),
@@ -196,15 +204,15 @@ fn advice_has_the_names_of_the_library_of_the_client() {
         ("something-new", "session.timeout.ms"),
     ] {
         let mut scenario = Scenario::new();
-        let line = scenario.connect(HOST_1);
+        let connection = scenario.connect(HOST_1);
         scenario.request(
-            line,
+            connection,
             3,
             &ApiVersionsRequest::default().with_client_software_name(software.into()),
         );
-        scenario.respond(line, &ApiVersionsResponse::default());
-        scenario.request(line, 5, &JoinGroupRequest::default());
-        scenario.respond(line, &JoinGroupResponse::default().with_error_code(26));
+        scenario.respond(connection, &ApiVersionsResponse::default());
+        scenario.request(connection, 5, &JoinGroupRequest::default());
+        scenario.respond(connection, &JoinGroupResponse::default().with_error_code(26));
         let remedy = &report(&scenario).problems[0].remedy;
         assert!(
             remedy.contains(&format!("Set {setting} between group.min.session.timeout.ms")),

@@ -1,4 +1,4 @@
-//! Test cases for the rules about groups of consumers.
+//! Test cases for the rules about consumer groups.
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
@@ -18,13 +18,13 @@ use crate::support::consumer::{Consumer, offset_commit};
 use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 
 /// All pairs.
-pub const PAIRS: &[&[Pair]] = &[LEAVING, COMMITTING, JOINING, READING];
+pub const PAIRS: &[&[Pair]] = &[LEAVING, COMMITTING, JOINING, CONSUMING];
 
 const LEAVING: &[Pair] = &[
     Pair {
         rule: "max_poll_interval_exceeded",
-        triggers: |scenario| leaves(scenario, "consumer poll timeout has expired."),
-        does_not_trigger: |scenario| leaves(scenario, "the consumer is being closed"),
+        triggers: |scenario| join_and_leave(scenario, "consumer poll timeout has expired."),
+        does_not_trigger: |scenario| join_and_leave(scenario, "the consumer is being closed"),
         field: "Members[0].Reason",
         evidence_frame: Some(1),
         text: "Consumer worker-2 left group billing: it did not call poll() within max.poll.interval.ms (2.5 s). Process fewer records per poll \
@@ -32,8 +32,8 @@ const LEAVING: &[Pair] = &[
     },
     Pair {
         rule: "rejoin_loop",
-        triggers: |scenario| joins_again(scenario, 3, 2500),
-        does_not_trigger: |scenario| joins_again(scenario, 2, 2500),
+        triggers: |scenario| rejoin_repeatedly(scenario, 3, 2500),
+        does_not_trigger: |scenario| rejoin_repeatedly(scenario, 2, 2500),
         field: "",
         evidence_frame: None,
         text: "Consumer worker-2 keeps leaving and rejoining group billing: it likely calls poll() too late for \
@@ -41,8 +41,8 @@ const LEAVING: &[Pair] = &[
     },
     Pair {
         rule: "rejoin_loop",
-        triggers: |scenario| joins_again(scenario, 3, 2500),
-        does_not_trigger: |scenario| joins_again(scenario, 3, 2499),
+        triggers: |scenario| rejoin_repeatedly(scenario, 3, 2500),
+        does_not_trigger: |scenario| rejoin_repeatedly(scenario, 3, 2499),
         field: "",
         evidence_frame: None,
         text: "Consumer worker-2 keeps leaving and rejoining group billing: it likely calls poll() too late for \
@@ -50,8 +50,8 @@ const LEAVING: &[Pair] = &[
     },
     Pair {
         rule: "member_session_expired",
-        triggers: |scenario| is_removed_after(scenario, 10_000),
-        does_not_trigger: |scenario| is_removed_after(scenario, 9_999),
+        triggers: |scenario| heartbeat_as_removed_member(scenario, 10_000),
+        does_not_trigger: |scenario| heartbeat_as_removed_member(scenario, 9_999),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Was it stopped \
@@ -59,8 +59,8 @@ const LEAVING: &[Pair] = &[
     },
     Pair {
         rule: "member_session_expired",
-        triggers: |scenario| lists(scenario, &["b"]),
-        does_not_trigger: |scenario| lists(scenario, &["a", "b"]),
+        triggers: |scenario| rejoin_with_members(scenario, &["b"]),
+        does_not_trigger: |scenario| rejoin_with_members(scenario, &["a", "b"]),
         field: "",
         evidence_frame: None,
         text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Was it stopped or \
@@ -71,8 +71,8 @@ const LEAVING: &[Pair] = &[
 const COMMITTING: &[Pair] = &[
     Pair {
         rule: "commit_after_leave",
-        triggers: |scenario| commits_after_leave(scenario, 2500),
-        does_not_trigger: |scenario| commits_after_leave(scenario, 2499),
+        triggers: |scenario| commit_after_leave(scenario, 2500),
+        does_not_trigger: |scenario| commit_after_leave(scenario, 2499),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "Consumer worker-2 has left group billing before its commit: it likely calls poll() too late for max.poll.interval.ms. Process fewer records per poll (Java: max.poll.records), or raise the limit",
@@ -80,12 +80,12 @@ const COMMITTING: &[Pair] = &[
     Pair {
         rule: "commit_by_non_member",
         triggers: |scenario| {
-            let line = scenario.connect(HOST_1);
-            is_unknown_at_commit(scenario, line, "")
+            let connection = scenario.connect(HOST_1);
+            commit_as_unknown_member(scenario, connection, "")
         },
         does_not_trigger: |scenario| {
-            let line = joins(scenario, "a", 0);
-            is_unknown_at_commit(scenario, line, "")
+            let connection = join_group(scenario, "a", 0);
+            commit_as_unknown_member(scenario, connection, "")
         },
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: Some(1),
@@ -94,8 +94,8 @@ const COMMITTING: &[Pair] = &[
     },
     Pair {
         rule: "member_exited",
-        triggers: |scenario| ends(scenario, Side::A),
-        does_not_trigger: |scenario| ends(scenario, Side::B),
+        triggers: |scenario| close_and_replace_member(scenario, Side::A),
+        does_not_trigger: |scenario| close_and_replace_member(scenario, Side::B),
         field: "",
         evidence_frame: Some(1),
         text: "Consumer worker-2 exited without leaving group billing, so its partitions waited for the session timeout (10 s). If it was not \
@@ -103,8 +103,8 @@ const COMMITTING: &[Pair] = &[
     },
     Pair {
         rule: "member_session_expired",
-        triggers: |scenario| ends(scenario, Side::B),
-        does_not_trigger: |scenario| ends(scenario, Side::A),
+        triggers: |scenario| close_and_replace_member(scenario, Side::B),
+        does_not_trigger: |scenario| close_and_replace_member(scenario, Side::A),
         field: "",
         evidence_frame: None,
         text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Was it stopped \
@@ -112,8 +112,8 @@ const COMMITTING: &[Pair] = &[
     },
     Pair {
         rule: "starts_at_latest",
-        triggers: |scenario| starts_at_end(scenario, None),
-        does_not_trigger: |scenario| starts_at_end(scenario, Some(20)),
+        triggers: |scenario| start_at_end(scenario, None),
+        does_not_trigger: |scenario| start_at_end(scenario, Some(20)),
         field: "Responses[0].Partitions[0].HighWatermark",
         evidence_frame: None,
         text: "Group billing has no offset for orders-0, so it starts at the end and skips 20 older records. If it should consume them, let \
@@ -124,8 +124,8 @@ const COMMITTING: &[Pair] = &[
 const JOINING: &[Pair] = &[
     Pair {
         rule: "duplicate_instance_id",
-        triggers: |scenario| have_one_instance(scenario, 82),
-        does_not_trigger: |scenario| have_one_instance(scenario, 0),
+        triggers: |scenario| share_instance_id(scenario, 82),
+        does_not_trigger: |scenario| share_instance_id(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(3),
         text: "pod-1 and pod-2 have the same group.instance.id in group billing: instance-1. Give each its own, or the broker rejects one \
@@ -133,8 +133,8 @@ const JOINING: &[Pair] = &[
     },
     Pair {
         rule: "no_common_assignor",
-        triggers: |scenario| _ = joins(scenario, "a", 23),
-        does_not_trigger: |scenario| _ = joins(scenario, "a", 0),
+        triggers: |scenario| _ = join_group(scenario, "a", 23),
+        does_not_trigger: |scenario| _ = join_group(scenario, "a", 0),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Consumer worker-2 cannot join group billing: other members do not support its assignors (range, sticky). Set the same \
@@ -142,27 +142,27 @@ const JOINING: &[Pair] = &[
     },
     Pair {
         rule: "source_topics_missing",
-        triggers: |scenario| streams_get(scenario, 1),
-        does_not_trigger: |scenario| streams_get(scenario, 5),
+        triggers: |scenario| join_streams_group(scenario, 1),
+        does_not_trigger: |scenario| join_streams_group(scenario, 5),
         field: "Status[0].StatusDetail",
         evidence_frame: None,
         text: "Streams application words does not start: Source topics a, b are missing. Create the topics, or check their names",
     },
 ];
 
-const READING: &[Pair] = &[
+const CONSUMING: &[Pair] = &[
     Pair {
         rule: "consumer_lag_growing",
-        triggers: |scenario| reads(scenario, 2000, [183, 399]),
-        does_not_trigger: |scenario| reads(scenario, 1999, [183, 399]),
+        triggers: |scenario| consume_with_lag(scenario, 2000, [183, 399]),
+        does_not_trigger: |scenario| consume_with_lag(scenario, 1999, [183, 399]),
         field: "Responses[0].Partitions[0].HighWatermark",
         evidence_frame: None,
         text: "Group billing falls behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
     },
     Pair {
         rule: "consumer_lag_growing",
-        triggers: |scenario| reads(scenario, 2000, [183, 399]),
-        does_not_trigger: |scenario| reads(scenario, 2000, [183, 219]),
+        triggers: |scenario| consume_with_lag(scenario, 2000, [183, 399]),
+        does_not_trigger: |scenario| consume_with_lag(scenario, 2000, [183, 219]),
         field: "Responses[0].Partitions[0].HighWatermark",
         evidence_frame: None,
         text: "Group billing falls behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
@@ -177,8 +177,8 @@ fn billing() -> GroupId {
     GroupId(text("billing"))
 }
 
-/// A consumer asks to join the group.
-fn join() -> JoinGroupRequest {
+/// A JoinGroup request for group `billing`.
+fn join_request() -> JoinGroupRequest {
     let protocols = ["range", "sticky"].map(|name| JoinGroupRequestProtocol::default().with_name(text(name)));
     JoinGroupRequest::default()
         .with_group_id(billing())
@@ -187,8 +187,8 @@ fn join() -> JoinGroupRequest {
         .with_protocols(protocols.to_vec())
 }
 
-/// The answer to that.
-fn joined(member: &'static str, error: i16) -> JoinGroupResponse {
+/// A JoinGroup response for `member`. Without an error, it is the only member of generation 1.
+fn join_response(member: &'static str, error: i16) -> JoinGroupResponse {
     let members = vec![JoinGroupResponseMember::default().with_member_id(text(member))];
     let generation = if error == 0 { 1 } else { -1 };
     let joined = JoinGroupResponse::default()
@@ -199,22 +199,22 @@ fn joined(member: &'static str, error: i16) -> JoinGroupResponse {
         .with_members(if error == 0 { members } else { Vec::new() })
 }
 
-/// Consumer worker-2 joins the group, or is refused: two frames.
-fn joins(scenario: &mut Scenario, member: &'static str, error: i16) -> ConnectionHandle {
+/// Consumer worker-2 sends JoinGroup and gets the error code `error` (two frames).
+fn join_group(scenario: &mut Scenario, member: &'static str, error: i16) -> ConnectionHandle {
     scenario.client_id = "worker-2";
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 9, &join());
-    scenario.respond(line, &joined(member, error));
-    line
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 9, &join_request());
+    scenario.respond(connection, &join_response(member, error));
+    connection
 }
 
-fn leaves(scenario: &mut Scenario, reason: &'static str) {
-    let line = joins(scenario, "a", 0);
+fn join_and_leave(scenario: &mut Scenario, reason: &'static str) {
+    let connection = join_group(scenario, "a", 0);
     let member = MemberIdentity::default()
         .with_member_id(text("a"))
         .with_reason(Some(text(reason)));
     scenario.request(
-        line,
+        connection,
         5,
         &LeaveGroupRequest::default()
             .with_group_id(billing())
@@ -222,166 +222,175 @@ fn leaves(scenario: &mut Scenario, reason: &'static str) {
     );
 }
 
-/// A consumer of the new protocol joins some times, and leaves after some time.
-fn joins_again(scenario: &mut Scenario, times: usize, milliseconds: i64) {
-    let beat = ConsumerGroupHeartbeatRequest::default()
+/// A consumer that uses ConsumerGroupHeartbeat joins `times` times, and leaves after `milliseconds` in between.
+fn rejoin_repeatedly(scenario: &mut Scenario, times: usize, milliseconds: i64) {
+    let heartbeat = ConsumerGroupHeartbeatRequest::default()
         .with_group_id(billing())
         .with_member_id(text("a"));
     scenario.client_id = "worker-2";
-    let line = scenario.connect(HOST_1);
-    for time in 0..times {
-        if time > 0 {
+    let connection = scenario.connect(HOST_1);
+    for round in 0..times {
+        if round > 0 {
             scenario.pause(milliseconds);
-            scenario.request(line, 1, &beat.clone().with_member_epoch(-1));
+            scenario.request(connection, 1, &heartbeat.clone().with_member_epoch(-1));
         }
-        scenario.request(line, 1, &beat.clone().with_rebalance_timeout_ms(2500));
-        if time < times - 1 {
+        scenario.request(connection, 1, &heartbeat.clone().with_rebalance_timeout_ms(2500));
+        if round < times - 1 {
             let joined = ConsumerGroupHeartbeatResponse::default().with_member_id(Some(text("a")));
-            scenario.respond(line, &joined.with_member_epoch(5));
+            scenario.respond(connection, &joined.with_member_epoch(5));
         }
     }
 }
 
-fn is_unknown_at_commit(scenario: &mut Scenario, line: ConnectionHandle, member: &'static str) {
+fn commit_as_unknown_member(scenario: &mut Scenario, connection: ConnectionHandle, member: &'static str) {
     let (request, response) = offset_commit(member, 5, 25);
-    scenario.request(line, 8, &request);
-    scenario.respond(line, &response);
+    scenario.request(connection, 8, &request);
+    scenario.respond(connection, &response);
 }
 
-/// A member leaves after some time without a reason, and commits then.
-fn commits_after_leave(scenario: &mut Scenario, milliseconds: i64) {
-    let line = joins(scenario, "a", 0);
+/// A member leaves after `milliseconds` without giving a reason, and then commits.
+fn commit_after_leave(scenario: &mut Scenario, milliseconds: i64) {
+    let connection = join_group(scenario, "a", 0);
     scenario.pause(milliseconds);
     scenario.request(
-        line,
+        connection,
         1,
         &LeaveGroupRequest::default()
             .with_group_id(billing())
             .with_member_id(text("a")),
     );
-    is_unknown_at_commit(scenario, line, "a");
+    commit_as_unknown_member(scenario, connection, "a");
 }
 
-/// The connection of a member is closed by a side, and the next member finds itself alone.
-fn ends(scenario: &mut Scenario, by: Side) {
-    let line = joins(scenario, "a", 0);
-    scenario.close(line, by);
+/// `closed_by` closes the connection of a member. The next member that joins is alone in the group.
+fn close_and_replace_member(scenario: &mut Scenario, closed_by: Side) {
+    let connection = join_group(scenario, "a", 0);
+    scenario.close(connection, closed_by);
     scenario.pause(10_000);
-    joins(scenario, "b", 0);
+    join_group(scenario, "b", 0);
 }
 
-fn starts_at_end(scenario: &mut Scenario, committed: Option<i64>) {
-    let mut consumer = Consumer::join(scenario, 1);
+fn start_at_end(scenario: &mut Scenario, committed: Option<i64>) {
+    let mut consumer = Consumer::join_request(scenario, 1);
     consumer
         .fetch_committed_offset(committed)
         .seek_to_end()
         .fetch(20, Vec::new(), 20);
 }
 
-fn beat(member: &'static str) -> HeartbeatRequest {
+fn heartbeat_request(member: &'static str) -> HeartbeatRequest {
     HeartbeatRequest::default()
         .with_group_id(billing())
         .with_generation_id(1)
         .with_member_id(text(member))
 }
 
-/// A member learns after some time that it is no longer one.
-fn is_removed_after(scenario: &mut Scenario, milliseconds: i64) {
-    let line = joins(scenario, "a", 0);
+/// After `milliseconds`, a member's heartbeat fails with UNKNOWN_MEMBER_ID.
+fn heartbeat_as_removed_member(scenario: &mut Scenario, milliseconds: i64) {
+    let connection = join_group(scenario, "a", 0);
     scenario.pause(milliseconds);
-    scenario.request(line, 4, &beat("a"));
-    scenario.respond(line, &HeartbeatResponse::default().with_error_code(25));
+    scenario.request(connection, 4, &heartbeat_request("a"));
+    scenario.respond(connection, &HeartbeatResponse::default().with_error_code(25));
 }
 
-/// One of two members is silent for a long time, and the other one gets the list of members then.
-fn lists(scenario: &mut Scenario, listed: &[&'static str]) {
+/// One of two members is silent for 45 s. Then the other one rejoins and gets the member list `listed`.
+fn rejoin_with_members(scenario: &mut Scenario, listed: &[&'static str]) {
     for (host, client, member) in [(HOST_1, "pod-1", "a"), (HOST_2, "pod-2", "b")] {
         scenario.client_id = client;
-        let line = scenario.connect(host);
-        scenario.request(line, 4, &beat(member));
-        scenario.respond(line, &HeartbeatResponse::default());
+        let connection = scenario.connect(host);
+        scenario.request(connection, 4, &heartbeat_request(member));
+        scenario.respond(connection, &HeartbeatResponse::default());
     }
     scenario.pause(45_000);
-    let line = scenario.connect(HOST_2);
-    scenario.request(line, 4, &beat("b"));
-    scenario.respond(line, &HeartbeatResponse::default());
-    scenario.request(line, 9, &join().with_member_id(text("b")));
+    let connection = scenario.connect(HOST_2);
+    scenario.request(connection, 4, &heartbeat_request("b"));
+    scenario.respond(connection, &HeartbeatResponse::default());
+    scenario.request(connection, 9, &join_request().with_member_id(text("b")));
     let members = listed
         .iter()
         .map(|member| JoinGroupResponseMember::default().with_member_id(text(member)));
-    scenario.respond(line, &joined("b", 0).with_members(members.collect()));
+    scenario.respond(connection, &join_response("b", 0).with_members(members.collect()));
 }
 
 /// Two members have the same `group.instance.id`. The older one sends a heartbeat.
-fn have_one_instance(scenario: &mut Scenario, error: i16) {
+fn share_instance_id(scenario: &mut Scenario, error: i16) {
     let instance = Some(text("instance-1"));
     let [old, _] = [(HOST_1, "pod-1", "a"), (HOST_2, "pod-2", "b")].map(|(host, client, member)| {
         scenario.client_id = client;
-        let line = scenario.connect(host);
-        scenario.request(line, 9, &join().with_group_instance_id(instance.clone()));
-        scenario.respond(line, &joined(member, 0).with_members(Vec::new()));
-        line
+        let connection = scenario.connect(host);
+        scenario.request(connection, 9, &join_request().with_group_instance_id(instance.clone()));
+        scenario.respond(connection, &join_response(member, 0).with_members(Vec::new()));
+        connection
     });
     scenario.client_id = "pod-1";
-    scenario.request(old, 4, &beat("a").with_group_instance_id(instance));
+    scenario.request(old, 4, &heartbeat_request("a").with_group_instance_id(instance));
     scenario.respond(old, &HeartbeatResponse::default().with_error_code(error));
 }
 
-/// A consumer reads 36 records in some time. The partition ends at these offsets before and after.
-pub fn reads(scenario: &mut Scenario, milliseconds: i64, ends: [i64; 2]) {
-    let line = joins(scenario, "a", 0);
+/// A consumer consumes 36 records in `milliseconds`. `high_watermarks` are those before and after.
+pub fn consume_with_lag(scenario: &mut Scenario, milliseconds: i64, high_watermarks: [i64; 2]) {
+    let connection = join_group(scenario, "a", 0);
     let orders = || TopicName(text("orders"));
-    for (offset, end) in [0, 36].into_iter().zip(ends) {
-        let asked = FetchPartition::default().with_fetch_offset(offset);
-        let topic = FetchTopic::default().with_topic(orders()).with_partitions(vec![asked]);
-        scenario.request(line, 12, &FetchRequest::default().with_topics(vec![topic]));
-        let got = PartitionData::default().with_high_watermark(end);
+    for (offset, end) in [0, 36].into_iter().zip(high_watermarks) {
+        let partition = FetchPartition::default().with_fetch_offset(offset);
+        let topic = FetchTopic::default()
+            .with_topic(orders())
+            .with_partitions(vec![partition]);
+        scenario.request(connection, 12, &FetchRequest::default().with_topics(vec![topic]));
+        let partition = PartitionData::default().with_high_watermark(end);
         let topic = FetchableTopicResponse::default()
             .with_topic(orders())
-            .with_partitions(vec![got]);
-        scenario.respond(line, &FetchResponse::default().with_responses(vec![topic]));
+            .with_partitions(vec![partition]);
+        scenario.respond(connection, &FetchResponse::default().with_responses(vec![topic]));
         scenario.pause(milliseconds);
     }
 }
 
-/// A text with its length in one byte.
-fn compact(text: &str) -> Vec<u8> {
+/// Encodes a COMPACT_STRING whose length fits in one byte.
+fn compact_string(text: &str) -> Vec<u8> {
     [&[text.len() as u8 + 1], text.as_bytes()].concat()
 }
 
-/// A message with the same header and another body.
+/// Keeps the first `header` bytes of a message and replaces the rest with `body`.
 fn with_body(bytes: &[u8], header: usize, body: &[u8]) -> Vec<u8> {
     let mut bytes = [&bytes[..header], body].concat();
     bytes[3] = bytes.len() as u8 - 4;
     bytes
 }
 
-/// A streams application joins its group, and gets this status. The encoder does not know these messages, so they are written by hand.
-fn streams_get(scenario: &mut Scenario, status: u8) {
+/// A Streams application joins its group and gets `status`. The encoder does not know these messages, so they are
+/// written by hand.
+fn join_streams_group(scenario: &mut Scenario, status: u8) {
     const KEY: u8 = 88;
     const NULL: [u8; 1] = [0xff];
-    let line = scenario.connect(HOST_1);
-    let names = [compact("words"), compact("a")].concat();
-    // Two epochs, two ids and the limit; no topology; no tasks and no process; no endpoint; no tags or offsets; it goes on.
+    let connection = scenario.connect(HOST_1);
+    let names = [compact_string("words"), compact_string("a")].concat();
+    // Two epochs, two ids and the limit; no topology; no tasks and no process; no endpoint; no tags or offsets; no shutdown.
     let request = [&names[..], &[0; 8 + 2 + 4], &NULL, &[0; 4], &NULL, &[0; 3 + 1 + 1]].concat();
-    scenario.request_with(line, 4, &beat("a"), |bytes| {
+    scenario.request_with(connection, 4, &heartbeat_request("a"), |bytes| {
         // Length, API, ids, client id and tags.
         let mut bytes = with_body(&bytes, 15 + usize::from(bytes[13]), &request);
-        (bytes[5], bytes[7]) = (KEY, 0);
+        bytes[5] = KEY;
+        bytes[7] = 0;
         bytes
     });
-    let status = [&[2, status][..], &compact("Source topics a, b are missing."), &[0]].concat();
+    let status = [
+        &[2, status][..],
+        &compact_string("Source topics a, b are missing."),
+        &[0],
+    ]
+    .concat();
     // Time and error, no message; epoch 1; three numbers; the status; no tasks; an epoch, no partitions, no tags.
     let response = [
         &[0; 7][..],
-        &compact("a"),
+        &compact_string("a"),
         &[0, 0, 0, 1],
         &[0; 12],
         &status,
         &[0; 3 + 4 + 2],
     ]
     .concat();
-    scenario.respond_with(line, &HeartbeatResponse::default(), |bytes| {
+    scenario.respond_with(connection, &HeartbeatResponse::default(), |bytes| {
         with_body(&bytes, 9, &response)
     });
 }

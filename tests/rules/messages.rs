@@ -8,13 +8,13 @@ use kafka_protocol::messages::{
 };
 use uuid::Uuid;
 
-/// The cluster of all brokers that name no other one.
+/// The default cluster id of the brokers in these tests.
 pub const CLUSTER: &str = "3iGUV1m1HTdSD1vw6s_3qA";
 
-/// Another cluster.
+/// The id of a second cluster.
 pub const OTHER_CLUSTER: &str = "AAAAAAAAQACAAAAAAAAAAQ";
 
-/// What a healthy broker of Kafka 4.0 sends, with a log directory of its own.
+/// The registration request of a healthy Kafka 4.0 broker with its own log directory.
 pub fn registration(broker: i32) -> BrokerRegistrationRequest {
     BrokerRegistrationRequest::default()
         .with_broker_id(BrokerId(broker))
@@ -36,7 +36,7 @@ pub fn directory(number: i32) -> Uuid {
     Uuid::from_u128(0xd1e_0000 << 64 | number as u128)
 }
 
-/// An endpoint.
+/// A listener on port 9092.
 pub fn listener(name: &'static str, host: &'static str) -> Listener {
     Listener::default()
         .with_name(name.into())
@@ -44,7 +44,7 @@ pub fn listener(name: &'static str, host: &'static str) -> Listener {
         .with_port(9092)
 }
 
-/// A range of levels.
+/// A feature with its range of supported levels.
 pub fn feature(name: &'static str, min: i16, max: i16) -> Feature {
     Feature::default()
         .with_name(name.into())
@@ -52,33 +52,33 @@ pub fn feature(name: &'static str, min: i16, max: i16) -> Feature {
         .with_max_supported_version(max)
 }
 
-/// A registration is accepted with this epoch.
+/// A response that accepts a registration with `epoch`.
 pub fn accepted(epoch: i64) -> BrokerRegistrationResponse {
     BrokerRegistrationResponse::default().with_broker_epoch(epoch)
 }
 
-/// A registration is refused.
-pub fn refused(code: i16) -> BrokerRegistrationResponse {
+/// A response that rejects a registration with the error `code`.
+pub fn rejected(code: i16) -> BrokerRegistrationResponse {
     BrokerRegistrationResponse::default()
         .with_error_code(code)
         .with_broker_epoch(-1)
 }
 
-/// What a broker sends that wants to be unfenced.
+/// The heartbeat of a broker that wants to be unfenced.
 pub fn heartbeat(broker: i32, epoch: i64) -> BrokerHeartbeatRequest {
     BrokerHeartbeatRequest::default()
         .with_broker_id(BrokerId(broker))
         .with_broker_epoch(epoch)
 }
 
-/// What a broker gets that is unfenced.
-pub fn alive() -> BrokerHeartbeatResponse {
+/// The heartbeat response for a broker that is caught up and unfenced.
+pub fn unfenced() -> BrokerHeartbeatResponse {
     BrokerHeartbeatResponse::default()
         .with_is_caught_up(true)
         .with_is_fenced(false)
 }
 
-/// What a controller offers whose cluster has these levels finalized.
+/// The ApiVersions response of a controller whose cluster has finalized these feature levels.
 pub fn finalized(levels: &[(&'static str, i16)]) -> ApiVersionsResponse {
     let level = |&(name, level): &(&'static str, i16)| {
         FinalizedFeatureKey::default()

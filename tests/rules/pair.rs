@@ -1,99 +1,102 @@
-//! A pair of almost identical conversations: a rule applies to one of them, but not to the other.
+//! A pair of almost identical scenarios: a rule applies to one of them, but not to the other.
 
 use kraft::internals::bytes::tape::ByteRange;
 
-use crate::support::expert_items::ExpertItem;
 use crate::support::rows::{Row, rows};
 use crate::support::scenario::{Scenario, SentMessage};
 
-/// Two conversations. Every text of a rule has a pair of its own.
+/// A test case for a rule. Every text of a rule has its own pair.
 pub struct Pair {
     /// Name of the rule.
     pub rule: &'static str,
-    /// Its last message is what the rule speaks of.
+    /// A scenario whose last message gets exactly one finding of the rule.
     pub triggers: fn(&mut Scenario),
-    /// The rule speaks of none of its messages.
+    /// A scenario without any finding of the rule.
     pub does_not_trigger: fn(&mut Scenario),
-    /// The field it speaks of, or its length or text alone; nothing for the message as a whole.
+    /// The path of the field that the finding is attached to, with ` length` or ` text` appended if it covers only that
+    /// part. Empty for the whole message.
     pub field: &'static str,
-    /// The frame that proves it.
+    /// The frame that the finding refers to as evidence.
     pub evidence_frame: Option<u32>,
-    /// What it says.
+    /// The expected text of the finding.
     pub text: &'static str,
 }
 
 impl Pair {
-    /// The conversation in which the rule speaks.
+    /// Runs the scenario that triggers the rule.
     pub fn triggering_scenario(&self) -> Scenario {
         run_scenario(self.triggers)
     }
 
-    /// What is not as it should be where the rule should speak: once, of the last message.
+    /// Checks that the last message of the triggering scenario has exactly the expected finding. Returns a description
+    /// of the failure, or `None` on success.
     pub fn check_triggers(&self) -> Option<String> {
         let scenario = self.triggering_scenario();
-        let last = scenario.last();
-        let told: Vec<String> = told(&scenario, last, self.rule)
-            .iter()
-            .map(|told| shown(told, last))
-            .collect();
-        let by = self
-            .evidence_frame
-            .map_or(String::new(), |frame| format!(", frame {frame}"));
-        let want = vec![format!("{:?}{by}: {}", self.field, self.text)];
-        (told != want).then(|| format!("{}\n  want {want:?}\n   got {told:?}", self.rule))
-    }
-
-    /// What is not as it should be where the rule should be silent, before a message of the same kind.
-    pub fn check_does_not_trigger(&self) -> Option<String> {
-        let said = self.triggering_scenario();
-        let unsaid = run_scenario(self.does_not_trigger);
-        if kind(&said).is_some() && kind(&said) != kind(&unsaid) {
-            return Some(format!("{}: another kind of message is no proof of silence", self.rule));
+        let actual = describe_findings(&scenario, scenario.last(), self.rule);
+        let expected = vec![describe(self.field, self.evidence_frame, self.text)];
+        if actual == expected {
+            return None;
         }
-        let told = |last| {
-            told(&unsaid, last, self.rule)
-                .iter()
-                .map(|told| shown(told, last))
-                .collect::<Vec<_>>()
-        };
-        let spoken: Vec<String> = unsaid.messages.iter().flat_map(told).collect();
-        (!spoken.is_empty()).then(|| format!("{} speaks: {spoken:?}", self.rule))
+        Some(format!("{}\n  want {expected:?}\n   got {actual:?}", self.rule))
+    }
+
+    /// Checks that the other scenario ends with the same type of message and has no finding of the rule. Returns a
+    /// description of the failure, or `None` on success.
+    pub fn check_does_not_trigger(&self) -> Option<String> {
+        let expected_type = last_message_type(&self.triggering_scenario());
+        let scenario = run_scenario(self.does_not_trigger);
+        if expected_type.is_some() && expected_type != last_message_type(&scenario) {
+            return Some(format!(
+                "{}: the scenarios end with different types of message",
+                self.rule
+            ));
+        }
+
+        let findings: Vec<String> = scenario
+            .messages
+            .iter()
+            .flat_map(|message| describe_findings(&scenario, message, self.rule))
+            .collect();
+        if findings.is_empty() {
+            return None;
+        }
+        Some(format!("{} has unexpected findings: {findings:?}", self.rule))
     }
 }
 
-fn run_scenario(conversation: fn(&mut Scenario)) -> Scenario {
+fn run_scenario(steps: fn(&mut Scenario)) -> Scenario {
     let mut scenario = Scenario::new();
-    conversation(&mut scenario);
+    steps(&mut scenario);
     scenario
 }
 
-/// What a rule says of a message.
-fn told(scenario: &Scenario, said: &SentMessage, rule: &str) -> Vec<ExpertItem> {
-    scenario
-        .expert_items(said)
-        .into_iter()
-        .filter(|told| told.rule.name == rule)
-        .collect()
+/// Describes each finding of `rule` in `message`.
+fn describe_findings(scenario: &Scenario, message: &SentMessage, rule: &str) -> Vec<String> {
+    let mut descriptions = Vec::new();
+    for item in scenario.expert_items(message) {
+        if item.rule.name == rule {
+            let field = field_at(item.place, &rows(&message.tape, &message.bytes));
+            let evidence_frame = item.evidence.map(|(_, frame)| frame);
+            descriptions.push(describe(&field, evidence_frame, &item.text));
+        }
+    }
+    descriptions
 }
 
-fn shown(told: &ExpertItem, said: &SentMessage) -> String {
-    let by = told
-        .evidence
-        .map_or(String::new(), |(_, frame)| format!(", frame {frame}"));
-    format!(
-        "{:?}{by}: {}",
-        spot(told.place, &rows(&said.tape, &said.bytes)),
-        told.text
-    )
+fn describe(field: &str, evidence_frame: Option<u32>, text: &str) -> String {
+    match evidence_frame {
+        Some(frame) => format!("{field:?}, frame {frame}: {text}"),
+        None => format!("{field:?}: {text}"),
+    }
 }
 
-/// The message that is read last, if it can be read.
-fn kind(scenario: &Scenario) -> Option<u16> {
+/// The schema id of the last message, or `None` if its body cannot be decoded.
+fn last_message_type(scenario: &Scenario) -> Option<u16> {
     Some(scenario.last().summary.body?.id)
 }
 
-/// The field that stands in this place: `Rack`, `Rack length`, `Rack text`.
-fn spot(place: ByteRange, rows: &[Row]) -> String {
+/// Names the field that covers `place`, such as `Rack`, `Rack length` or `Rack text`.
+fn field_at(place: ByteRange, rows: &[Row]) -> String {
     if place == ByteRange::WHOLE_PDU {
         return String::new();
     }

@@ -1,5 +1,5 @@
-//! Tests that what the plugin finds does not depend on who looks. In the list of packets, only those records are decoded that rules
-//! read; with a tree, all are; with the table of expert items, those with faults.
+//! Tests that findings do not depend on which records are decoded. For the packet list, the plugin decodes only the
+//! records that rules read; for a protocol tree, all of them; for the expert info table, those with faults.
 
 use crate::support::captured::as_pdu;
 use crate::support::corpus::{captures, name};
@@ -10,54 +10,64 @@ use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::findings::problem::Finding;
 
 #[test]
-fn lines_and_findings_are_the_same_whoever_looks() {
-    let mut fewer = 0;
+fn info_column_and_findings_do_not_depend_on_the_decoded_records() {
+    let mut skipped_events = 0;
     for path in captures() {
-        let pdus = || pdus_of(&path).iter().map(|said| &said.captured);
-        let looks: [fn() -> RecordsWanted; 3] = [
+        let pdus = || pdus_of(&path).iter().map(|pdu| &pdu.captured);
+        let modes: [fn() -> RecordsWanted; 3] = [
             || RecordsWanted::All,
             || RecordsWanted::Faults,
             || RecordsWanted::Metadata,
         ];
-        let mut memories = looks.map(|_| analysis_with_connections_of(pdus()));
-        for read in pdus() {
-            let mut shown = Vec::new();
-            for (records, analysis) in looks.into_iter().zip(&mut memories) {
-                shown.push(look(
-                    &Pdu {
-                        wanted_records: records,
-                        ..as_pdu(read)
-                    },
-                    analysis,
-                ));
+        let mut analyses = modes.map(|_| analysis_with_connections_of(pdus()));
+
+        for captured in pdus() {
+            let mut results = Vec::new();
+            for (wanted_records, analysis) in modes.into_iter().zip(&mut analyses) {
+                let pdu = Pdu {
+                    wanted_records,
+                    ..as_pdu(captured)
+                };
+                results.push(dissect(&pdu, analysis));
             }
-            let [(line, findings, events), others @ ..] = &shown[..] else {
-                unreachable!()
-            };
-            for (other_line, other_findings, other_events) in others {
+
+            let full = &results[0];
+            for partial in &results[1..] {
                 assert_eq!(
-                    (other_line, other_findings),
-                    (line, findings),
+                    (&partial.info, &partial.findings),
+                    (&full.info, &full.findings),
                     "{}, frame {}",
                     name(&path),
-                    read.frame
+                    captured.frame
                 );
-                fewer += events - other_events;
+                skipped_events += full.event_count - partial.event_count;
             }
         }
     }
-    assert!(fewer > 50_000, "only {fewer} events fewer");
+    assert!(skipped_events > 50_000, "only {skipped_events} events were skipped");
 }
 
-/// The text of the Info column, the findings, and the number of events.
-fn look(pdu: &Pdu, analysis: &mut Analysis) -> (String, Vec<Finding>, usize) {
+/// The result of dissecting one PDU.
+struct Dissected {
+    /// The text of the Info column.
+    info: String,
+    findings: Vec<Finding>,
+    /// The number of events on the tape.
+    event_count: usize,
+}
+
+fn dissect(pdu: &Pdu, analysis: &mut Analysis) -> Dissected {
     let mut tape = Tape::new();
-    let mut line = String::new();
+    let mut info = String::new();
     let summary = analysis.dissect(pdu, Pass::First, &mut tape);
-    summary.write_line(pdu.captured, &tape, analysis, &mut line);
-    let findings = summary
-        .id
-        .map(|id| analysis.journal.findings_of(id).to_vec())
-        .unwrap_or_default();
-    (line, findings, tape.len())
+    summary.write_line(pdu.captured, &tape, analysis, &mut info);
+    let findings = match summary.id {
+        Some(id) => analysis.journal.findings_of(id).to_vec(),
+        None => Vec::new(),
+    };
+    Dissected {
+        info,
+        findings,
+        event_count: tape.len(),
+    }
 }

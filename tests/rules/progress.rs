@@ -1,4 +1,5 @@
-//! Tests the rules about work that does not advance: each with a scene in which it applies, and with healthy ones that look like it.
+//! Tests the rules about stalled consumers, producers and replicas. Each rule has a scenario in which it applies, and
+//! similar healthy ones.
 
 use std::ops::Range;
 
@@ -17,21 +18,21 @@ use crate::support::batches::{batch, batch_at_time, control_batch, record};
 use crate::support::consumer::{Consumer, orders};
 use crate::support::scenario::{Address, CONTROLLER, CONTROLLER_2, HOST_2, Scenario};
 
-/// The troubles and the notes: `group_stuck`, `(member_pauses)`.
-fn found(scenario: &Scenario) -> Vec<String> {
+/// The rules of the report's problems, then those of its notes in parentheses: `group_stuck`, `(member_paused)`.
+fn reported_rules(scenario: &Scenario) -> Vec<String> {
     let report = report(scenario);
     let notes = report.notes.iter().map(|note| format!("({})", note.rule));
     report
         .problems
         .iter()
-        .map(|trouble| trouble.rule.clone())
+        .map(|problem| problem.rule.clone())
         .chain(notes)
         .collect()
 }
 
-/// The same after a consumer with one partition has done something.
-fn after(does: impl for<'c, 't> FnOnce(&'c mut Consumer<'t>) -> &'c mut Consumer<'t>) -> Vec<String> {
-    found(does(&mut Consumer::join(&mut Scenario::new(), 1)).scenario)
+/// The [`reported_rules`] after a consumer with one partition has run `steps`.
+fn rules_after(steps: impl for<'c, 't> FnOnce(&'c mut Consumer<'t>) -> &'c mut Consumer<'t>) -> Vec<String> {
+    reported_rules(steps(&mut Consumer::join(&mut Scenario::new(), 1)).scenario)
 }
 
 const NOTHING: [&str; 0] = [];
@@ -46,46 +47,56 @@ fn records(offsets: Range<i64>) -> Vec<u8> {
     )
 }
 
-/// The producer `shop` writes a record with this timestamp. `place` has its partition and offset, and the first offset there.
-fn writes(scenario: &mut Scenario, transaction: Option<&'static str>, time_ms: i64, place: [i64; 3], error: i16) {
-    writes_at(scenario, CONTROLLER, (transaction, time_ms), place, error);
+/// A record that the producer `shop` sends, and the broker's response to it.
+#[derive(Default)]
+struct Produce {
+    transactional_id: Option<&'static str>,
+    timestamp_ms: i64,
+    partition: i32,
+    /// The offset that the broker assigns to the record.
+    offset: i64,
+    error: i16,
 }
 
-fn writes_at(
-    scenario: &mut Scenario,
-    leader: Address,
-    (transaction, time_ms): (Option<&'static str>, i64),
-    [partition, offset, start]: [i64; 3],
-    error: i16,
-) {
+fn produce(scenario: &mut Scenario, produce: Produce) {
+    produce_to(scenario, CONTROLLER, produce);
+}
+
+fn produce_to(scenario: &mut Scenario, leader: Address, produce: Produce) {
     scenario.client_id = "shop";
-    let line = scenario.connect_to(HOST_2, leader);
-    let data = PartitionProduceData::default()
-        .with_index(partition as i32)
-        .with_records(Some(batch_at_time(time_ms, 0, 0, 1, &record(0, b"text")).into()));
+    let connection = scenario.connect_to(HOST_2, leader);
+
+    let batch = batch_at_time(produce.timestamp_ms, 0, 0, 1, &record(0, b"text"));
+    let partition = PartitionProduceData::default()
+        .with_index(produce.partition)
+        .with_records(Some(batch.into()));
     let topic = TopicProduceData::default()
         .with_name(orders())
-        .with_partition_data(vec![data]);
+        .with_partition_data(vec![partition]);
     let request = ProduceRequest::default()
         .with_acks(-1)
-        .with_transactional_id(transaction.map(|id| TransactionalId(id.into())));
-    scenario.request(line, 9, &request.with_topic_data(vec![topic]));
-    let answer = PartitionProduceResponse::default()
-        .with_index(partition as i32)
-        .with_error_code(error);
-    let answer = answer.with_base_offset(offset).with_log_start_offset(start);
+        .with_transactional_id(produce.transactional_id.map(|id| TransactionalId(id.into())))
+        .with_topic_data(vec![topic]);
+    scenario.request(connection, 9, &request);
+
+    let partition = PartitionProduceResponse::default()
+        .with_index(produce.partition)
+        .with_error_code(produce.error)
+        .with_base_offset(produce.offset)
+        .with_log_start_offset(0);
     let topic = TopicProduceResponse::default()
         .with_name(orders())
-        .with_partition_responses(vec![answer]);
-    scenario.respond(line, &ProduceResponse::default().with_responses(vec![topic]));
+        .with_partition_responses(vec![partition]);
+    scenario.respond(connection, &ProduceResponse::default().with_responses(vec![topic]));
 }
 
 #[test]
 fn a_group_is_stuck_if_it_commits_the_same_offset_while_records_wait() {
     let commits = |times, offset| {
-        after(|it| {
-            it.repeat(times, 5, |it, time| {
-                it.fetch(time * 9, records(time * 9..time * 9 + 9), time * 9 + 9)
+        rules_after(|consumer| {
+            consumer.repeat(times, 5, |consumer, round| {
+                consumer
+                    .fetch(round * 9, records(round * 9..round * 9 + 9), round * 9 + 9)
                     .commit(offset)
             })
         })
@@ -93,16 +104,17 @@ fn a_group_is_stuck_if_it_commits_the_same_offset_while_records_wait() {
     assert_eq!(commits(7, 3), ["group_stuck"]);
     assert_eq!(commits(6, 3), ["(group_stuck)"]);
     let idles = |batches: Vec<u8>, end| {
-        after(|it| {
-            it.fetch(0, batches, end)
-                .repeat(9, 5, |it, _| it.fetch(end, Vec::new(), end).commit(9))
+        rules_after(|consumer| {
+            consumer
+                .fetch(0, batches, end)
+                .repeat(9, 5, |consumer, _| consumer.fetch(end, Vec::new(), end).commit(9))
         })
     };
     assert_eq!(idles(records(0..9), 9), NOTHING);
     assert_eq!(
         idles([records(0..9), control_batch(9, 1, &[0; 6])].concat(), 10),
         NOTHING,
-        "a marker is no record"
+        "a transaction marker is not a record"
     );
     assert_eq!(idles(records(0..10), 10), ["group_stuck"]);
 }
@@ -117,15 +129,21 @@ fn lag_counts_from_the_committed_offset() {
 #[test]
 fn consumers_that_start_at_the_same_offset_again_and_again_are_stuck() {
     fn starts<'c, 't>(consumer: &'c mut Consumer<'t>, times: i64) -> &'c mut Consumer<'t> {
-        consumer.repeat(times, 2, |it, _| {
-            it.fetch_committed_offset(Some(5)).fetch(5, records(5..9), 9)
+        consumer.repeat(times, 2, |consumer, _| {
+            consumer.fetch_committed_offset(Some(5)).fetch(5, records(5..9), 9)
         })
     }
-    assert_eq!(after(|it| starts(it, 3)), ["consumer_restart_loop"]);
-    assert_eq!(after(|it| starts(it, 2)), NOTHING);
-    assert_eq!(after(|it| starts(it, 3).commit(6)), NOTHING);
+    assert_eq!(rules_after(|consumer| starts(consumer, 3)), ["consumer_restart_loop"]);
+    assert_eq!(rules_after(|consumer| starts(consumer, 2)), NOTHING);
+    assert_eq!(rules_after(|consumer| starts(consumer, 3).commit(6)), NOTHING);
     assert_eq!(
-        after(|it| it.repeat(5, 2, |it, _| it.fetch_committed_offset(Some(9)).fetch(9, Vec::new(), 9))),
+        rules_after(
+            |consumer| consumer.repeat(5, 2, |consumer, _| consumer.fetch_committed_offset(Some(9)).fetch(
+                9,
+                Vec::new(),
+                9
+            ))
+        ),
         NOTHING,
         "no record waits"
     );
@@ -136,10 +154,17 @@ fn the_record_without_a_schema_and_its_producer_are_named() {
     let text = |values: [&[u8]; 2]| {
         let mut scenario = Scenario::new();
         let now = scenario.time_ms();
-        writes(&mut scenario, None, now, [0, 5, 0], 0);
+        produce(
+            &mut scenario,
+            Produce {
+                timestamp_ms: now,
+                offset: 5,
+                ..Produce::default()
+            },
+        );
         let batches = batch(5, 0, &[record(0, values[0]), record(1, values[1])]);
-        Consumer::join(&mut scenario, 1).repeat(3, 2, |it, _| {
-            it.fetch_committed_offset(Some(5)).fetch(5, batches.clone(), 7)
+        Consumer::join(&mut scenario, 1).repeat(3, 2, |consumer, _| {
+            consumer.fetch_committed_offset(Some(5)).fetch(5, batches.clone(), 7)
         });
         report(&scenario).problems[0].text.text.clone()
     };
@@ -154,54 +179,76 @@ fn the_record_without_a_schema_and_its_producer_are_named() {
 #[test]
 fn a_consumer_that_fetches_the_same_records_again_and_again_is_stuck() {
     assert_eq!(
-        after(|it| it.repeat(8, 5, |it, _| it.fetch(3, records(3..9), 9).fetch(9, Vec::new(), 9))),
+        rules_after(
+            |consumer| consumer.repeat(8, 5, |consumer, _| consumer.fetch(3, records(3..9), 9).fetch(
+                9,
+                Vec::new(),
+                9
+            ))
+        ),
         ["refetch_loop"]
     );
     assert_eq!(
-        after(|it| it.repeat(8, 5, |it, _| it.seek_to_end().fetch(3, records(3..9), 9))),
+        rules_after(|consumer| consumer.repeat(8, 5, |consumer, _| consumer.seek_to_end().fetch(3, records(3..9), 9))),
         NOTHING,
-        "it means to"
+        "it seeks on purpose"
     );
-    let recovers = after(|it| {
-        it.repeat(8, 5, |it, _| it.fetch(3, records(3..9), 9))
-            .repeat(3, 5, |it, _| it.fetch(9, Vec::new(), 9))
+    let recovers = rules_after(|consumer| {
+        consumer
+            .repeat(8, 5, |consumer, _| consumer.fetch(3, records(3..9), 9))
+            .repeat(3, 5, |consumer, _| consumer.fetch(9, Vec::new(), 9))
     });
     assert_eq!(recovers, NOTHING);
 }
 
 #[test]
-fn an_offset_that_goes_back_is_a_trouble_if_it_keeps_doing_so() {
-    assert_eq!(after(|it| it.commit(9).commit(0).commit(9)), ["(offset_rewind)"]);
+fn repeated_offset_rewinds_are_a_problem() {
     assert_eq!(
-        after(|it| it.repeat(3, 1, |it, time| it.commit(100 + time).commit(time))),
+        rules_after(|consumer| consumer.commit(9).commit(0).commit(9)),
+        ["(offset_rewind)"]
+    );
+    assert_eq!(
+        rules_after(|consumer| consumer.repeat(3, 1, |consumer, round| consumer.commit(100 + round).commit(round))),
         ["offset_rewind"]
     );
 }
 
 #[test]
 fn a_member_that_does_not_fetch_is_idle() {
-    assert_eq!(after(|it| it.discover_brokers(1).heartbeat_after(30)), ["member_idle"]);
     assert_eq!(
-        after(|it| it.discover_brokers(1).heartbeat_after(29)),
+        rules_after(|consumer| consumer.discover_brokers(1).heartbeat_after(30)),
+        ["member_idle"]
+    );
+    assert_eq!(
+        rules_after(|consumer| consumer.discover_brokers(1).heartbeat_after(29)),
         ["(member_paused)"]
     );
     assert_eq!(
-        after(|it| it.discover_brokers(3).heartbeat_after(30)),
+        rules_after(|consumer| consumer.discover_brokers(3).heartbeat_after(30)),
         ["(member_paused)"],
         "the capture may lack the other brokers"
     );
     assert_eq!(
-        after(|it| it.discover_brokers(3).fetch(0, records(0..9), 9).heartbeat_after(30)),
+        rules_after(|consumer| consumer
+            .discover_brokers(3)
+            .fetch(0, records(0..9), 9)
+            .heartbeat_after(30)),
         ["member_idle"]
     );
     assert_eq!(
-        after(|it| it.fetch(0, records(0..9), 9).repeat(8, 5, |it, time| it.commit(time))),
+        rules_after(|consumer| consumer
+            .fetch(0, records(0..9), 9)
+            .repeat(8, 5, |consumer, round| consumer.commit(round))),
         NOTHING,
         "it works off its queue"
     );
     assert_eq!(
-        after(|it| it
-            .repeat(3, 35, |it, time| it.fetch(time, records(time..time + 1), time + 1))
+        rules_after(|consumer| consumer
+            .repeat(3, 35, |consumer, round| consumer.fetch(
+                round,
+                records(round..round + 1),
+                round + 1
+            ))
             .heartbeat_after(35)),
         NOTHING,
         "it always takes long"
@@ -211,20 +258,27 @@ fn a_member_that_does_not_fetch_is_idle() {
 #[test]
 fn a_member_without_a_partition_is_a_note() {
     assert_eq!(
-        after(|it| it.rejoin(0).heartbeat_after(40)),
+        rules_after(|consumer| consumer.rejoin(0).heartbeat_after(40)),
         ["(member_without_partition)"]
     );
-    assert_eq!(after(|it| it.rejoin(0).heartbeat_after(3)), NOTHING);
+    assert_eq!(rules_after(|consumer| consumer.rejoin(0).heartbeat_after(3)), NOTHING);
 }
 
 #[test]
-fn a_partition_that_no_member_has_is_a_trouble_if_it_is_written() {
+fn an_unassigned_partition_is_a_problem_if_records_are_produced_to_it() {
     for (partition, rules) in [(1, &["partition_unassigned"][..]), (0, &[])] {
         let mut scenario = Scenario::new();
         let now = scenario.time_ms();
-        writes(&mut scenario, None, now, [partition, 0, 0], 0);
-        Consumer::join(&mut scenario, 1).repeat(6, 5, |it, _| it.fetch(1, Vec::new(), 1));
-        assert_eq!(found(&scenario), rules);
+        produce(
+            &mut scenario,
+            Produce {
+                timestamp_ms: now,
+                partition,
+                ..Produce::default()
+            },
+        );
+        Consumer::join(&mut scenario, 1).repeat(6, 5, |consumer, _| consumer.fetch(1, Vec::new(), 1));
+        assert_eq!(reported_rules(&scenario), rules);
     }
 }
 
@@ -237,45 +291,63 @@ fn a_group_has_to_become_stable() {
             .scenario
             .pause(seconds * 1000);
         let now = scenario.time_ms();
-        writes(&mut scenario, None, now, [0, 0, 0], 0);
-        assert_eq!(found(&scenario), rules);
+        produce(
+            &mut scenario,
+            Produce {
+                timestamp_ms: now,
+                ..Produce::default()
+            },
+        );
+        assert_eq!(reported_rules(&scenario), rules);
     }
-    let rebalances = |times, then| {
-        after(|it| {
-            it.repeat(times, 6, |it, time| it.rejoin(1).commit(time))
-                .repeat(then, 5, |it, _| it.fetch(9, Vec::new(), 9))
+    let rebalances = |times, stable_rounds| {
+        rules_after(|consumer| {
+            consumer
+                .repeat(times, 6, |consumer, round| consumer.rejoin(1).commit(round))
+                .repeat(stable_rounds, 5, |consumer, _| consumer.fetch(9, Vec::new(), 9))
         })
     };
-    assert_eq!(rebalances(8, 0), ["(frequent_rebalances)"], "it gets on");
+    assert_eq!(rebalances(8, 0), ["(frequent_rebalances)"], "it makes progress");
     assert_eq!(rebalances(5, 0), NOTHING);
-    assert_eq!(rebalances(8, 3), NOTHING, "it has come to rest");
-    assert_eq!(after(|it| it.repeat(8, 6, |it, _| it.rejoin(1))), ["rebalance_storm"]);
+    assert_eq!(rebalances(8, 3), NOTHING, "it has become stable");
+    assert_eq!(
+        rules_after(|consumer| consumer.repeat(8, 6, |consumer, _| consumer.rejoin(1))),
+        ["rebalance_storm"]
+    );
 }
 
 #[test]
-fn an_open_transaction_holds_back_those_who_read_committed_records() {
+fn an_open_transaction_blocks_read_committed_consumers() {
     let scene = |reads_committed, times| {
         let mut scenario = Scenario::new();
         let now = scenario.time_ms();
-        [20, 21]
-            .into_iter()
-            .for_each(|offset| writes(&mut scenario, Some("pay-1"), now, [0, offset, 0], 0));
+        for offset in [20, 21] {
+            produce(
+                &mut scenario,
+                Produce {
+                    transactional_id: Some("pay-1"),
+                    timestamp_ms: now,
+                    offset,
+                    ..Produce::default()
+                },
+            );
+        }
         let mut consumer = Consumer::join(&mut scenario, 1);
         consumer.is_read_committed = reads_committed;
         consumer.last_stable_offset = Some(20);
-        consumer.repeat(times, 5, |it, time| {
-            it.fetch(if reads_committed { 20 } else { 30 + time }, Vec::new(), 30 + time)
+        consumer.repeat(times, 5, |consumer, round| {
+            consumer.fetch(if reads_committed { 20 } else { 30 + round }, Vec::new(), 30 + round)
         });
         scenario
     };
-    assert_eq!(found(&scene(true, 7)), ["transaction_blocks_consumers"]);
+    assert_eq!(reported_rules(&scene(true, 7)), ["transaction_blocks_consumers"]);
     assert!(
         report(&scene(true, 7)).problems[0]
             .text
             .starts_with("An open transaction of shop (transactional.id pay-1) holds orders-0 at offset 20")
     );
-    assert_eq!(found(&scene(true, 6)), ["(transaction_open)"]);
-    assert_eq!(found(&scene(false, 7)), ["(transaction_open)"]);
+    assert_eq!(reported_rules(&scene(true, 6)), ["(transaction_open)"]);
+    assert_eq!(reported_rules(&scene(false, 7)), ["(transaction_open)"]);
 }
 
 #[test]
@@ -283,11 +355,17 @@ fn records_with_old_timestamps_are_deleted_unread() {
     let scene = |time_ms: fn(i64) -> i64, start| {
         let mut scenario = Scenario::new();
         let time_ms = time_ms(scenario.time_ms());
-        writes(&mut scenario, None, time_ms, [0, 0, 0], 0);
+        produce(
+            &mut scenario,
+            Produce {
+                timestamp_ms: time_ms,
+                ..Produce::default()
+            },
+        );
         Consumer::join(&mut scenario, 1)
             .fetch_committed_offset(None)
             .fetch_with_log_start(start, start, Vec::new(), 1);
-        found(&scenario)
+        reported_rules(&scenario)
     };
     assert_eq!(scene(|now| now / 1000, 1), ["records_expired"]);
     assert_eq!(scene(|now| now / 1000, 0), ["(timestamp_in_seconds)"]);
@@ -296,11 +374,17 @@ fn records_with_old_timestamps_are_deleted_unread() {
 }
 
 #[test]
-fn records_that_are_refused_do_not_count_as_written() {
+fn rejected_records_do_not_count_as_produced() {
     let mut scenario = Scenario::new();
-    [0, 6, 6, 0]
-        .into_iter()
-        .for_each(|error| writes(&mut scenario, None, 0, [0, 0, 0], error));
+    for error in [0, 6, 6, 0] {
+        produce(
+            &mut scenario,
+            Produce {
+                error,
+                ..Produce::default()
+            },
+        );
+    }
     let report = report(&scenario);
     assert_eq!(
         (
@@ -317,10 +401,10 @@ fn ids(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().copied().map(BrokerId).collect()
 }
 
-/// After some seconds, a client is told that these of three replicas are in sync. All brokers are running.
-fn is_told(scenario: &mut Scenario, seconds: i64, in_sync: &[i32]) {
+/// After `seconds`, a Metadata response lists `in_sync` as the ISR of three replicas. All brokers are running.
+fn report_isr(scenario: &mut Scenario, seconds: i64, in_sync: &[i32]) {
     scenario.pause(seconds * 1000);
-    let line = scenario.connect(HOST_2);
+    let connection = scenario.connect(HOST_2);
     let partition = MetadataResponsePartition::default()
         .with_replica_nodes(ids(&[1, 2, 3]))
         .with_isr_nodes(ids(in_sync));
@@ -329,9 +413,9 @@ fn is_told(scenario: &mut Scenario, seconds: i64, in_sync: &[i32]) {
         .with_topic_id(TOPIC_ID)
         .with_partitions(vec![partition]);
     let broker = |id: BrokerId| MetadataResponseBroker::default().with_node_id(id).with_port(id.0);
-    scenario.request(line, 12, &MetadataRequest::default());
+    scenario.request(connection, 12, &MetadataRequest::default());
     scenario.respond(
-        line,
+        connection,
         &MetadataResponse::default()
             .with_topics(vec![topic])
             .with_brokers(ids(&[1, 2, 3]).into_iter().map(broker).collect()),
@@ -340,27 +424,28 @@ fn is_told(scenario: &mut Scenario, seconds: i64, in_sync: &[i32]) {
 
 #[test]
 fn a_replica_that_leaves_the_isr_has_to_return() {
-    let told = |all: &[(i64, &[i32])]| {
+    let rules_for = |isr_updates: &[(i64, &[i32])]| {
         let mut scenario = Scenario::new();
-        all.iter()
-            .for_each(|(seconds, in_sync)| is_told(&mut scenario, *seconds, in_sync));
-        found(&scenario)
+        for (seconds, in_sync) in isr_updates.iter() {
+            report_isr(&mut scenario, *seconds, in_sync);
+        }
+        reported_rules(&scenario)
     };
     assert_eq!(
-        told(&[(0, &[1, 2, 3]), (1, &[1, 2]), (30, &[1, 2])]),
+        rules_for(&[(0, &[1, 2, 3]), (1, &[1, 2]), (30, &[1, 2])]),
         ["replica_out_of_sync"]
     );
     assert_eq!(
-        told(&[(0, &[1, 2, 3]), (1, &[1, 2]), (29, &[1, 2])]),
+        rules_for(&[(0, &[1, 2, 3]), (1, &[1, 2]), (29, &[1, 2])]),
         ["(replica_not_in_sync)"]
     );
     assert_eq!(
-        told(&[(0, &[1, 2]), (30, &[1, 2])]),
+        rules_for(&[(0, &[1, 2]), (30, &[1, 2])]),
         ["(replica_not_in_sync)"],
         "it may be a new one"
     );
     assert_eq!(
-        told(&[(0, &[1, 2, 3]), (1, &[1, 2]), (30, &[1, 2]), (1, &[1, 2, 3])]),
+        rules_for(&[(0, &[1, 2, 3]), (1, &[1, 2]), (30, &[1, 2]), (1, &[1, 2, 3])]),
         NOTHING
     );
 }
@@ -368,54 +453,67 @@ fn a_replica_that_leaves_the_isr_has_to_return() {
 #[test]
 fn a_follower_that_its_leader_removes_has_been_behind_for_long() {
     let mut scenario = Scenario::new();
-    is_told(&mut scenario, 0, &[1, 2, 3]);
+    report_isr(&mut scenario, 0, &[1, 2, 3]);
     for (in_sync, rules) in [(&[1, 2][..], &["replica_out_of_sync"][..]), (&[1, 2, 3], &[])] {
-        let line = scenario.connect(HOST_2);
+        let connection = scenario.connect(HOST_2);
         let topic = TopicData::default()
             .with_topic_id(TOPIC_ID)
             .with_partitions(vec![PartitionData::default().with_isr(ids(in_sync))]);
-        scenario.request(line, 2, &AlterPartitionRequest::default());
-        scenario.respond(line, &AlterPartitionResponse::default().with_topics(vec![topic]));
-        assert_eq!(found(&scenario), rules);
+        scenario.request(connection, 2, &AlterPartitionRequest::default());
+        scenario.respond(connection, &AlterPartitionResponse::default().with_topics(vec![topic]));
+        assert_eq!(reported_rules(&scenario), rules);
     }
 }
 
 #[test]
-fn a_partition_that_ends_before_what_was_read_has_lost_records() {
+fn a_partition_that_ends_before_a_consumed_offset_has_lost_records() {
     assert_eq!(
-        after(|it| it.fetch(0, records(0..9), 9).fetch(4, Vec::new(), 4)),
+        rules_after(|consumer| consumer.fetch(0, records(0..9), 9).fetch(4, Vec::new(), 4)),
         ["log_truncated"]
     );
     assert_eq!(
-        after(|it| it.fetch(0, records(0..9), 9).fetch(9, Vec::new(), 4)),
+        rules_after(|consumer| consumer.fetch(0, records(0..9), 9).fetch(9, Vec::new(), 4)),
         NOTHING,
         "a new leader learns its end"
     );
     assert_eq!(
-        after(|it| it.fetch(0, records(0..9), 9).fetch(0, Vec::new(), 0)),
+        rules_after(|consumer| consumer.fetch(0, records(0..9), 9).fetch(0, Vec::new(), 0)),
         NOTHING,
         "the topic is a new one"
     );
 }
 
 #[test]
-fn a_new_leader_that_gives_an_offset_again_has_lost_records() {
+fn a_new_leader_that_reuses_an_offset_has_lost_records() {
     for (leader, rules) in [(CONTROLLER_2, &["log_truncated"][..]), (CONTROLLER, &[])] {
         let mut scenario = Scenario::new();
-        writes(&mut scenario, None, 0, [0, 100, 0], 0);
+        produce(
+            &mut scenario,
+            Produce {
+                offset: 100,
+                ..Produce::default()
+            },
+        );
         scenario.pause(2000);
-        writes_at(&mut scenario, leader, (None, 0), [0, 30, 0], 0);
-        assert_eq!(found(&scenario), rules);
+        produce_to(
+            &mut scenario,
+            leader,
+            Produce {
+                offset: 30,
+                ..Produce::default()
+            },
+        );
+        assert_eq!(reported_rules(&scenario), rules);
     }
 }
 
 #[test]
-fn a_wrong_checksum_at_which_a_consumer_stands_is_named() {
+fn a_wrong_checksum_that_blocks_a_consumer_is_named() {
     let mut scenario = Scenario::new();
     let mut batches = records(5..9);
-    *batches.last_mut().expect("it has bytes") ^= 1;
-    Consumer::join(&mut scenario, 1).repeat(3, 2, |it, _| {
-        it.fetch_committed_offset(Some(5)).fetch(5, batches.clone(), 9)
+    *batches.last_mut().expect("the batch should not be empty") ^= 1;
+    Consumer::join(&mut scenario, 1).repeat(3, 2, |consumer, _| {
+        consumer.fetch_committed_offset(Some(5)).fetch(5, batches.clone(), 9)
     });
     assert!(
         report(&scenario).problems[0]
@@ -427,10 +525,14 @@ fn a_wrong_checksum_at_which_a_consumer_stands_is_named() {
 #[test]
 fn a_group_that_fetches_and_no_longer_commits_is_stuck() {
     let fetches = |commits| {
-        after(|it| {
-            it.repeat(12, 5, |it, time| {
-                it.fetch(time, records(time..time + 1), time + 1);
-                if time < commits { it.commit(time + 1) } else { it }
+        rules_after(|consumer| {
+            consumer.repeat(12, 5, |consumer, round| {
+                consumer.fetch(round, records(round..round + 1), round + 1);
+                if round < commits {
+                    consumer.commit(round + 1)
+                } else {
+                    consumer
+                }
             })
         })
     };
@@ -444,11 +546,12 @@ fn a_group_that_fetches_and_no_longer_commits_is_stuck() {
 
 #[test]
 fn a_group_that_commits_ever_further_behind_falls_behind() {
-    let handles = |each| {
-        after(|it| {
-            it.repeat(8, 5, |it, time| {
-                it.fetch(time * 9, records(time * 9..time * 9 + 9), time * 9 + 9)
-                    .commit((time + 1) * each)
+    let handles = |records_per_round| {
+        rules_after(|consumer| {
+            consumer.repeat(8, 5, |consumer, round| {
+                consumer
+                    .fetch(round * 9, records(round * 9..round * 9 + 9), round * 9 + 9)
+                    .commit((round + 1) * records_per_round)
             })
         })
     };
@@ -457,15 +560,21 @@ fn a_group_that_commits_ever_further_behind_falls_behind() {
 }
 
 #[test]
-fn a_group_whose_last_consumer_has_died_is_a_trouble_if_records_are_written() {
-    for (by, rules) in [(Side::A, &["group_abandoned"][..]), (Side::B, &[])] {
+fn a_group_whose_last_consumer_has_died_is_a_problem_if_records_are_produced() {
+    for (closed_by, rules) in [(Side::A, &["group_abandoned"][..]), (Side::B, &[])] {
         let mut scenario = Scenario::new();
         Consumer::join(&mut scenario, 1)
             .fetch(0, records(0..9), 9)
-            .close(by)
+            .close(closed_by)
             .scenario
             .pause(45_000);
-        writes(&mut scenario, None, 0, [0, 9, 0], 0);
-        assert_eq!(found(&scenario), rules);
+        produce(
+            &mut scenario,
+            Produce {
+                offset: 9,
+                ..Produce::default()
+            },
+        );
+        assert_eq!(reported_rules(&scenario), rules);
     }
 }

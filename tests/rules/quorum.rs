@@ -1,4 +1,4 @@
-//! Test cases for the rules about elections, slow nodes, and changes of the voters.
+//! Test cases for the rules about elections, slow nodes, and voter changes.
 
 use kafka_protocol::messages::begin_quorum_epoch_request::{self, BeginQuorumEpochRequest};
 use kafka_protocol::messages::end_quorum_epoch_request::{self, EndQuorumEpochRequest};
@@ -20,7 +20,7 @@ use crate::support::batches::{METADATA_TOPIC, leader_change_batch};
 use crate::support::scenario::{Address, ConnectionHandle, HOST_1, HOST_2, Scenario};
 
 /// All pairs.
-pub const PAIRS: &[&[Pair]] = &[VOTES, RESIGNATIONS, LEADERS, NOBODY, LAG, VOTERS];
+pub const PAIRS: &[&[Pair]] = &[VOTES, RESIGNATIONS, LEADERS, NO_LEADER, LAG, VOTERS];
 
 fn topic() -> TopicName {
     TopicName(StrBytes::from_static_str(METADATA_TOPIC))
@@ -30,11 +30,11 @@ fn cluster() -> Option<StrBytes> {
     Some(StrBytes::from_static_str(CLUSTER))
 }
 
-/// Who leads, as a message has it: the node, or -1, and the epoch.
-type Led = (i32, i32);
+/// The leader's node id (-1 for none) and its epoch.
+type LeaderAndEpoch = (i32, i32);
 
-/// A candidate with a log up to offset 40 asks voter 3 for its vote.
-pub fn vote(candidate: i32, epoch: i32, pre_vote: bool) -> VoteRequest {
+/// The request with which a candidate whose log ends at offset 40 asks voter 3 for its vote.
+pub fn vote_request(candidate: i32, epoch: i32, pre_vote: bool) -> VoteRequest {
     let partition = vote_request::PartitionData::default()
         .with_replica_id(BrokerId(candidate))
         .with_replica_epoch(epoch)
@@ -50,8 +50,8 @@ pub fn vote(candidate: i32, epoch: i32, pre_vote: bool) -> VoteRequest {
         .with_topics(vec![topic])
 }
 
-/// The answer to that.
-pub fn voted(granted: bool, (leader, epoch): Led) -> VoteResponse {
+/// The response to a [`vote_request()`].
+pub fn vote_response(granted: bool, (leader, epoch): LeaderAndEpoch) -> VoteResponse {
     let partition = vote_response::PartitionData::default()
         .with_leader_id(BrokerId(leader))
         .with_leader_epoch(epoch)
@@ -62,15 +62,15 @@ pub fn voted(granted: bool, (leader, epoch): Led) -> VoteResponse {
     VoteResponse::default().with_topics(vec![topic])
 }
 
-/// A vote and its answer on a connection of its own: two frames.
-fn votes(scenario: &mut Scenario, request: &VoteRequest, response: &VoteResponse) {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 2, request);
-    scenario.respond(line, response);
+/// Exchanges a vote request and its response on a new connection (two frames).
+fn exchange_vote(scenario: &mut Scenario, request: &VoteRequest, response: &VoteResponse) {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 2, request);
+    scenario.respond(connection, response);
 }
 
-/// A leader tells voter 3 that it leads.
-pub fn begins((leader, epoch): Led) -> BeginQuorumEpochRequest {
+/// The request with which a leader announces its epoch to voter 3.
+pub fn begin_epoch_request((leader, epoch): LeaderAndEpoch) -> BeginQuorumEpochRequest {
     let partition = begin_quorum_epoch_request::PartitionData::default()
         .with_leader_id(BrokerId(leader))
         .with_leader_epoch(epoch);
@@ -83,14 +83,14 @@ pub fn begins((leader, epoch): Led) -> BeginQuorumEpochRequest {
         .with_topics(vec![topic])
 }
 
-/// The same, as a frame.
-fn leads(scenario: &mut Scenario, led: Led) {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 1, &begins(led));
+/// Sends a BeginQuorumEpoch request on a new connection (one frame).
+fn begin_epoch(scenario: &mut Scenario, leader: LeaderAndEpoch) {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 1, &begin_epoch_request(leader));
 }
 
-/// A leader resigns: a frame.
-fn resigns(scenario: &mut Scenario, (leader, epoch): Led, successors: &[i32]) {
+/// Sends an EndQuorumEpoch request on a new connection (one frame).
+fn resign(scenario: &mut Scenario, (leader, epoch): LeaderAndEpoch, successors: &[i32]) {
     let partition = end_quorum_epoch_request::PartitionData::default()
         .with_leader_id(BrokerId(leader))
         .with_leader_epoch(epoch)
@@ -98,9 +98,9 @@ fn resigns(scenario: &mut Scenario, (leader, epoch): Led, successors: &[i32]) {
     let topic = end_quorum_epoch_request::TopicData::default()
         .with_topic_name(topic())
         .with_partitions(vec![partition]);
-    let line = scenario.connect(HOST_1);
+    let connection = scenario.connect(HOST_1);
     scenario.request(
-        line,
+        connection,
         0,
         &EndQuorumEpochRequest::default()
             .with_cluster_id(cluster())
@@ -108,8 +108,8 @@ fn resigns(scenario: &mut Scenario, (leader, epoch): Led, successors: &[i32]) {
     );
 }
 
-/// A replica asks for the log.
-pub fn fetch(replica: i32, offset: i64) -> FetchRequest {
+/// A replica's Fetch request for the metadata log.
+pub fn log_fetch_request(replica: i32, offset: i64) -> FetchRequest {
     let partition = FetchPartition::default().with_fetch_offset(offset);
     let topic = FetchTopic::default()
         .with_topic(topic())
@@ -120,8 +120,8 @@ pub fn fetch(replica: i32, offset: i64) -> FetchRequest {
         .with_topics(vec![topic])
 }
 
-/// The answer to that: an error, who leads, the high watermark, records.
-pub fn fetched(error: i16, (leader, epoch): Led, end: i64, records: Vec<u8>) -> FetchResponse {
+/// A Fetch response for the metadata log, with the high watermark `end`.
+pub fn log_fetch_response(error: i16, (leader, epoch): LeaderAndEpoch, end: i64, records: Vec<u8>) -> FetchResponse {
     let leader = LeaderIdAndEpoch::default()
         .with_leader_id(BrokerId(leader))
         .with_leader_epoch(epoch);
@@ -136,46 +136,46 @@ pub fn fetched(error: i16, (leader, epoch): Led, end: i64, records: Vec<u8>) -> 
     FetchResponse::default().with_responses(vec![topic])
 }
 
-/// A replica asks for the log, and the leader of epoch 7, node 1, answers up to an end: two frames.
-fn fetches(scenario: &mut Scenario, line: ConnectionHandle, replica: i32, offset: i64, end: i64) {
-    scenario.request(line, 12, &fetch(replica, offset));
-    scenario.respond(line, &fetched(0, (1, 7), end, Vec::new()));
+/// A replica fetches the log, and node 1, the leader of epoch 7, responds with the high watermark `end` (two frames).
+fn fetch_log(scenario: &mut Scenario, connection: ConnectionHandle, replica: i32, offset: i64, end: i64) {
+    scenario.request(connection, 12, &log_fetch_request(replica, offset));
+    scenario.respond(connection, &log_fetch_response(0, (1, 7), end, Vec::new()));
 }
 
-/// A replica reads the log and shows who leads: two frames.
-pub fn knows_leader(scenario: &mut Scenario, led: Led) {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 12, &fetch(9, 40));
-    scenario.respond(line, &fetched(0, led, 40, Vec::new()));
+/// A replica fetches the log, and the response names the leader (two frames).
+pub fn reveal_leader(scenario: &mut Scenario, leader: LeaderAndEpoch) {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 12, &log_fetch_request(9, 40));
+    scenario.respond(connection, &log_fetch_response(0, leader, 40, Vec::new()));
 }
 
-/// A broker reads in the log that node 1 was elected for epoch 7, by these voters: two frames.
-fn elects(scenario: &mut Scenario, voters: &[i32]) -> ConnectionHandle {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 12, &fetch(9, 40));
+/// A broker reads in the log that `voters` elected node 1 for epoch 7 (two frames).
+fn log_election(scenario: &mut Scenario, voters: &[i32]) -> ConnectionHandle {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 12, &log_fetch_request(9, 40));
     scenario.respond(
-        line,
-        &fetched(0, (1, 7), 41, leader_change_batch(40, 1, voters, voters)),
+        connection,
+        &log_fetch_response(0, (1, 7), 41, leader_change_batch(40, 1, voters, voters)),
     );
-    line
+    connection
 }
 
-/// A replica is told that it has asked a node that does not lead: two frames.
-fn turns_away(scenario: &mut Scenario, line: ConnectionHandle, led: Led) {
-    scenario.request(line, 12, &fetch(9, 41));
-    scenario.respond(line, &fetched(6, led, -1, Vec::new()));
+/// A replica's Fetch fails with NOT_LEADER_OR_FOLLOWER (two frames).
+fn fetch_from_non_leader(scenario: &mut Scenario, connection: ConnectionHandle, leader: LeaderAndEpoch) {
+    scenario.request(connection, 12, &log_fetch_request(9, 41));
+    scenario.respond(connection, &log_fetch_response(6, leader, -1, Vec::new()));
 }
 
 const VOTES: &[Pair] = &[
     Pair {
         rule: "vote_granted",
         triggers: |scenario| {
-            elects(scenario, &[1, 2, 3]);
-            votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8)));
+            log_election(scenario, &[1, 2, 3]);
+            exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(true, (-1, 8)));
         },
         does_not_trigger: |scenario| {
-            elects(scenario, &[1, 2, 3]);
-            votes(scenario, &vote(2, 8, false), &voted(false, (-1, 8)));
+            log_election(scenario, &[1, 2, 3]);
+            exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(false, (-1, 8)));
         },
         field: "",
         evidence_frame: None,
@@ -183,8 +183,18 @@ const VOTES: &[Pair] = &[
     },
     Pair {
         rule: "vote_granted",
-        triggers: |scenario| (0..2).for_each(|_| votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8)))),
-        does_not_trigger: |scenario| votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8)).with_error_code(104)),
+        triggers: |scenario| {
+            for _ in 0..2 {
+                exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(true, (-1, 8)));
+            }
+        },
+        does_not_trigger: |scenario| {
+            exchange_vote(
+                scenario,
+                &vote_request(2, 8, false),
+                &vote_response(true, (-1, 8)).with_error_code(104),
+            )
+        },
         field: "",
         evidence_frame: None,
         text: "Candidate 2 has 3 votes, including its own",
@@ -192,12 +202,12 @@ const VOTES: &[Pair] = &[
     Pair {
         rule: "vote_granted",
         triggers: |scenario| {
-            elects(scenario, &[1, 2, 3]);
-            votes(scenario, &vote(2, 7, true), &voted(true, (-1, 7)));
+            log_election(scenario, &[1, 2, 3]);
+            exchange_vote(scenario, &vote_request(2, 7, true), &vote_response(true, (-1, 7)));
         },
         does_not_trigger: |scenario| {
-            elects(scenario, &[1, 2, 3]);
-            votes(scenario, &vote(2, 7, true), &voted(false, (1, 7)));
+            log_election(scenario, &[1, 2, 3]);
+            exchange_vote(scenario, &vote_request(2, 7, true), &vote_response(false, (1, 7)));
         },
         field: "",
         evidence_frame: None,
@@ -205,16 +215,16 @@ const VOTES: &[Pair] = &[
     },
     Pair {
         rule: "vote_granted",
-        triggers: |scenario| votes(scenario, &vote(2, 7, true), &voted(true, (-1, 7))),
-        does_not_trigger: |scenario| votes(scenario, &vote(2, 7, true), &voted(false, (-1, 7))),
+        triggers: |scenario| exchange_vote(scenario, &vote_request(2, 7, true), &vote_response(true, (-1, 7))),
+        does_not_trigger: |scenario| exchange_vote(scenario, &vote_request(2, 7, true), &vote_response(false, (-1, 7))),
         field: "",
         evidence_frame: None,
         text: "Candidate 2 has 2 pre-votes, including its own",
     },
     Pair {
         rule: "vote_rejected",
-        triggers: |scenario| votes(scenario, &vote(2, 8, false), &voted(false, (-1, 9))),
-        does_not_trigger: |scenario| votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8))),
+        triggers: |scenario| exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(false, (-1, 9))),
+        does_not_trigger: |scenario| exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(true, (-1, 8))),
         field: "",
         evidence_frame: None,
         text: "Candidate 2 was rejected: this voter is already in a later epoch",
@@ -222,12 +232,12 @@ const VOTES: &[Pair] = &[
     Pair {
         rule: "vote_rejected",
         triggers: |scenario| {
-            leads(scenario, (1, 7));
-            votes(scenario, &vote(2, 7, true), &voted(false, (1, 7)));
+            begin_epoch(scenario, (1, 7));
+            exchange_vote(scenario, &vote_request(2, 7, true), &vote_response(false, (1, 7)));
         },
         does_not_trigger: |scenario| {
-            leads(scenario, (1, 7));
-            votes(scenario, &vote(2, 7, true), &voted(true, (1, 7)));
+            begin_epoch(scenario, (1, 7));
+            exchange_vote(scenario, &vote_request(2, 7, true), &vote_response(true, (1, 7)));
         },
         field: "",
         evidence_frame: Some(1),
@@ -236,11 +246,11 @@ const VOTES: &[Pair] = &[
     Pair {
         rule: "vote_rejected",
         triggers: |scenario| {
-            let line = scenario.connect(HOST_1);
-            scenario.request(line, 2, &vote(3, 8, false).with_voter_id(BrokerId(2)));
-            votes(scenario, &vote(2, 8, false), &voted(false, (-1, 8)));
+            let connection = scenario.connect(HOST_1);
+            scenario.request(connection, 2, &vote_request(3, 8, false).with_voter_id(BrokerId(2)));
+            exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(false, (-1, 8)));
         },
-        does_not_trigger: |scenario| votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8))),
+        does_not_trigger: |scenario| exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(true, (-1, 8))),
         field: "",
         evidence_frame: Some(1),
         text: "Candidate 2 was rejected: this voter is itself a candidate",
@@ -248,14 +258,14 @@ const VOTES: &[Pair] = &[
     Pair {
         rule: "vote_rejected",
         triggers: |scenario| {
-            let line = scenario.connect(HOST_1);
-            fetches(scenario, line, 3, 50, 50);
-            votes(scenario, &vote(2, 8, false), &voted(false, (-1, 8)));
+            let connection = scenario.connect(HOST_1);
+            fetch_log(scenario, connection, 3, 50, 50);
+            exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(false, (-1, 8)));
         },
         does_not_trigger: |scenario| {
-            let line = scenario.connect(HOST_1);
-            fetches(scenario, line, 3, 50, 50);
-            votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8)));
+            let connection = scenario.connect(HOST_1);
+            fetch_log(scenario, connection, 3, 50, 50);
+            exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(true, (-1, 8)));
         },
         field: "",
         evidence_frame: Some(1),
@@ -264,12 +274,12 @@ const VOTES: &[Pair] = &[
     Pair {
         rule: "vote_rejected",
         triggers: |scenario| {
-            elects(scenario, &[1, 3]);
-            votes(scenario, &vote(2, 8, false), &voted(false, (-1, 8)));
+            log_election(scenario, &[1, 3]);
+            exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(false, (-1, 8)));
         },
         does_not_trigger: |scenario| {
-            elects(scenario, &[1, 2, 3]);
-            votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8)));
+            log_election(scenario, &[1, 2, 3]);
+            exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(true, (-1, 8)));
         },
         field: "",
         evidence_frame: Some(2),
@@ -277,20 +287,20 @@ const VOTES: &[Pair] = &[
     },
     Pair {
         rule: "vote_rejected",
-        triggers: |scenario| votes(scenario, &vote(2, 8, false), &voted(false, (-1, 8))),
-        does_not_trigger: |scenario| votes(scenario, &vote(2, 8, false), &voted(true, (-1, 8))),
+        triggers: |scenario| exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(false, (-1, 8))),
+        does_not_trigger: |scenario| exchange_vote(scenario, &vote_request(2, 8, false), &vote_response(true, (-1, 8))),
         field: "",
         evidence_frame: None,
         text: "Candidate 2 was rejected: this voter likely voted for another candidate, or its log is longer",
     },
     Pair {
         rule: "candidate_isolated",
-        triggers: |scenario| asks_on(scenario, 5, 1),
+        triggers: |scenario| repeat_pre_vote(scenario, 5, 1),
         does_not_trigger: |scenario| {
-            asks_on(scenario, 4, 1);
-            let line = scenario.connect(HOST_1);
-            fetches(scenario, line, 2, 40, 40);
-            asks_on(scenario, 4, 1);
+            repeat_pre_vote(scenario, 4, 1);
+            let connection = scenario.connect(HOST_1);
+            fetch_log(scenario, connection, 2, 40, 40);
+            repeat_pre_vote(scenario, 4, 1);
         },
         field: "",
         evidence_frame: Some(1),
@@ -299,10 +309,10 @@ const VOTES: &[Pair] = &[
     },
 ];
 
-/// A candidate asks for a pre-vote again and again, two seconds after the other, while voter 3 follows leader 1.
-fn asks_on(scenario: &mut Scenario, times: usize, leader: i32) {
+/// A candidate requests a pre-vote every two seconds, while voter 3 follows `leader`.
+fn repeat_pre_vote(scenario: &mut Scenario, times: usize, leader: i32) {
     for _ in 0..times {
-        votes(scenario, &vote(2, 7, true), &voted(false, (leader, 7)));
+        exchange_vote(scenario, &vote_request(2, 7, true), &vote_response(false, (leader, 7)));
         scenario.pause(2000);
     }
 }
@@ -311,12 +321,12 @@ const RESIGNATIONS: &[Pair] = &[
     Pair {
         rule: "leader_resigned",
         triggers: |scenario| {
-            leads(scenario, (1, 7));
-            resigns(scenario, (1, 7), &[3, 2]);
+            begin_epoch(scenario, (1, 7));
+            resign(scenario, (1, 7), &[3, 2]);
         },
         does_not_trigger: |scenario| {
-            leads(scenario, (2, 8));
-            resigns(scenario, (1, 7), &[3, 2]);
+            begin_epoch(scenario, (2, 8));
+            resign(scenario, (1, 7), &[3, 2]);
         },
         field: "",
         evidence_frame: None,
@@ -324,10 +334,10 @@ const RESIGNATIONS: &[Pair] = &[
     },
     Pair {
         rule: "leader_resigned",
-        triggers: |scenario| resigns(scenario, (1, 7), &[]),
+        triggers: |scenario| resign(scenario, (1, 7), &[]),
         does_not_trigger: |scenario| {
-            leads(scenario, (2, 8));
-            resigns(scenario, (1, 7), &[]);
+            begin_epoch(scenario, (2, 8));
+            resign(scenario, (1, 7), &[]);
         },
         field: "",
         evidence_frame: None,
@@ -336,12 +346,12 @@ const RESIGNATIONS: &[Pair] = &[
     Pair {
         rule: "late_resignation",
         triggers: |scenario| {
-            leads(scenario, (2, 8));
-            resigns(scenario, (1, 7), &[]);
+            begin_epoch(scenario, (2, 8));
+            resign(scenario, (1, 7), &[]);
         },
         does_not_trigger: |scenario| {
-            leads(scenario, (1, 7));
-            resigns(scenario, (1, 7), &[]);
+            begin_epoch(scenario, (1, 7));
+            resign(scenario, (1, 7), &[]);
         },
         field: "",
         evidence_frame: Some(1),
@@ -349,10 +359,10 @@ const RESIGNATIONS: &[Pair] = &[
     },
 ];
 
-/// The nodes that lead one epoch after the other, a second each.
-fn follow_each_other(scenario: &mut Scenario, nodes: &[i32]) {
+/// Each of `nodes` leads one epoch, for one second.
+fn lead_in_turn(scenario: &mut Scenario, nodes: &[i32]) {
     for (epoch, node) in (1..).zip(nodes) {
-        leads(scenario, (*node, epoch));
+        begin_epoch(scenario, (*node, epoch));
         scenario.pause(1000);
     }
 }
@@ -360,10 +370,10 @@ fn follow_each_other(scenario: &mut Scenario, nodes: &[i32]) {
 const LEADERS: &[Pair] = &[
     Pair {
         rule: "leader_changed",
-        triggers: |scenario| follow_each_other(scenario, &[1, 2, 1, 2]),
+        triggers: |scenario| lead_in_turn(scenario, &[1, 2, 1, 2]),
         does_not_trigger: |scenario| {
-            leads(scenario, (1, 7));
-            leads(scenario, (1, 7));
+            begin_epoch(scenario, (1, 7));
+            begin_epoch(scenario, (1, 7));
         },
         field: "",
         evidence_frame: Some(3),
@@ -371,16 +381,16 @@ const LEADERS: &[Pair] = &[
     },
     Pair {
         rule: "leader_changed",
-        triggers: |scenario| follow_each_other(scenario, &[1, 1]),
-        does_not_trigger: |scenario| leads(scenario, (1, 7)),
+        triggers: |scenario| lead_in_turn(scenario, &[1, 1]),
+        does_not_trigger: |scenario| begin_epoch(scenario, (1, 7)),
         field: "",
         evidence_frame: Some(1),
         text: "Node 1 is leader again, in a new epoch",
     },
     Pair {
         rule: "leader_flapping",
-        triggers: |scenario| follow_each_other(scenario, &[1, 2, 3, 1, 1, 2, 3]),
-        does_not_trigger: |scenario| follow_each_other(scenario, &[1, 2, 3, 1, 1, 2]),
+        triggers: |scenario| lead_in_turn(scenario, &[1, 2, 3, 1, 1, 2, 3]),
+        does_not_trigger: |scenario| lead_in_turn(scenario, &[1, 2, 3, 1, 1, 2]),
         field: "",
         evidence_frame: Some(2),
         text: "The leader changes often. Check the controllers for long pauses, and the network between them for packet \
@@ -389,14 +399,14 @@ const LEADERS: &[Pair] = &[
     Pair {
         rule: "leader_stepped_down",
         triggers: |scenario| {
-            let line = elects(scenario, &[1, 2, 3]);
-            turns_away(scenario, line, (1, 7));
+            let connection = log_election(scenario, &[1, 2, 3]);
+            fetch_from_non_leader(scenario, connection, (1, 7));
         },
         does_not_trigger: |scenario| {
-            // Another node knows no better.
-            elects(scenario, &[1, 2, 3]);
-            let line = scenario.connect(HOST_1);
-            turns_away(scenario, line, (1, 7));
+            // A node other than the leader may just have stale information.
+            log_election(scenario, &[1, 2, 3]);
+            let connection = scenario.connect(HOST_1);
+            fetch_from_non_leader(scenario, connection, (1, 7));
         },
         field: "",
         evidence_frame: Some(2),
@@ -405,12 +415,12 @@ const LEADERS: &[Pair] = &[
     Pair {
         rule: "two_leaders",
         triggers: |scenario| {
-            leads(scenario, (1, 7));
-            leads(scenario, (2, 7));
+            begin_epoch(scenario, (1, 7));
+            begin_epoch(scenario, (2, 7));
         },
         does_not_trigger: |scenario| {
-            leads(scenario, (1, 7));
-            leads(scenario, (2, 8));
+            begin_epoch(scenario, (1, 7));
+            begin_epoch(scenario, (2, 8));
         },
         field: "",
         evidence_frame: Some(1),
@@ -419,44 +429,44 @@ const LEADERS: &[Pair] = &[
     },
 ];
 
-/// All voters are heard, then the leader resigns, and of the others nothing is heard for a time.
-fn resigns_for_lack_of_voters(scenario: &mut Scenario, milliseconds: i64) {
-    let line = elects(scenario, &[1, 2, 3]);
+/// All voters fetch, then the leader resigns, and the other voters are silent for `milliseconds`.
+fn resign_without_voters(scenario: &mut Scenario, milliseconds: i64) {
+    let connection = log_election(scenario, &[1, 2, 3]);
     for voter in [2, 3] {
-        let line = scenario.connect(HOST_1);
-        fetches(scenario, line, voter, 41, 41);
+        let connection = scenario.connect(HOST_1);
+        fetch_log(scenario, connection, voter, 41, 41);
     }
     scenario.pause(1000);
-    turns_away(scenario, line, (1, 7));
+    fetch_from_non_leader(scenario, connection, (1, 7));
     scenario.pause(milliseconds);
-    turns_away(scenario, line, (-1, 7));
+    fetch_from_non_leader(scenario, connection, (-1, 7));
 }
 
-/// Votes are asked for in one epoch after the other, two seconds each, and nobody answers.
-fn asks_in_vain(scenario: &mut Scenario, epochs: impl Iterator<Item = i32>) {
-    let line = scenario.connect(HOST_1);
+/// Requests a vote in each of `epochs`, two seconds apart, without getting a response.
+fn request_votes_without_response(scenario: &mut Scenario, epochs: impl Iterator<Item = i32>) {
+    let connection = scenario.connect(HOST_1);
     for epoch in epochs {
-        scenario.request(line, 2, &vote(2, epoch, false));
+        scenario.request(connection, 2, &vote_request(2, epoch, false));
         scenario.pause(2000);
     }
 }
 
-const NOBODY: &[Pair] = &[
+const NO_LEADER: &[Pair] = &[
     Pair {
         rule: "no_leader",
-        triggers: |scenario| resigns_for_lack_of_voters(scenario, 4000),
-        does_not_trigger: |scenario| resigns_for_lack_of_voters(scenario, 3999),
+        triggers: |scenario| resign_without_voters(scenario, 4000),
+        does_not_trigger: |scenario| resign_without_voters(scenario, 3999),
         field: "",
         evidence_frame: Some(8),
         text: "No leader, because voters 2, 3 are silent: are these controllers running, and can they be reached?",
     },
     Pair {
         rule: "no_leader",
-        triggers: |scenario| asks_in_vain(scenario, 8..14),
+        triggers: |scenario| request_votes_without_response(scenario, 8..14),
         does_not_trigger: |scenario| {
-            asks_in_vain(scenario, 8..11);
-            leads(scenario, (2, 10));
-            asks_in_vain(scenario, 11..14);
+            request_votes_without_response(scenario, 8..11);
+            begin_epoch(scenario, (2, 10));
+            request_votes_without_response(scenario, 11..14);
         },
         field: "",
         evidence_frame: Some(1),
@@ -465,19 +475,19 @@ const NOBODY: &[Pair] = &[
     Pair {
         rule: "no_leader",
         triggers: |scenario| {
-            let line = scenario.connect(HOST_1);
-            turns_away(scenario, line, (-1, 7));
+            let connection = scenario.connect(HOST_1);
+            fetch_from_non_leader(scenario, connection, (-1, 7));
             scenario.pause(10_000);
-            turns_away(scenario, line, (-1, 7));
+            fetch_from_non_leader(scenario, connection, (-1, 7));
         },
         does_not_trigger: |scenario| {
-            // Somebody leads all the same: another replica reads the log.
-            let lines = [scenario.connect(HOST_1), scenario.connect(HOST_1)];
-            turns_away(scenario, lines[0], (-1, 7));
+            // There is a leader after all: another replica fetches the log.
+            let connections = [scenario.connect(HOST_1), scenario.connect(HOST_1)];
+            fetch_from_non_leader(scenario, connections[0], (-1, 7));
             scenario.pause(5000);
-            fetches(scenario, lines[1], 8, 41, 41);
+            fetch_log(scenario, connections[1], 8, 41, 41);
             scenario.pause(5000);
-            turns_away(scenario, lines[0], (-1, 7));
+            fetch_from_non_leader(scenario, connections[0], (-1, 7));
         },
         field: "",
         evidence_frame: Some(2),
@@ -485,83 +495,88 @@ const NOBODY: &[Pair] = &[
     },
 ];
 
-/// A replica asks for offset 30 again and again, for nine seconds.
-fn asks_again(scenario: &mut Scenario, end: i64) {
-    let line = scenario.connect(HOST_1);
+/// A replica keeps fetching offset 30 for nine seconds.
+fn repeat_same_fetch(scenario: &mut Scenario, end: i64) {
+    let connection = scenario.connect(HOST_1);
     for _ in 0..=9 {
-        fetches(scenario, line, 9, 30, end);
+        fetch_log(scenario, connection, 9, 30, end);
         scenario.pause(1000);
     }
-    // Only what it asks counts.
-    scenario.request(line, 12, &fetch(9, 30));
+    // The rule only looks at requests.
+    scenario.request(connection, 12, &log_fetch_request(9, 30));
 }
 
-/// A replica says nothing for a time, while another one reads on.
-fn is_silent(scenario: &mut Scenario, milliseconds: i64) {
-    let lines = [scenario.connect(HOST_1), scenario.connect(HOST_1)];
-    (0..2).for_each(|_| fetches(scenario, lines[0], 9, 30, 30));
+/// A replica does not fetch for `milliseconds`, while another one continues.
+fn pause_fetching(scenario: &mut Scenario, milliseconds: i64) {
+    let connections = [scenario.connect(HOST_1), scenario.connect(HOST_1)];
+    for _ in 0..2 {
+        fetch_log(scenario, connections[0], 9, 30, 30);
+    }
     scenario.pause(milliseconds);
-    fetches(scenario, lines[1], 8, 30, 35);
-    scenario.request(lines[0], 12, &fetch(9, 30));
+    fetch_log(scenario, connections[1], 8, 30, 35);
+    scenario.request(connections[0], 12, &log_fetch_request(9, 30));
 }
 
-/// One process has read the log as a node for a while, when another one begins to. Each counts its own requests.
-pub fn read_in_turn(scenario: &mut Scenario, node: i32, times: usize) {
-    read_in_turn_from(scenario, [HOST_1; 2], node, times);
+/// One process has fetched the log as `node` for a while when a second one starts to. Each counts its own correlation
+/// ids.
+pub fn fetch_as_two_processes(scenario: &mut Scenario, node: i32, times: usize) {
+    fetch_as_two_processes_from(scenario, [HOST_1; 2], node, times);
 }
 
-/// The same from these machines.
-fn read_in_turn_from(scenario: &mut Scenario, hosts: [Address; 2], node: i32, times: usize) {
-    let lines = hosts.map(|host| scenario.connect(host));
-    (0..5).for_each(|_| fetches(scenario, lines[0], node, 30, 30));
+/// Like [`fetch_as_two_processes`], with the processes on `hosts`.
+fn fetch_as_two_processes_from(scenario: &mut Scenario, hosts: [Address; 2], node: i32, times: usize) {
+    let connections = hosts.map(|host| scenario.connect(host));
+    for _ in 0..5 {
+        fetch_log(scenario, connections[0], node, 30, 30);
+    }
     for _ in 0..times {
-        [lines[1], lines[0]]
-            .into_iter()
-            .for_each(|line| fetches(scenario, line, node, 30, 30));
+        for connection in [connections[1], connections[0]] {
+            fetch_log(scenario, connection, node, 30, 30);
+        }
     }
-    scenario.request(lines[1], 12, &fetch(node, 30));
+    scenario.request(connections[1], 12, &log_fetch_request(node, 30));
 }
 
-/// A node is removed from the voters and asks for the log some time later.
-fn is_removed(scenario: &mut Scenario, milliseconds: i64) {
-    let lines = [scenario.connect(HOST_1), scenario.connect(HOST_1)];
-    fetches(scenario, lines[0], 4, 30, 30);
-    scenario.request(lines[1], 0, &RemoveRaftVoterRequest::default().with_voter_id(4));
-    scenario.respond(lines[1], &RemoveRaftVoterResponse::default());
+/// A node is removed from the voters, and fetches the log `milliseconds` later.
+fn fetch_after_removal(scenario: &mut Scenario, milliseconds: i64) {
+    let connections = [scenario.connect(HOST_1), scenario.connect(HOST_1)];
+    fetch_log(scenario, connections[0], 4, 30, 30);
+    scenario.request(connections[1], 0, &RemoveRaftVoterRequest::default().with_voter_id(4));
+    scenario.respond(connections[1], &RemoveRaftVoterResponse::default());
     scenario.pause(milliseconds);
-    scenario.request(lines[0], 12, &fetch(4, 31));
+    scenario.request(connections[0], 12, &log_fetch_request(4, 31));
 }
 
-/// Two voters read the log and stop, while a broker reads on.
-fn stop(scenario: &mut Scenario, milliseconds: i64, voters: &[i32]) {
-    let line = elects(scenario, voters);
+/// Two voters fetch the log and then stop, while a broker continues.
+fn stop_two_voters(scenario: &mut Scenario, milliseconds: i64, voters: &[i32]) {
+    let connection = log_election(scenario, voters);
     for voter in [2, 3] {
-        let line = scenario.connect(HOST_1);
-        fetches(scenario, line, voter, 41, 41);
+        let connection = scenario.connect(HOST_1);
+        fetch_log(scenario, connection, voter, 41, 41);
     }
     scenario.pause(milliseconds);
-    fetches(scenario, line, 9, 41, 41);
+    fetch_log(scenario, connection, 9, 41, 41);
 }
 
-/// A replica reads a snapshot of which the second half comes late.
-fn loads(scenario: &mut Scenario, milliseconds: i64) {
+/// A replica fetches two chunks of a snapshot, `milliseconds` apart.
+fn fetch_snapshot(scenario: &mut Scenario, milliseconds: i64) {
     let id = SnapshotId::default().with_end_offset(40).with_epoch(7);
-    let asked = fetch_snapshot_request::PartitionSnapshot::default().with_snapshot_id(id);
-    let asked = fetch_snapshot_request::TopicSnapshot::default()
+    let requested = fetch_snapshot_request::PartitionSnapshot::default().with_snapshot_id(id);
+    let requested = fetch_snapshot_request::TopicSnapshot::default()
         .with_name(topic())
-        .with_partitions(vec![asked]);
-    let ask = FetchSnapshotRequest::default()
+        .with_partitions(vec![requested]);
+    let request = FetchSnapshotRequest::default()
         .with_replica_id(BrokerId(9))
-        .with_topics(vec![asked]);
-    let line = scenario.connect(HOST_1);
+        .with_topics(vec![requested]);
+    let connection = scenario.connect(HOST_1);
     for position in [0, 10] {
         let part = PartitionSnapshot::default()
             .with_size(1000)
             .with_position(position)
             .with_unaligned_records(vec![0; 10].into());
         let part = TopicSnapshot::default().with_name(topic()).with_partitions(vec![part]);
-        scenario.request(line, 0, &ask);
-        scenario.respond(line, &FetchSnapshotResponse::default().with_topics(vec![part]));
+        scenario.request(connection, 0, &request);
+        scenario.respond(connection, &FetchSnapshotResponse::default().with_topics(vec![part]));
         if position == 0 {
             scenario.pause(milliseconds);
         }
@@ -572,20 +587,22 @@ const LAG: &[Pair] = &[
     Pair {
         rule: "replica_stalled",
         triggers: |scenario| {
-            let line = scenario.connect(HOST_1);
-            (0..3).for_each(|_| fetches(scenario, line, 9, 30, 35));
+            let connection = scenario.connect(HOST_1);
+            for _ in 0..3 {
+                fetch_log(scenario, connection, 9, 30, 35);
+            }
             scenario.pause(8000);
-            scenario.request(line, 12, &fetch(9, 30));
+            scenario.request(connection, 12, &log_fetch_request(9, 30));
         },
-        does_not_trigger: |scenario| asks_again(scenario, 30),
+        does_not_trigger: |scenario| repeat_same_fetch(scenario, 30),
         field: "",
         evidence_frame: Some(3),
         text: "Node 9 is stuck in the metadata log. Check the node's log and its metadata directory",
     },
     Pair {
         rule: "fetch_gap",
-        triggers: |scenario| is_silent(scenario, 8000),
-        does_not_trigger: |scenario| is_silent(scenario, 7999),
+        triggers: |scenario| pause_fetching(scenario, 8000),
+        does_not_trigger: |scenario| pause_fetching(scenario, 7999),
         field: "",
         evidence_frame: Some(3),
         text: "Node 9 did not fetch while the metadata log grew. Was its process paused (garbage collection, SIGSTOP, a \
@@ -593,61 +610,65 @@ const LAG: &[Pair] = &[
     },
     Pair {
         rule: "duplicate_node_id",
-        triggers: |scenario| read_in_turn(scenario, 9, 2),
-        does_not_trigger: |scenario| read_in_turn(scenario, 9, 1),
+        triggers: |scenario| fetch_as_two_processes(scenario, 9, 2),
+        does_not_trigger: |scenario| fetch_as_two_processes(scenario, 9, 1),
         field: "",
         evidence_frame: Some(17),
         text: "Two processes have node.id 9: change one of them. Both read the metadata log",
     },
     Pair {
         rule: "duplicate_node_id",
-        triggers: |scenario| read_in_turn_from(scenario, [HOST_1, HOST_2], 9, 2),
-        does_not_trigger: |scenario| read_in_turn_from(scenario, [HOST_1, HOST_2], 9, 1),
+        triggers: |scenario| fetch_as_two_processes_from(scenario, [HOST_1, HOST_2], 9, 2),
+        does_not_trigger: |scenario| fetch_as_two_processes_from(scenario, [HOST_1, HOST_2], 9, 1),
         field: "",
         evidence_frame: Some(17),
         text: "Two processes have node.id 9, change one: ::1 and ::2. Both read the metadata log",
     },
     Pair {
         rule: "removed_voter_running",
-        triggers: |scenario| is_removed(scenario, 5000),
-        does_not_trigger: |scenario| is_removed(scenario, 4999),
+        triggers: |scenario| fetch_after_removal(scenario, 5000),
+        does_not_trigger: |scenario| fetch_after_removal(scenario, 4999),
         field: "",
         evidence_frame: Some(3),
         text: "Node 4 was removed from the voters but is still running, as an observer. Stop it, or add it again",
     },
     Pair {
         rule: "majority_not_fetching",
-        triggers: |scenario| stop(scenario, 8000, &[1, 2, 3]),
-        does_not_trigger: |scenario| stop(scenario, 8000, &[1, 2, 3, 4, 5]),
+        triggers: |scenario| stop_two_voters(scenario, 8000, &[1, 2, 3]),
+        does_not_trigger: |scenario| stop_two_voters(scenario, 8000, &[1, 2, 3, 4, 5]),
         field: "",
         evidence_frame: Some(5),
         text: "No majority, because voters 2, 3 have stopped fetching. Check these controllers: nothing can be committed",
     },
     Pair {
         rule: "snapshot_slow",
-        triggers: |scenario| loads(scenario, 30_000),
-        does_not_trigger: |scenario| loads(scenario, 29_999),
+        triggers: |scenario| fetch_snapshot(scenario, 30_000),
+        does_not_trigger: |scenario| fetch_snapshot(scenario, 29_999),
         field: "",
         evidence_frame: Some(1),
         text: "Node 9 fetches the metadata snapshot slowly. Until it has all of it, its metadata is out of date",
     },
 ];
 
-/// A controller asks to be registered as often as there are answers, and once more.
-fn registers(scenario: &mut Scenario, answers: &[Option<i16>]) {
-    let line = scenario.connect(HOST_1);
-    for answer in answers {
+/// A controller sends one registration for each of `responses` (an error code, or `None` for no response), and then one
+/// more.
+fn register_controller(scenario: &mut Scenario, responses: &[Option<i16>]) {
+    let connection = scenario.connect(HOST_1);
+    for response in responses {
         scenario.request(
-            line,
+            connection,
             0,
             &ControllerRegistrationRequest::default().with_controller_id(3001),
         );
-        if let Some(code) = answer {
-            scenario.respond(line, &ControllerRegistrationResponse::default().with_error_code(*code));
+        if let Some(code) = response {
+            scenario.respond(
+                connection,
+                &ControllerRegistrationResponse::default().with_error_code(*code),
+            );
         }
     }
     scenario.request(
-        line,
+        connection,
         0,
         &ControllerRegistrationRequest::default().with_controller_id(3001),
     );
@@ -657,14 +678,14 @@ const VOTERS: &[Pair] = &[
     Pair {
         rule: "voter_added",
         triggers: |scenario| {
-            let line = scenario.connect(HOST_1);
-            scenario.request(line, 0, &AddRaftVoterRequest::default().with_voter_id(3001));
-            scenario.respond(line, &AddRaftVoterResponse::default());
+            let connection = scenario.connect(HOST_1);
+            scenario.request(connection, 0, &AddRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(connection, &AddRaftVoterResponse::default());
         },
         does_not_trigger: |scenario| {
-            let line = scenario.connect(HOST_1);
-            scenario.request(line, 0, &AddRaftVoterRequest::default().with_voter_id(3001));
-            scenario.respond(line, &AddRaftVoterResponse::default().with_error_code(126));
+            let connection = scenario.connect(HOST_1);
+            scenario.request(connection, 0, &AddRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(connection, &AddRaftVoterResponse::default().with_error_code(126));
         },
         field: "",
         evidence_frame: Some(1),
@@ -673,14 +694,14 @@ const VOTERS: &[Pair] = &[
     Pair {
         rule: "voter_removed",
         triggers: |scenario| {
-            let line = scenario.connect(HOST_1);
-            scenario.request(line, 0, &RemoveRaftVoterRequest::default().with_voter_id(3001));
-            scenario.respond(line, &RemoveRaftVoterResponse::default());
+            let connection = scenario.connect(HOST_1);
+            scenario.request(connection, 0, &RemoveRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(connection, &RemoveRaftVoterResponse::default());
         },
         does_not_trigger: |scenario| {
-            let line = scenario.connect(HOST_1);
-            scenario.request(line, 0, &RemoveRaftVoterRequest::default().with_voter_id(3001));
-            scenario.respond(line, &RemoveRaftVoterResponse::default().with_error_code(127));
+            let connection = scenario.connect(HOST_1);
+            scenario.request(connection, 0, &RemoveRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(connection, &RemoveRaftVoterResponse::default().with_error_code(127));
         },
         field: "",
         evidence_frame: Some(1),
@@ -689,14 +710,14 @@ const VOTERS: &[Pair] = &[
     Pair {
         rule: "voter_updated",
         triggers: |scenario| {
-            let line = scenario.connect(HOST_1);
-            scenario.request(line, 0, &UpdateRaftVoterRequest::default().with_voter_id(3001));
-            scenario.respond(line, &UpdateRaftVoterResponse::default());
+            let connection = scenario.connect(HOST_1);
+            scenario.request(connection, 0, &UpdateRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(connection, &UpdateRaftVoterResponse::default());
         },
         does_not_trigger: |scenario| {
-            let line = scenario.connect(HOST_1);
-            scenario.request(line, 0, &UpdateRaftVoterRequest::default().with_voter_id(3001));
-            scenario.respond(line, &UpdateRaftVoterResponse::default().with_error_code(6));
+            let connection = scenario.connect(HOST_1);
+            scenario.request(connection, 0, &UpdateRaftVoterRequest::default().with_voter_id(3001));
+            scenario.respond(connection, &UpdateRaftVoterResponse::default().with_error_code(6));
         },
         field: "",
         evidence_frame: Some(1),
@@ -704,103 +725,115 @@ const VOTERS: &[Pair] = &[
     },
     Pair {
         rule: "controller_unregistered",
-        triggers: |scenario| registers(scenario, &[None, Some(41), Some(41)]),
-        does_not_trigger: |scenario| registers(scenario, &[Some(41), Some(41), Some(0), Some(41)]),
+        triggers: |scenario| register_controller(scenario, &[None, Some(41), Some(41)]),
+        does_not_trigger: |scenario| register_controller(scenario, &[Some(41), Some(41), Some(0), Some(41)]),
         field: "",
         evidence_frame: Some(1),
         text: "Controller 3001 cannot register. The last response was NOT_CONTROLLER (41)",
     },
     Pair {
         rule: "controller_unregistered",
-        triggers: |scenario| registers(scenario, &[None, None, None]),
-        does_not_trigger: |scenario| registers(scenario, &[None, None]),
+        triggers: |scenario| register_controller(scenario, &[None, None, None]),
+        does_not_trigger: |scenario| register_controller(scenario, &[None, None]),
         field: "",
         evidence_frame: Some(1),
         text: "Controller 3001 cannot register, because it gets no response. Does the quorum have a leader?",
     },
 ];
 
-/// How often a rule speaks in a conversation.
-fn spoken(scenario: &Scenario, rule: &str) -> usize {
+/// The number of findings of `rule` in a scenario.
+fn count_findings(scenario: &Scenario, rule: &str) -> usize {
     scenario
         .messages
         .iter()
-        .flat_map(|said| scenario.expert_items(said))
-        .filter(|told| told.rule.name == rule)
+        .flat_map(|message| scenario.expert_items(message))
+        .filter(|item| item.rule.name == rule)
         .count()
 }
 
-fn held(conversation: impl Fn(&mut Scenario)) -> Scenario {
+fn run_scenario(steps: impl Fn(&mut Scenario)) -> Scenario {
     let mut scenario = Scenario::new();
-    conversation(&mut scenario);
+    steps(&mut scenario);
     scenario
 }
 
-/// A conversation in which something lasts.
-type Lasting<'a> = &'a dyn Fn(&mut Scenario);
+/// The steps of a scenario.
+type Steps<'a> = &'a dyn Fn(&mut Scenario);
 
 #[test]
 fn a_lasting_quorum_problem_is_reported_once() {
-    let lasting: [(&str, Lasting); 8] = [
-        ("candidate_isolated", &|scenario| asks_on(scenario, 50, 1)),
-        ("vote_rejected", &|scenario| asks_on(scenario, 50, 1)),
-        ("no_leader", &|scenario| asks_in_vain(scenario, 8..60)),
+    let lasting: [(&str, Steps); 8] = [
+        ("candidate_isolated", &|scenario| repeat_pre_vote(scenario, 50, 1)),
+        ("vote_rejected", &|scenario| repeat_pre_vote(scenario, 50, 1)),
+        ("no_leader", &|scenario| request_votes_without_response(scenario, 8..60)),
         ("leader_resigned", &|scenario| {
-            (0..9).for_each(|_| resigns(scenario, (1, 7), &[2]))
+            for _ in 0..9 {
+                resign(scenario, (1, 7), &[2]);
+            }
         }),
         ("two_leaders", &|scenario| {
-            (0..9).for_each(|_| [(1, 7), (2, 7)].into_iter().for_each(|led| leads(scenario, led)))
+            for _ in 0..9 {
+                for leader in [(1, 7), (2, 7)] {
+                    begin_epoch(scenario, leader);
+                }
+            }
         }),
-        ("replica_stalled", &|scenario| asks_again(scenario, 35)),
+        ("replica_stalled", &|scenario| repeat_same_fetch(scenario, 35)),
         ("leader_stepped_down", &|scenario| {
-            let line = elects(scenario, &[1, 2, 3]);
-            (0..9).for_each(|_| turns_away(scenario, line, (1, 7)));
+            let connection = log_election(scenario, &[1, 2, 3]);
+            for _ in 0..9 {
+                fetch_from_non_leader(scenario, connection, (1, 7));
+            }
         }),
         ("majority_not_fetching", &|scenario| {
-            stop(scenario, 8000, &[1, 2, 3]);
-            let line = scenario.connect(HOST_1);
-            (0..9).for_each(|_| fetches(scenario, line, 9, 41, 41));
+            stop_two_voters(scenario, 8000, &[1, 2, 3]);
+            let connection = scenario.connect(HOST_1);
+            for _ in 0..9 {
+                fetch_log(scenario, connection, 9, 41, 41);
+            }
         }),
     ];
-    for (rule, conversation) in lasting {
-        assert_eq!(spoken(&held(conversation), rule), 1, "{rule}");
+    for (rule, steps) in lasting {
+        assert_eq!(count_findings(&run_scenario(steps), rule), 1, "{rule}");
     }
 }
 
 #[test]
 fn a_quorum_problem_that_returns_is_reported_again() {
-    let scenario = held(|scenario| {
-        asks_in_vain(scenario, 8..14);
-        leads(scenario, (2, 14));
-        asks_in_vain(scenario, 15..21);
+    let scenario = run_scenario(|scenario| {
+        request_votes_without_response(scenario, 8..14);
+        begin_epoch(scenario, (2, 14));
+        request_votes_without_response(scenario, 15..21);
     });
-    assert_eq!(spoken(&scenario, "no_leader"), 2);
-    let scenario = held(|scenario| {
-        stop(scenario, 8000, &[1, 2, 3]);
-        let line = scenario.connect(HOST_1);
-        (0..2).for_each(|_| fetches(scenario, line, 2, 41, 41));
+    assert_eq!(count_findings(&scenario, "no_leader"), 2);
+    let scenario = run_scenario(|scenario| {
+        stop_two_voters(scenario, 8000, &[1, 2, 3]);
+        let connection = scenario.connect(HOST_1);
+        for _ in 0..2 {
+            fetch_log(scenario, connection, 2, 41, 41);
+        }
         scenario.pause(9000);
-        fetches(scenario, line, 9, 41, 41);
+        fetch_log(scenario, connection, 9, 41, 41);
     });
-    assert_eq!(spoken(&scenario, "majority_not_fetching"), 2);
+    assert_eq!(count_findings(&scenario, "majority_not_fetching"), 2);
 }
 
 #[test]
 fn voters_may_have_a_leader_that_was_not_captured() {
-    let scenario = held(|scenario| {
-        stop(scenario, 1000, &[1, 2, 3]);
-        // On the machine of node 1, which follows now.
-        let line = scenario.connect(HOST_1);
+    let scenario = run_scenario(|scenario| {
+        stop_two_voters(scenario, 1000, &[1, 2, 3]);
+        // Captured on the machine of node 1, which is now a follower.
+        let connection = scenario.connect(HOST_1);
         for _ in 0..9 {
-            scenario.request(line, 12, &fetch(1, 41));
-            scenario.respond(line, &fetched(0, (2, 8), 41, Vec::new()));
+            scenario.request(connection, 12, &log_fetch_request(1, 41));
+            scenario.respond(connection, &log_fetch_response(0, (2, 8), 41, Vec::new()));
             scenario.pause(2000);
         }
     });
     assert_eq!(
         [
-            spoken(&scenario, "majority_not_fetching"),
-            spoken(&scenario, "leader_changed")
+            count_findings(&scenario, "majority_not_fetching"),
+            count_findings(&scenario, "leader_changed")
         ],
         [0, 1]
     );
@@ -808,33 +841,36 @@ fn voters_may_have_a_leader_that_was_not_captured() {
 
 #[test]
 fn clusters_do_not_mix() {
-    // Two clusters have the same nodes, and the same epochs of other leaders.
-    let scenario = held(|scenario| {
+    // Two clusters have the same node ids and epochs, but different leaders.
+    let scenario = run_scenario(|scenario| {
         let other = || Some(StrBytes::from_static_str("another-cluster-000000"));
-        leads(scenario, (1, 7));
-        let line = scenario.connect(HOST_1);
-        scenario.request(line, 1, &begins((2, 7)).with_cluster_id(other()));
-        scenario.request(line, 1, &begins((2, 8)).with_cluster_id(other()));
-        leads(scenario, (1, 7));
+        begin_epoch(scenario, (1, 7));
+        let connection = scenario.connect(HOST_1);
+        scenario.request(connection, 1, &begin_epoch_request((2, 7)).with_cluster_id(other()));
+        scenario.request(connection, 1, &begin_epoch_request((2, 8)).with_cluster_id(other()));
+        begin_epoch(scenario, (1, 7));
     });
     assert_eq!(
-        [spoken(&scenario, "two_leaders"), spoken(&scenario, "leader_changed")],
+        [
+            count_findings(&scenario, "two_leaders"),
+            count_findings(&scenario, "leader_changed")
+        ],
         [0, 1]
     );
 }
 
 #[test]
 fn old_leaders_are_not_new_leaders() {
-    // Whoever starts reads the log from its beginning.
-    let scenario = held(|scenario| {
-        leads(scenario, (2, 9));
-        elects(scenario, &[1, 2, 3]);
+    // A node that starts reads the log from its beginning.
+    let scenario = run_scenario(|scenario| {
+        begin_epoch(scenario, (2, 9));
+        log_election(scenario, &[1, 2, 3]);
     });
-    assert_eq!(spoken(&scenario, "leader_changed"), 0);
+    assert_eq!(count_findings(&scenario, "leader_changed"), 0);
     let quorums = &scenario.analysis.state.quorums;
     let quorum = quorums
-        .get(quorums.only_cluster().expect("one cluster"))
-        .expect("it is known");
+        .get(quorums.only_cluster().expect("there should be exactly one cluster"))
+        .expect("the quorum should be known");
     let leaders: Vec<(i32, i32)> = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();
     assert_eq!((leaders, quorum.voters().0), (vec![(7, 1), (9, 2)], &[1, 2, 3][..]));
 }

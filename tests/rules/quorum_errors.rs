@@ -1,4 +1,4 @@
-//! Test cases for the rules about requests that the quorum refuses.
+//! Test cases for the rules about error responses of the quorum.
 
 use bytes::Bytes;
 use data_encoding::BASE64URL_NOPAD;
@@ -16,9 +16,10 @@ use kafka_protocol::messages::{vote_request, vote_response};
 use kafka_protocol::protocol::{Request, StrBytes};
 use kraft::internals::bytes::pdu::PduId;
 
-use super::messages::{CLUSTER, OTHER_CLUSTER, directory, heartbeat, refused, registration};
+use super::finding_texts;
+use super::messages::{CLUSTER, OTHER_CLUSTER, directory, heartbeat, registration, rejected};
 use super::pair::Pair;
-use super::scenes::{NEWEST, joins};
+use super::scenes::{REGISTRATION_VERSION, register_broker};
 
 use crate::support::batches::METADATA_TOPIC;
 use crate::support::expert_items::ExpertItem;
@@ -27,30 +28,30 @@ use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[
     CLUSTERS,
-    RIGHTS,
+    AUTHORIZATION,
     LISTENERS,
     VOTES,
     EPOCHS,
     SNAPSHOTS,
     VOTERS,
     CONTROLLERS,
-    LOGINS,
+    SASL,
 ];
 
-/// A version of Fetch with names of topics.
-const VERSION: i16 = 12;
+/// A version of Fetch that has topic names instead of ids.
+const FETCH_VERSION: i16 = 12;
 
-fn metadata() -> TopicName {
+fn metadata_topic() -> TopicName {
     TopicName(StrBytes::from_static_str(METADATA_TOPIC))
 }
 
-/// What a node asks that has read the log up to offset 40, in this epoch.
-fn fetch(node: i32, cluster: &'static str, epoch: i32) -> FetchRequest {
+/// The Fetch request of a node that has read the metadata log up to offset 40.
+fn fetch_request(node: i32, cluster: &'static str, epoch: i32) -> FetchRequest {
     let partition = FetchPartition::default()
         .with_current_leader_epoch(epoch)
         .with_fetch_offset(40);
     let topic = FetchTopic::default()
-        .with_topic(metadata())
+        .with_topic(metadata_topic())
         .with_partitions(vec![partition]);
     FetchRequest::default()
         .with_cluster_id(Some(cluster.into()))
@@ -58,59 +59,66 @@ fn fetch(node: i32, cluster: &'static str, epoch: i32) -> FetchRequest {
         .with_topics(vec![topic])
 }
 
-/// An answer of which the metadata log has this error.
-fn answer(code: i16) -> FetchResponse {
-    led(code, PartitionData::default())
+/// A Fetch response with the error `code` for the metadata partition.
+fn partition_error(code: i16) -> FetchResponse {
+    fetch_response(code, PartitionData::default())
 }
 
-fn led(code: i16, partition: PartitionData) -> FetchResponse {
+fn fetch_response(code: i16, partition: PartitionData) -> FetchResponse {
     let topic = FetchableTopicResponse::default()
-        .with_topic(metadata())
+        .with_topic(metadata_topic())
         .with_partitions(vec![partition.with_error_code(code).with_records(Some(Bytes::new()))]);
     FetchResponse::default().with_responses(vec![topic])
 }
 
-/// The same, with the leader (-1 for none) and its epoch.
-fn led_by(code: i16, leader: i32, epoch: i32) -> FetchResponse {
+/// Like [`partition_error`], with the current leader (-1 for none) and its epoch.
+fn partition_error_with_leader(code: i16, leader: i32, epoch: i32) -> FetchResponse {
     let leader = LeaderIdAndEpoch::default()
         .with_leader_id(BrokerId(leader))
         .with_leader_epoch(epoch);
-    led(code, PartitionData::default().with_current_leader(leader))
+    fetch_response(code, PartitionData::default().with_current_leader(leader))
 }
 
-/// An answer with an error of its own.
-fn top(code: i16) -> FetchResponse {
+/// A Fetch response with a top-level error code.
+fn top_level_error(code: i16) -> FetchResponse {
     FetchResponse::default().with_error_code(code)
 }
 
-/// Broker 2 asks for the metadata log, on a connection of its own.
-fn asks(scenario: &mut Scenario, cluster: &'static str, response: &FetchResponse) {
-    let line = scenario.connect(HOST_1);
-    asks_on(scenario, line, cluster, response);
+/// Broker 2 fetches the metadata log on a new connection.
+fn fetch_log(scenario: &mut Scenario, cluster: &'static str, response: &FetchResponse) {
+    let connection = scenario.connect(HOST_1);
+    fetch_log_on(scenario, connection, cluster, response);
 }
 
-fn asks_on(scenario: &mut Scenario, line: ConnectionHandle, cluster: &'static str, response: &FetchResponse) {
-    scenario.request(line, VERSION, &fetch(2, cluster, 3));
-    scenario.respond(line, response);
+fn fetch_log_on(
+    scenario: &mut Scenario,
+    connection: ConnectionHandle,
+    cluster: &'static str,
+    response: &FetchResponse,
+) {
+    scenario.request(connection, FETCH_VERSION, &fetch_request(2, cluster, 3));
+    scenario.respond(connection, response);
 }
 
-/// Of what it asks, the capture holds only the header.
-fn asks_cut(scenario: &mut Scenario, response: &FetchResponse) {
-    let line = scenario.connect(HOST_1);
-    scenario.truncated_request(line, VERSION, &fetch(2, CLUSTER, 3), |bytes| &bytes[..24]);
-    scenario.respond(line, response);
+/// Like [`fetch_log`], but only the header of the request is captured.
+fn fetch_log_truncated(scenario: &mut Scenario, response: &FetchResponse) {
+    let connection = scenario.connect(HOST_1);
+    scenario.truncated_request(connection, FETCH_VERSION, &fetch_request(2, CLUSTER, 3), |bytes| {
+        &bytes[..24]
+    });
+    scenario.respond(connection, response);
 }
 
 const CLUSTERS: &[Pair] = &[
     Pair {
         rule: "quorum_wrong_cluster",
         triggers: |scenario| {
-            asks(scenario, CLUSTER, &answer(0));
-            asks(scenario, OTHER_CLUSTER, &top(104));
+            fetch_log(scenario, CLUSTER, &partition_error(0));
+            fetch_log(scenario, OTHER_CLUSTER, &top_level_error(104));
         },
         does_not_trigger: |scenario| {
-            asks(scenario, CLUSTER, &answer(0));
-            asks(scenario, OTHER_CLUSTER, &answer(0));
+            fetch_log(scenario, CLUSTER, &partition_error(0));
+            fetch_log(scenario, OTHER_CLUSTER, &partition_error(0));
         },
         field: "ErrorCode",
         evidence_frame: Some(2),
@@ -120,12 +128,12 @@ const CLUSTERS: &[Pair] = &[
     Pair {
         rule: "quorum_wrong_cluster",
         triggers: |scenario| {
-            asks(scenario, CLUSTER, &answer(0));
-            asks(scenario, CLUSTER, &top(104));
+            fetch_log(scenario, CLUSTER, &partition_error(0));
+            fetch_log(scenario, CLUSTER, &top_level_error(104));
         },
         does_not_trigger: |scenario| {
-            asks(scenario, CLUSTER, &answer(0));
-            asks(scenario, CLUSTER, &answer(6));
+            fetch_log(scenario, CLUSTER, &partition_error(0));
+            fetch_log(scenario, CLUSTER, &partition_error(6));
         },
         field: "ErrorCode",
         evidence_frame: Some(2),
@@ -136,12 +144,12 @@ const CLUSTERS: &[Pair] = &[
         // A broker's listener does not look at the cluster id.
         rule: "quorum_wrong_cluster",
         triggers: |scenario| {
-            asks(scenario, CLUSTER, &answer(100));
-            asks(scenario, OTHER_CLUSTER, &top(104));
+            fetch_log(scenario, CLUSTER, &partition_error(100));
+            fetch_log(scenario, OTHER_CLUSTER, &top_level_error(104));
         },
         does_not_trigger: |scenario| {
-            asks(scenario, CLUSTER, &answer(100));
-            asks(scenario, OTHER_CLUSTER, &answer(0));
+            fetch_log(scenario, CLUSTER, &partition_error(100));
+            fetch_log(scenario, OTHER_CLUSTER, &partition_error(0));
         },
         field: "ErrorCode",
         evidence_frame: None,
@@ -150,47 +158,51 @@ const CLUSTERS: &[Pair] = &[
     },
     Pair {
         rule: "quorum_wrong_cluster",
-        triggers: |scenario| asks_cut(scenario, &top(104)),
-        does_not_trigger: |scenario| asks_cut(scenario, &top(31)),
+        triggers: |scenario| fetch_log_truncated(scenario, &top_level_error(104)),
+        does_not_trigger: |scenario| fetch_log_truncated(scenario, &top_level_error(31)),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The client and controller [::]:9093 belong to different clusters. Compare cluster.id in meta.properties",
     },
 ];
 
-/// A client logs in as this user (PLAIN).
-fn logs_in(scenario: &mut Scenario, user: &str) -> ConnectionHandle {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 1, &SaslHandshakeRequest::default().with_mechanism("PLAIN".into()));
+/// Starts SASL/PLAIN authentication as `user`, up to the SaslAuthenticate request.
+fn start_authentication(scenario: &mut Scenario, user: &str) -> ConnectionHandle {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(
+        connection,
+        1,
+        &SaslHandshakeRequest::default().with_mechanism("PLAIN".into()),
+    );
     scenario.respond(
-        line,
+        connection,
         &SaslHandshakeResponse::default().with_mechanisms(vec!["PLAIN".into()]),
     );
     let token = format!("\0{user}\0{user}-secret");
     scenario.request(
-        line,
+        connection,
         2,
         &SaslAuthenticateRequest::default().with_auth_bytes(token.into_bytes().into()),
     );
-    line
+    connection
 }
 
-fn is_let_in(scenario: &mut Scenario, user: &str) -> ConnectionHandle {
-    let line = logs_in(scenario, user);
-    scenario.respond(line, &SaslAuthenticateResponse::default());
-    line
+fn authenticate(scenario: &mut Scenario, user: &str) -> ConnectionHandle {
+    let connection = start_authentication(scenario, user);
+    scenario.respond(connection, &SaslAuthenticateResponse::default());
+    connection
 }
 
-const RIGHTS: &[Pair] = &[
+const AUTHORIZATION: &[Pair] = &[
     Pair {
         rule: "quorum_not_authorized",
         triggers: |scenario| {
-            let line = is_let_in(scenario, "alice");
-            asks_on(scenario, line, CLUSTER, &top(31));
+            let connection = authenticate(scenario, "alice");
+            fetch_log_on(scenario, connection, CLUSTER, &top_level_error(31));
         },
         does_not_trigger: |scenario| {
-            let line = is_let_in(scenario, "alice");
-            asks_on(scenario, line, CLUSTER, &answer(0));
+            let connection = authenticate(scenario, "alice");
+            fetch_log_on(scenario, connection, CLUSTER, &partition_error(0));
         },
         field: "ErrorCode",
         evidence_frame: None,
@@ -198,8 +210,8 @@ const RIGHTS: &[Pair] = &[
     },
     Pair {
         rule: "quorum_not_authorized",
-        triggers: |scenario| asks(scenario, CLUSTER, &top(31)),
-        does_not_trigger: |scenario| asks(scenario, CLUSTER, &answer(0)),
+        triggers: |scenario| fetch_log(scenario, CLUSTER, &top_level_error(31)),
+        does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error(0)),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Node 2 is not authorized for ClusterAction on the cluster. Check the controller's ACLs and super.users, and the node's SASL \
@@ -207,8 +219,8 @@ const RIGHTS: &[Pair] = &[
     },
     Pair {
         rule: "quorum_not_authorized",
-        triggers: |scenario| asks_cut(scenario, &top(31)),
-        does_not_trigger: |scenario| asks_cut(scenario, &top(104)),
+        triggers: |scenario| fetch_log_truncated(scenario, &top_level_error(31)),
+        does_not_trigger: |scenario| fetch_log_truncated(scenario, &top_level_error(104)),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The client is not authorized for ClusterAction on the cluster. Check the controller's ACLs and super.users, and the \
@@ -216,42 +228,42 @@ const RIGHTS: &[Pair] = &[
     },
     Pair {
         rule: "not_authorized",
-        triggers: |scenario| registers_as_alice(scenario, 31),
-        does_not_trigger: |scenario| registers_as_alice(scenario, 7),
+        triggers: |scenario| register_as_alice(scenario, 31),
+        does_not_trigger: |scenario| register_as_alice(scenario, 7),
         field: "ErrorCode",
         evidence_frame: None,
         text: "SASL user alice is not authorized for ClusterAction on the cluster. Check the controller's ACLs and super.users",
     },
 ];
 
-fn registers_as_alice(scenario: &mut Scenario, code: i16) {
-    let line = is_let_in(scenario, "alice");
-    scenario.request(line, NEWEST, &registration(1));
-    scenario.respond(line, &refused(code));
+fn register_as_alice(scenario: &mut Scenario, code: i16) {
+    let connection = authenticate(scenario, "alice");
+    scenario.request(connection, REGISTRATION_VERSION, &registration(1));
+    scenario.respond(connection, &rejected(code));
 }
 
-/// What a listener offers that has these APIs.
-fn offered(keys: &[i16]) -> ApiVersionsResponse {
+/// The ApiVersions response of a listener that supports these API keys.
+fn api_versions_response(keys: &[i16]) -> ApiVersionsResponse {
     let api = |key: &i16| ApiVersion::default().with_api_key(*key).with_max_version(20);
     ApiVersionsResponse::default().with_api_keys(keys.iter().map(api).collect())
 }
 
-/// A client learns what a listener offers.
-fn learns(scenario: &mut Scenario, keys: &[i16]) -> ConnectionHandle {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 3, &ApiVersionsRequest::default());
-    scenario.respond(line, &offered(keys));
-    line
+/// Connects to a listener that supports these API keys, and exchanges ApiVersions.
+fn exchange_api_versions(scenario: &mut Scenario, keys: &[i16]) -> ConnectionHandle {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 3, &ApiVersionsRequest::default());
+    scenario.respond(connection, &api_versions_response(keys));
+    connection
 }
 
-const OF_BROKERS: [i16; 3] = [0, 1, 18];
-const OF_CONTROLLERS: [i16; 4] = [1, 18, 52, 62];
+const BROKER_APIS: [i16; 3] = [0, 1, 18];
+const CONTROLLER_APIS: [i16; 4] = [1, 18, 52, 62];
 
 const LISTENERS: &[Pair] = &[
     Pair {
         rule: "wrong_listener",
-        triggers: |scenario| learns_and_asks(scenario, &OF_BROKERS, 100),
-        does_not_trigger: |scenario| learns_and_asks(scenario, &OF_CONTROLLERS, 6),
+        triggers: |scenario| fetch_from_listener(scenario, &BROKER_APIS, 100),
+        does_not_trigger: |scenario| fetch_from_listener(scenario, &CONTROLLER_APIS, 6),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: Some(2),
         text: "Node 2 is connected to a broker ([::]:9093), not a controller. Check controller.quorum.voters or \
@@ -259,8 +271,8 @@ const LISTENERS: &[Pair] = &[
     },
     Pair {
         rule: "wrong_listener",
-        triggers: |scenario| asks(scenario, CLUSTER, &answer(3)),
-        does_not_trigger: |scenario| asks(scenario, CLUSTER, &answer(6)),
+        triggers: |scenario| fetch_log(scenario, CLUSTER, &partition_error(3)),
+        does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error(6)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "Node 2 is likely connected to a broker ([::]:9093), not a controller. Check controller.quorum.voters or \
@@ -269,11 +281,11 @@ const LISTENERS: &[Pair] = &[
     Pair {
         // Other topics come and go.
         rule: "wrong_listener",
-        triggers: |scenario| asks_cut(scenario, &answer(3)),
+        triggers: |scenario| fetch_log_truncated(scenario, &partition_error(3)),
         does_not_trigger: |scenario| {
-            let mut response = answer(3);
+            let mut response = partition_error(3);
             response.responses[0].topic = TopicName("orders".into());
-            asks_cut(scenario, &response);
+            fetch_log_truncated(scenario, &response);
         },
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
@@ -284,12 +296,12 @@ const LISTENERS: &[Pair] = &[
         rule: "raft_at_broker",
         triggers: |scenario| {
             scenario.client_id = "raft-client-2";
-            learns(scenario, &OF_BROKERS);
+            exchange_api_versions(scenario, &BROKER_APIS);
         },
         does_not_trigger: |scenario| {
-            learns(scenario, &OF_BROKERS);
+            exchange_api_versions(scenario, &BROKER_APIS);
             scenario.client_id = "raft-client-2";
-            learns(scenario, &OF_CONTROLLERS);
+            exchange_api_versions(scenario, &CONTROLLER_APIS);
         },
         field: "",
         evidence_frame: None,
@@ -298,8 +310,8 @@ const LISTENERS: &[Pair] = &[
     },
     Pair {
         rule: "api_not_offered",
-        triggers: |scenario| learns_and_registers(scenario, &OF_BROKERS),
-        does_not_trigger: |scenario| learns_and_registers(scenario, &OF_CONTROLLERS),
+        triggers: |scenario| register_at_listener(scenario, &BROKER_APIS),
+        does_not_trigger: |scenario| register_at_listener(scenario, &CONTROLLER_APIS),
         field: "",
         evidence_frame: Some(2),
         text: "[::]:9093 does not offer BrokerRegistration: it is a broker, not a controller. Check the client's \
@@ -307,59 +319,59 @@ const LISTENERS: &[Pair] = &[
     },
     Pair {
         rule: "api_not_offered",
-        triggers: |scenario| learns_and_registers(scenario, &[1, 18, 52]),
-        does_not_trigger: |scenario| joins_unasked(scenario),
+        triggers: |scenario| register_at_listener(scenario, &[1, 18, 52]),
+        does_not_trigger: |scenario| register_without_api_versions(scenario),
         field: "",
         evidence_frame: Some(2),
         text: "[::]:9093 does not offer BrokerRegistration. Is it an older release?",
     },
 ];
 
-fn learns_and_asks(scenario: &mut Scenario, keys: &[i16], code: i16) {
-    let line = learns(scenario, keys);
-    asks_on(scenario, line, CLUSTER, &answer(code));
+fn fetch_from_listener(scenario: &mut Scenario, keys: &[i16], code: i16) {
+    let connection = exchange_api_versions(scenario, keys);
+    fetch_log_on(scenario, connection, CLUSTER, &partition_error(code));
 }
 
-fn learns_and_registers(scenario: &mut Scenario, keys: &[i16]) {
-    let line = learns(scenario, keys);
-    scenario.request(line, NEWEST, &registration(1));
+fn register_at_listener(scenario: &mut Scenario, keys: &[i16]) {
+    let connection = exchange_api_versions(scenario, keys);
+    scenario.request(connection, REGISTRATION_VERSION, &registration(1));
 }
 
-/// Nobody has said what the listener offers.
-fn joins_unasked(scenario: &mut Scenario) {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, NEWEST, &registration(1));
+/// Sends a registration to a listener whose APIs are unknown.
+fn register_without_api_versions(scenario: &mut Scenario) {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, REGISTRATION_VERSION, &registration(1));
 }
 
-/// A candidate asks voter 3002 for its vote, and gets this.
-fn votes(scenario: &mut Scenario, version: i16, code: i16) {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, version, &candidate());
-    scenario.respond(line, &voted(code));
+/// A candidate asks voter 3002 for its vote, and gets the error `code`.
+fn exchange_vote(scenario: &mut Scenario, version: i16, code: i16) {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, version, &vote_request());
+    scenario.respond(connection, &vote_response(code));
 }
 
-/// The request names the voter without its directory, as where the voters are configured.
-fn votes_by_id(scenario: &mut Scenario, code: i16) {
-    let line = scenario.connect(HOST_1);
-    let mut request = candidate();
+/// The request names the voter without its directory id, as in a static quorum.
+fn exchange_vote_without_directory(scenario: &mut Scenario, code: i16) {
+    let connection = scenario.connect(HOST_1);
+    let mut request = vote_request();
     request.topics[0].partitions[0].voter_directory_id = Default::default();
-    scenario.request(line, 1, &request);
-    scenario.respond(line, &voted(code));
+    scenario.request(connection, 1, &request);
+    scenario.respond(connection, &vote_response(code));
 }
 
-fn votes_cut(scenario: &mut Scenario, code: i16) {
-    let line = scenario.connect(HOST_1);
-    scenario.truncated_request(line, 1, &candidate(), |bytes| &bytes[..24]);
-    scenario.respond(line, &voted(code));
+fn exchange_truncated_vote(scenario: &mut Scenario, code: i16) {
+    let connection = scenario.connect(HOST_1);
+    scenario.truncated_request(connection, 1, &vote_request(), |bytes| &bytes[..24]);
+    scenario.respond(connection, &vote_response(code));
 }
 
-fn candidate() -> VoteRequest {
+fn vote_request() -> VoteRequest {
     let partition = vote_request::PartitionData::default()
         .with_replica_id(BrokerId(3001))
         .with_replica_epoch(5)
         .with_voter_directory_id(directory(2));
     let topic = vote_request::TopicData::default()
-        .with_topic_name(metadata())
+        .with_topic_name(metadata_topic())
         .with_partitions(vec![partition]);
     VoteRequest::default()
         .with_cluster_id(Some(CLUSTER.into()))
@@ -367,12 +379,12 @@ fn candidate() -> VoteRequest {
         .with_topics(vec![topic])
 }
 
-fn voted(code: i16) -> VoteResponse {
+fn vote_response(code: i16) -> VoteResponse {
     let partition = vote_response::PartitionData::default()
         .with_error_code(code)
         .with_leader_epoch(6);
     let topic = vote_response::TopicData::default()
-        .with_topic_name(metadata())
+        .with_topic_name(metadata_topic())
         .with_partitions(vec![partition]);
     VoteResponse::default().with_topics(vec![topic])
 }
@@ -380,16 +392,16 @@ fn voted(code: i16) -> VoteResponse {
 const VOTES: &[Pair] = &[
     Pair {
         rule: "quorum_voter_set",
-        triggers: |scenario| votes(scenario, 1, 94),
-        does_not_trigger: |scenario| votes(scenario, 1, 0),
+        triggers: |scenario| exchange_vote(scenario, 1, 94),
+        does_not_trigger: |scenario| exchange_vote(scenario, 1, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 does not know voter 3001. controller.quorum.voters must be the same on all nodes",
     },
     Pair {
         rule: "quorum_voter_set",
-        triggers: |scenario| votes_cut(scenario, 94),
-        does_not_trigger: |scenario| votes_cut(scenario, 0),
+        triggers: |scenario| exchange_truncated_vote(scenario, 94),
+        does_not_trigger: |scenario| exchange_truncated_vote(scenario, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 does not know the sender as a voter. controller.quorum.voters must be the same on all \
@@ -397,8 +409,8 @@ const VOTES: &[Pair] = &[
     },
     Pair {
         rule: "quorum_voter_key",
-        triggers: |scenario| votes(scenario, 1, 125),
-        does_not_trigger: |scenario| votes(scenario, 1, 0),
+        triggers: |scenario| exchange_vote(scenario, 1, 125),
+        does_not_trigger: |scenario| exchange_vote(scenario, 1, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "This node is not voter 3002 with directory id AAAAAA0eAAAAAAAAAAAAAg. Was its storage reformatted? Run \
@@ -406,125 +418,125 @@ const VOTES: &[Pair] = &[
     },
     Pair {
         rule: "quorum_voter_key",
-        triggers: |scenario| votes_by_id(scenario, 125),
-        does_not_trigger: |scenario| votes_by_id(scenario, 0),
+        triggers: |scenario| exchange_vote_without_directory(scenario, 125),
+        does_not_trigger: |scenario| exchange_vote_without_directory(scenario, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 is not voter 3002. Compare node.id and controller.quorum.voters of all controllers",
     },
     Pair {
         rule: "quorum_voter_key",
-        triggers: |scenario| votes_cut(scenario, 125),
-        does_not_trigger: |scenario| votes_cut(scenario, 0),
+        triggers: |scenario| exchange_truncated_vote(scenario, 125),
+        does_not_trigger: |scenario| exchange_truncated_vote(scenario, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "The request was meant for another voter. Run kafka-metadata-quorum.sh describe --replication",
     },
     Pair {
-        // A request that was not answered in time is not refused.
+        // A timeout is not a rejection.
         rule: "quorum_request_failed",
-        triggers: |scenario| votes(scenario, 1, 56),
-        does_not_trigger: |scenario| votes(scenario, 1, 7),
+        triggers: |scenario| exchange_vote(scenario, 1, 56),
+        does_not_trigger: |scenario| exchange_vote(scenario, 1, 7),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 rejected the request with KAFKA_STORAGE_ERROR (56). See its log for the reason",
     },
     Pair {
         rule: "quorum_request_failed",
-        triggers: |scenario| votes_where_leads(scenario, -1),
-        does_not_trigger: |scenario| votes_where_leads(scenario, 3000),
+        triggers: |scenario| reject_vote_with_leader(scenario, -1),
+        does_not_trigger: |scenario| reject_vote_with_leader(scenario, 3000),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 rejected the request with INVALID_REQUEST (42). See its log for the reason",
     },
 ];
 
-/// A candidate asks for a vote in an epoch that has this leader (-1 for none), and is refused.
-fn votes_where_leads(scenario: &mut Scenario, leader: i32) {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 1, &candidate());
-    let mut response = voted(42);
+/// A candidate requests a vote in an epoch that has `leader` (-1 for none), and gets INVALID_REQUEST.
+fn reject_vote_with_leader(scenario: &mut Scenario, leader: i32) {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 1, &vote_request());
+    let mut response = vote_response(42);
     response.topics[0].partitions[0].leader_id = BrokerId(leader);
-    scenario.respond(line, &response);
+    scenario.respond(connection, &response);
 }
 
 const EPOCHS: &[Pair] = &[
     Pair {
         rule: "quorum_not_leader",
-        triggers: |scenario| asks(scenario, CLUSTER, &led_by(6, 3000, 4)),
-        does_not_trigger: |scenario| asks(scenario, CLUSTER, &led_by(0, 3000, 4)),
+        triggers: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(6, 3000, 4)),
+        does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(0, 3000, 4)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "[::]:9093 is not the leader: node 3000 is",
     },
     Pair {
         rule: "quorum_not_leader",
-        triggers: |scenario| asks(scenario, CLUSTER, &led_by(6, -1, 4)),
-        does_not_trigger: |scenario| asks(scenario, CLUSTER, &led_by(0, -1, 4)),
+        triggers: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(6, -1, 4)),
+        does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(0, -1, 4)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "[::]:9093 is not the leader, and knows none",
     },
     Pair {
         rule: "quorum_not_leader",
-        triggers: |scenario| asks_cut(scenario, &answer(6)),
-        does_not_trigger: |scenario| asks_cut(scenario, &answer(0)),
+        triggers: |scenario| fetch_log_truncated(scenario, &partition_error(6)),
+        does_not_trigger: |scenario| fetch_log_truncated(scenario, &partition_error(0)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "[::]:9093 is not the leader",
     },
     Pair {
         rule: "quorum_fenced_epoch",
-        triggers: |scenario| asks(scenario, CLUSTER, &led_by(74, 3000, 4)),
-        does_not_trigger: |scenario| asks(scenario, CLUSTER, &led_by(6, 3000, 4)),
+        triggers: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(74, 3000, 4)),
+        does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(6, 3000, 4)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "The request has a stale epoch: node 3000 is the new leader",
     },
     Pair {
         rule: "quorum_fenced_epoch",
-        triggers: |scenario| asks(scenario, CLUSTER, &led_by(74, -1, 4)),
-        does_not_trigger: |scenario| asks(scenario, CLUSTER, &led_by(6, -1, 4)),
+        triggers: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(74, -1, 4)),
+        does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(6, -1, 4)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "The request has a stale epoch, and the next one has no leader yet",
     },
     Pair {
         rule: "quorum_fenced_epoch",
-        triggers: |scenario| asks_cut(scenario, &answer(74)),
-        does_not_trigger: |scenario| asks_cut(scenario, &answer(6)),
+        triggers: |scenario| fetch_log_truncated(scenario, &partition_error(74)),
+        does_not_trigger: |scenario| fetch_log_truncated(scenario, &partition_error(6)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "The request has a stale epoch",
     },
     Pair {
         rule: "quorum_unknown_epoch",
-        triggers: |scenario| asks(scenario, CLUSTER, &led_by(75, -1, 2)),
-        does_not_trigger: |scenario| asks(scenario, CLUSTER, &led_by(74, -1, 4)),
+        triggers: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(75, -1, 2)),
+        does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error_with_leader(74, -1, 4)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "[::]:9093 is still in an older epoch than the node that asks. That is normal for a moment",
     },
     Pair {
         rule: "quorum_unknown_epoch",
-        triggers: |scenario| asks_cut(scenario, &answer(75)),
-        does_not_trigger: |scenario| asks_cut(scenario, &answer(74)),
+        triggers: |scenario| fetch_log_truncated(scenario, &partition_error(75)),
+        does_not_trigger: |scenario| fetch_log_truncated(scenario, &partition_error(74)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "[::]:9093 is still in an older epoch than the node that asks. That is normal for a moment",
     },
     Pair {
         rule: "quorum_shutting_down",
-        triggers: |scenario| asks(scenario, CLUSTER, &answer(8)),
-        does_not_trigger: |scenario| asks(scenario, CLUSTER, &answer(6)),
+        triggers: |scenario| fetch_log(scenario, CLUSTER, &partition_error(8)),
+        does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error(6)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 is likely shutting down. The node will look for the new leader",
     },
     Pair {
         rule: "quorum_out_of_range",
-        triggers: |scenario| asks(scenario, CLUSTER, &answer(1)),
-        does_not_trigger: |scenario| asks(scenario, CLUSTER, &answer(0)),
+        triggers: |scenario| fetch_log(scenario, CLUSTER, &partition_error(1)),
+        does_not_trigger: |scenario| fetch_log(scenario, CLUSTER, &partition_error(0)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "Node 2 requests an offset or position that the leader does not have, and starts over. If this repeats, compare the logs of \
@@ -532,8 +544,8 @@ const EPOCHS: &[Pair] = &[
     },
     Pair {
         rule: "quorum_out_of_range",
-        triggers: |scenario| asks_cut(scenario, &answer(1)),
-        does_not_trigger: |scenario| asks_cut(scenario, &answer(0)),
+        triggers: |scenario| fetch_log_truncated(scenario, &partition_error(1)),
+        does_not_trigger: |scenario| fetch_log_truncated(scenario, &partition_error(0)),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "The node requests an offset or position that the leader does not have, and starts over. If this repeats, compare the logs of \
@@ -541,10 +553,10 @@ const EPOCHS: &[Pair] = &[
     },
     Pair {
         rule: "never_registers",
-        triggers: |scenario| reads_for(scenario, 30_000),
+        triggers: |scenario| fetch_log_for(scenario, 30_000),
         does_not_trigger: |scenario| {
-            joins(scenario, &registration(2), 7);
-            reads_for(scenario, 30_000);
+            register_broker(scenario, &registration(2), 7);
+            fetch_log_for(scenario, 30_000);
         },
         field: "",
         evidence_frame: Some(2),
@@ -553,8 +565,8 @@ const EPOCHS: &[Pair] = &[
     },
     Pair {
         rule: "never_registers",
-        triggers: |scenario| reads_for(scenario, 31_000),
-        does_not_trigger: |scenario| reads_for(scenario, 29_999),
+        triggers: |scenario| fetch_log_for(scenario, 31_000),
+        does_not_trigger: |scenario| fetch_log_for(scenario, 29_999),
         field: "",
         evidence_frame: Some(2),
         text: "Node 2 reads the metadata log but does not register. If it is a broker: does its controller.quorum.voters name \
@@ -562,52 +574,53 @@ const EPOCHS: &[Pair] = &[
     },
 ];
 
-fn reads_for(scenario: &mut Scenario, milliseconds: i64) {
-    let line = scenario.connect(HOST_1);
-    asks_on(scenario, line, CLUSTER, &answer(0));
+fn fetch_log_for(scenario: &mut Scenario, milliseconds: i64) {
+    let connection = scenario.connect(HOST_1);
+    fetch_log_on(scenario, connection, CLUSTER, &partition_error(0));
     scenario.pause(milliseconds);
-    asks_on(scenario, line, CLUSTER, &answer(0));
+    fetch_log_on(scenario, connection, CLUSTER, &partition_error(0));
 }
 
-/// Node 2 reads a snapshot.
-fn reads_snapshot(scenario: &mut Scenario, is_cut: bool, code: i16) {
+/// Node 2 fetches a snapshot and gets the error `code`.
+fn fetch_snapshot(scenario: &mut Scenario, is_truncated: bool, code: i16) {
     let id = SnapshotId::default().with_end_offset(4000).with_epoch(3);
     let partition = PartitionSnapshot::default().with_snapshot_id(id);
     let topic = TopicSnapshot::default()
-        .with_name(metadata())
+        .with_name(metadata_topic())
         .with_partitions(vec![partition]);
     let request = FetchSnapshotRequest::default()
         .with_replica_id(BrokerId(2))
         .with_topics(vec![topic]);
-    let line = scenario.connect(HOST_1);
-    match is_cut {
-        true => scenario.truncated_request(line, 0, &request, |bytes| &bytes[..24]),
-        false => scenario.request(line, 0, &request),
+    let connection = scenario.connect(HOST_1);
+    if is_truncated {
+        scenario.truncated_request(connection, 0, &request, |bytes| &bytes[..24]);
+    } else {
+        scenario.request(connection, 0, &request);
     }
-    scenario.respond(line, &FetchSnapshotResponse::default().with_error_code(code));
+    scenario.respond(connection, &FetchSnapshotResponse::default().with_error_code(code));
 }
 
 const SNAPSHOTS: &[Pair] = &[
     Pair {
         rule: "snapshot_not_found",
-        triggers: |scenario| reads_snapshot(scenario, false, 98),
-        does_not_trigger: |scenario| reads_snapshot(scenario, false, 0),
+        triggers: |scenario| fetch_snapshot(scenario, false, 98),
+        does_not_trigger: |scenario| fetch_snapshot(scenario, false, 0),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The snapshot that node 2 fetches no longer exists. The node will fetch a newer one",
     },
     Pair {
         rule: "snapshot_not_found",
-        triggers: |scenario| reads_snapshot(scenario, true, 98),
-        does_not_trigger: |scenario| reads_snapshot(scenario, true, 0),
+        triggers: |scenario| fetch_snapshot(scenario, true, 98),
+        does_not_trigger: |scenario| fetch_snapshot(scenario, true, 0),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The snapshot no longer exists. The node will fetch a newer one",
     },
     Pair {
         rule: "quorum_out_of_range",
-        triggers: |scenario| reads_snapshot(scenario, false, 99),
-        does_not_trigger: |scenario| reads_snapshot(scenario, false, 98),
+        triggers: |scenario| fetch_snapshot(scenario, false, 99),
+        does_not_trigger: |scenario| fetch_snapshot(scenario, false, 98),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Node 2 requests an offset or position that the leader does not have, and starts over. If this repeats, compare the logs of \
@@ -615,60 +628,62 @@ const SNAPSHOTS: &[Pair] = &[
     },
 ];
 
-/// Voter 3001 is to be added.
-fn adds(scenario: &mut Scenario, is_cut: bool, code: i16, message: Option<&'static str>) {
+/// Tries to add voter 3001, and gets the error `code`.
+fn add_voter(scenario: &mut Scenario, is_truncated: bool, code: i16, message: Option<&'static str>) {
     let request = AddRaftVoterRequest::default()
         .with_voter_id(3001)
         .with_voter_directory_id(directory(1));
-    let line = scenario.connect(HOST_1);
-    changes_on(scenario, line, &request, is_cut);
-    scenario.respond(line, &added(code, message));
+    let connection = scenario.connect(HOST_1);
+    send_request(scenario, connection, &request, is_truncated);
+    scenario.respond(connection, &add_voter_response(code, message));
 }
 
-/// A voter is to be added to this cluster, whose controller has let another one in.
-fn adds_to(scenario: &mut Scenario, cluster: &'static str, code: i16) {
-    asks(scenario, CLUSTER, &answer(0));
-    let line = scenario.connect(HOST_1);
+/// Tries to add a voter to `cluster`, after the controller has accepted a Fetch for [`CLUSTER`].
+fn add_voter_to_cluster(scenario: &mut Scenario, cluster: &'static str, code: i16) {
+    fetch_log(scenario, CLUSTER, &partition_error(0));
+    let connection = scenario.connect(HOST_1);
     let request = AddRaftVoterRequest::default()
         .with_cluster_id(Some(cluster.into()))
         .with_voter_id(3001);
-    scenario.request(line, 0, &request);
-    scenario.respond(line, &added(code, None));
+    scenario.request(connection, 0, &request);
+    scenario.respond(connection, &add_voter_response(code, None));
 }
 
-fn added(code: i16, message: Option<&'static str>) -> AddRaftVoterResponse {
+fn add_voter_response(code: i16, message: Option<&'static str>) -> AddRaftVoterResponse {
     AddRaftVoterResponse::default()
         .with_error_code(code)
         .with_error_message(message.map(Into::into))
 }
 
-fn changes_on<R: Request>(scenario: &mut Scenario, line: ConnectionHandle, request: &R, is_cut: bool) {
-    match is_cut {
-        true => scenario.truncated_request(line, 0, request, |bytes| &bytes[..20]),
-        false => scenario.request(line, 0, request),
+/// Sends `request` in version 0. If `is_truncated`, only its first 20 bytes are captured.
+fn send_request<R: Request>(scenario: &mut Scenario, connection: ConnectionHandle, request: &R, is_truncated: bool) {
+    if is_truncated {
+        scenario.truncated_request(connection, 0, request, |bytes| &bytes[..20]);
+    } else {
+        scenario.request(connection, 0, request);
     }
 }
 
-fn removes(scenario: &mut Scenario, is_cut: bool, code: i16) {
+fn remove_voter(scenario: &mut Scenario, is_truncated: bool, code: i16) {
     let request = RemoveRaftVoterRequest::default()
         .with_voter_id(3001)
         .with_voter_directory_id(directory(1));
-    let line = scenario.connect(HOST_1);
-    changes_on(scenario, line, &request, is_cut);
-    scenario.respond(line, &RemoveRaftVoterResponse::default().with_error_code(code));
+    let connection = scenario.connect(HOST_1);
+    send_request(scenario, connection, &request, is_truncated);
+    scenario.respond(connection, &RemoveRaftVoterResponse::default().with_error_code(code));
 }
 
-fn adds_as_alice(scenario: &mut Scenario, code: i16) {
-    let line = is_let_in(scenario, "alice");
-    changes_on(scenario, line, &AddRaftVoterRequest::default(), false);
-    scenario.respond(line, &added(code, None));
+fn add_voter_as_alice(scenario: &mut Scenario, code: i16) {
+    let connection = authenticate(scenario, "alice");
+    send_request(scenario, connection, &AddRaftVoterRequest::default(), false);
+    scenario.respond(connection, &add_voter_response(code, None));
 }
 
 const VOTERS: &[Pair] = &[
     Pair {
         rule: "duplicate_voter",
-        triggers: |scenario| adds(scenario, false, 126, None),
-        does_not_trigger: |scenario| adds(scenario, false, 0, None),
+        triggers: |scenario| add_voter(scenario, false, 126, None),
+        does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Voter 3001 is already in the voter set. If its storage was reformatted, remove it with its old \
@@ -676,8 +691,8 @@ const VOTERS: &[Pair] = &[
     },
     Pair {
         rule: "duplicate_voter",
-        triggers: |scenario| adds(scenario, true, 126, None),
-        does_not_trigger: |scenario| adds(scenario, true, 0, None),
+        triggers: |scenario| add_voter(scenario, true, 126, None),
+        does_not_trigger: |scenario| add_voter(scenario, true, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The voter is already in the voter set. If its storage was reformatted, remove it with its old directory \
@@ -685,8 +700,8 @@ const VOTERS: &[Pair] = &[
     },
     Pair {
         rule: "voter_not_found",
-        triggers: |scenario| removes(scenario, false, 127),
-        does_not_trigger: |scenario| removes(scenario, false, 0),
+        triggers: |scenario| remove_voter(scenario, false, 127),
+        does_not_trigger: |scenario| remove_voter(scenario, false, 0),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Voter 3001 with directory id AAAAAA0eAAAAAAAAAAAAAQ is not in the voter set. Run \
@@ -694,16 +709,16 @@ const VOTERS: &[Pair] = &[
     },
     Pair {
         rule: "voter_not_found",
-        triggers: |scenario| removes(scenario, true, 127),
-        does_not_trigger: |scenario| removes(scenario, true, 0),
+        triggers: |scenario| remove_voter(scenario, true, 127),
+        does_not_trigger: |scenario| remove_voter(scenario, true, 0),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The voter is not in the voter set. Run kafka-metadata-quorum.sh describe --replication",
     },
     Pair {
         rule: "voter_change_unsupported",
-        triggers: |scenario| adds(scenario, false, 35, None),
-        does_not_trigger: |scenario| adds(scenario, false, 42, None),
+        triggers: |scenario| add_voter(scenario, false, 35, None),
+        does_not_trigger: |scenario| add_voter(scenario, false, 42, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The voters cannot be changed: they are likely static, with kraft.version 0. Run kafka-features.sh \
@@ -711,8 +726,8 @@ const VOTERS: &[Pair] = &[
     },
     Pair {
         rule: "voter_change_wrong_cluster",
-        triggers: |scenario| adds_to(scenario, OTHER_CLUSTER, 104),
-        does_not_trigger: |scenario| adds_to(scenario, OTHER_CLUSTER, 42),
+        triggers: |scenario| add_voter_to_cluster(scenario, OTHER_CLUSTER, 104),
+        does_not_trigger: |scenario| add_voter_to_cluster(scenario, OTHER_CLUSTER, 42),
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "The client wants cluster AAAAAAAAQACAAAAAAAAAAQ, but the controller has 3iGUV1m1HTdSD1vw6s_3qA. Check which \
@@ -720,16 +735,16 @@ const VOTERS: &[Pair] = &[
     },
     Pair {
         rule: "voter_change_wrong_cluster",
-        triggers: |scenario| adds(scenario, false, 104, None),
-        does_not_trigger: |scenario| adds(scenario, false, 0, None),
+        triggers: |scenario| add_voter(scenario, false, 104, None),
+        does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The client wants another cluster than the controller's. Check which address the client uses",
     },
     Pair {
         rule: "voter_change_not_authorized",
-        triggers: |scenario| adds_as_alice(scenario, 31),
-        does_not_trigger: |scenario| adds_as_alice(scenario, 0),
+        triggers: |scenario| add_voter_as_alice(scenario, 31),
+        does_not_trigger: |scenario| add_voter_as_alice(scenario, 0),
         field: "ErrorCode",
         evidence_frame: None,
         text: "SASL user alice is not authorized to change the voters. It needs Alter on the cluster, or ClusterAction for an \
@@ -737,8 +752,8 @@ const VOTERS: &[Pair] = &[
     },
     Pair {
         rule: "voter_change_not_authorized",
-        triggers: |scenario| adds(scenario, false, 31, None),
-        does_not_trigger: |scenario| adds(scenario, false, 0, None),
+        triggers: |scenario| add_voter(scenario, false, 31, None),
+        does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The principal of this connection is not authorized to change the voters. It needs Alter on the cluster, or \
@@ -747,7 +762,7 @@ const VOTERS: &[Pair] = &[
     Pair {
         rule: "voter_change_rejected",
         triggers: |scenario| {
-            adds(
+            add_voter(
                 scenario,
                 false,
                 42,
@@ -755,7 +770,7 @@ const VOTERS: &[Pair] = &[
             )
         },
         does_not_trigger: |scenario| {
-            adds(
+            add_voter(
                 scenario,
                 false,
                 7,
@@ -768,16 +783,16 @@ const VOTERS: &[Pair] = &[
     },
     Pair {
         rule: "voter_change_rejected",
-        triggers: |scenario| adds(scenario, false, -1, None),
-        does_not_trigger: |scenario| adds(scenario, false, 6, None),
+        triggers: |scenario| add_voter(scenario, false, -1, None),
+        does_not_trigger: |scenario| add_voter(scenario, false, 6, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The voter change was rejected with UNKNOWN_SERVER_ERROR (-1). See the leader's log for the reason",
     },
     Pair {
         rule: "voter_change_timed_out",
-        triggers: |scenario| adds(scenario, false, 7, None),
-        does_not_trigger: |scenario| adds(scenario, false, 0, None),
+        triggers: |scenario| add_voter(scenario, false, 7, None),
+        does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The voter change timed out, but it may still complete. Is there a majority, and has the new voter \
@@ -785,98 +800,102 @@ const VOTERS: &[Pair] = &[
     },
     Pair {
         rule: "voter_change_not_leader",
-        triggers: |scenario| adds(scenario, false, 6, None),
-        does_not_trigger: |scenario| adds(scenario, false, 0, None),
+        triggers: |scenario| add_voter(scenario, false, 6, None),
+        does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "This node is not the leader. The client will look for the leader",
     },
 ];
 
-fn controller_gets(scenario: &mut Scenario, is_cut: bool, code: i16) {
+fn register_controller(scenario: &mut Scenario, is_truncated: bool, code: i16) {
     let request = ControllerRegistrationRequest::default().with_controller_id(3001);
-    let line = scenario.connect(HOST_1);
-    changes_on(scenario, line, &request, is_cut);
-    scenario.respond(line, &ControllerRegistrationResponse::default().with_error_code(code));
+    let connection = scenario.connect(HOST_1);
+    send_request(scenario, connection, &request, is_truncated);
+    scenario.respond(
+        connection,
+        &ControllerRegistrationResponse::default().with_error_code(code),
+    );
 }
 
 const CONTROLLERS: &[Pair] = &[
     Pair {
         rule: "controller_not_registered",
-        triggers: |scenario| controller_gets(scenario, false, 35),
-        does_not_trigger: |scenario| controller_gets(scenario, false, 41),
+        triggers: |scenario| register_controller(scenario, false, 35),
+        does_not_trigger: |scenario| register_controller(scenario, false, 41),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Controller 3001 was not registered: UNSUPPORTED_VERSION (35). Check the active controller's log",
     },
     Pair {
         rule: "controller_not_registered",
-        triggers: |scenario| controller_gets(scenario, true, 31),
-        does_not_trigger: |scenario| controller_gets(scenario, true, 7),
+        triggers: |scenario| register_controller(scenario, true, 31),
+        does_not_trigger: |scenario| register_controller(scenario, true, 7),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The controller was not registered: CLUSTER_AUTHORIZATION_FAILED (31). Check the active controller's log",
     },
     Pair {
         rule: "controller_registration_not_leader",
-        triggers: |scenario| controller_gets(scenario, false, 41),
-        does_not_trigger: |scenario| controller_gets(scenario, false, 0),
+        triggers: |scenario| register_controller(scenario, false, 41),
+        does_not_trigger: |scenario| register_controller(scenario, false, 0),
         field: "ErrorCode",
         evidence_frame: None,
         text: "This node is not the active controller. The sender will try another one",
     },
 ];
 
-/// A client asks for a mechanism, or nobody knows for which, and the server has these.
-fn shakes(scenario: &mut Scenario, is_cut: bool, code: i16, enabled: &[&'static str]) {
+/// A client requests SCRAM-SHA-256 from a server with the mechanisms `enabled`. If `is_truncated`, the requested
+/// mechanism is not captured.
+fn sasl_handshake(scenario: &mut Scenario, is_truncated: bool, code: i16, enabled: &[&'static str]) {
     let request = SaslHandshakeRequest::default().with_mechanism("SCRAM-SHA-256".into());
-    let line = scenario.connect(HOST_1);
-    changes_on(scenario, line, &request, is_cut);
+    let connection = scenario.connect(HOST_1);
+    send_request(scenario, connection, &request, is_truncated);
     let mechanisms = enabled.iter().map(|name| StrBytes::from_static_str(name)).collect();
     scenario.respond(
-        line,
+        connection,
         &SaslHandshakeResponse::default()
             .with_error_code(code)
             .with_mechanisms(mechanisms),
     );
 }
 
-/// Alice, or a client that does not name itself, is answered.
-fn is_answered(scenario: &mut Scenario, token: &'static [u8], code: i16, message: Option<&'static str>) {
-    let line = scenario.connect(HOST_1);
+/// Sends `token` in a SaslAuthenticate request, and responds with the error `code`.
+fn sasl_authenticate(scenario: &mut Scenario, token: &'static [u8], code: i16, message: Option<&'static str>) {
+    let connection = scenario.connect(HOST_1);
     scenario.request(
-        line,
+        connection,
         2,
         &SaslAuthenticateRequest::default().with_auth_bytes(Bytes::from_static(token)),
     );
     let response = SaslAuthenticateResponse::default().with_error_code(code);
-    scenario.respond(line, &response.with_error_message(message.map(Into::into)));
+    scenario.respond(connection, &response.with_error_message(message.map(Into::into)));
 }
 
 const ALICE: &[u8] = b"\0alice\0alice-secret";
 const BEARER: &[u8] = b"n,,\x01auth=Bearer ey.token\x01\x01";
-const WRONG: Option<&str> = Some("Authentication failed: Invalid username or password");
+const WRONG_PASSWORD: Option<&str> = Some("Authentication failed: Invalid username or password");
 
-/// A client logs in with a token that expires after this time, which may be over.
-fn bears(scenario: &mut Scenario, seconds: i64) {
+/// Sends an OAUTHBEARER token that expires in `seconds`, which may be negative.
+fn send_bearer_token(scenario: &mut Scenario, seconds: i64) {
     let claims = format!(r#"{{"sub":"alice","exp":{}}}"#, scenario.time_ms() / 1000 + seconds);
     let token = format!(
         "n,,\x01auth=Bearer e30.{}.e30\x01\x01",
         BASE64URL_NOPAD.encode(claims.as_bytes())
     );
-    let line = scenario.connect(HOST_1);
+    let connection = scenario.connect(HOST_1);
     scenario.request(
-        line,
+        connection,
         2,
         &SaslAuthenticateRequest::default().with_auth_bytes(token.into_bytes().into()),
     );
 }
 
-const LOGINS: &[Pair] = &[
+const SASL: &[Pair] = &[
     Pair {
         rule: "sasl_token_expired",
-        triggers: |scenario| bears(scenario, -180),
-        does_not_trigger: |scenario| bears(scenario, 180),
+        triggers: |scenario| send_bearer_token(scenario, -180),
+        does_not_trigger: |scenario| send_bearer_token(scenario, 180),
         field: "AuthBytes",
         evidence_frame: None,
         text: "The OAUTHBEARER token had expired 3 min before this authentication. Check the clock of the client, and whether it gets \
@@ -884,8 +903,8 @@ const LOGINS: &[Pair] = &[
     },
     Pair {
         rule: "sasl_mechanism",
-        triggers: |scenario| shakes(scenario, false, 33, &["PLAIN", "GSSAPI"]),
-        does_not_trigger: |scenario| shakes(scenario, false, 0, &["PLAIN", "SCRAM-SHA-256"]),
+        triggers: |scenario| sasl_handshake(scenario, false, 33, &["PLAIN", "GSSAPI"]),
+        does_not_trigger: |scenario| sasl_handshake(scenario, false, 0, &["PLAIN", "SCRAM-SHA-256"]),
         field: "ErrorCode",
         evidence_frame: None,
         text: "SASL mechanism SCRAM-SHA-256 is not enabled on the server, only PLAIN, GSSAPI. Compare \
@@ -893,8 +912,8 @@ const LOGINS: &[Pair] = &[
     },
     Pair {
         rule: "sasl_mechanism",
-        triggers: |scenario| shakes(scenario, true, 33, &["PLAIN"]),
-        does_not_trigger: |scenario| shakes(scenario, true, 0, &["PLAIN"]),
+        triggers: |scenario| sasl_handshake(scenario, true, 33, &["PLAIN"]),
+        does_not_trigger: |scenario| sasl_handshake(scenario, true, 0, &["PLAIN"]),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The SASL mechanism is not enabled on the server, only PLAIN. Compare sasl.enabled.mechanisms and \
@@ -902,8 +921,8 @@ const LOGINS: &[Pair] = &[
     },
     Pair {
         rule: "sasl_mechanism",
-        triggers: |scenario| shakes(scenario, false, 33, &[]),
-        does_not_trigger: |scenario| shakes(scenario, false, 34, &[]),
+        triggers: |scenario| sasl_handshake(scenario, false, 33, &[]),
+        does_not_trigger: |scenario| sasl_handshake(scenario, false, 34, &[]),
         field: "ErrorCode",
         evidence_frame: None,
         text: "SASL mechanism SCRAM-SHA-256 is not enabled on the server, and no other is. Check \
@@ -911,8 +930,8 @@ const LOGINS: &[Pair] = &[
     },
     Pair {
         rule: "sasl_failed",
-        triggers: |scenario| is_answered(scenario, ALICE, 58, WRONG),
-        does_not_trigger: |scenario| is_answered(scenario, ALICE, 0, None),
+        triggers: |scenario| sasl_authenticate(scenario, ALICE, 58, WRONG_PASSWORD),
+        does_not_trigger: |scenario| sasl_authenticate(scenario, ALICE, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "SASL user alice failed to authenticate. Check user and password (sasl.jaas.config) on both sides. The server says: Authentication \
@@ -920,16 +939,16 @@ const LOGINS: &[Pair] = &[
     },
     Pair {
         rule: "sasl_failed",
-        triggers: |scenario| is_answered(scenario, ALICE, 58, None),
-        does_not_trigger: |scenario| is_answered(scenario, ALICE, 0, None),
+        triggers: |scenario| sasl_authenticate(scenario, ALICE, 58, None),
+        does_not_trigger: |scenario| sasl_authenticate(scenario, ALICE, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "SASL user alice failed to authenticate. Check user and password (sasl.jaas.config) on both sides. See the log of the server",
     },
     Pair {
         rule: "sasl_failed",
-        triggers: |scenario| is_answered(scenario, BEARER, 58, WRONG),
-        does_not_trigger: |scenario| is_answered(scenario, BEARER, 0, None),
+        triggers: |scenario| sasl_authenticate(scenario, BEARER, 58, WRONG_PASSWORD),
+        does_not_trigger: |scenario| sasl_authenticate(scenario, BEARER, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "SASL authentication failed. Check user and password (sasl.jaas.config) on both sides. The server says: Authentication \
@@ -937,31 +956,31 @@ const LOGINS: &[Pair] = &[
     },
     Pair {
         rule: "sasl_failed",
-        triggers: |scenario| is_answered(scenario, BEARER, 58, None),
-        does_not_trigger: |scenario| is_answered(scenario, BEARER, 0, None),
+        triggers: |scenario| sasl_authenticate(scenario, BEARER, 58, None),
+        does_not_trigger: |scenario| sasl_authenticate(scenario, BEARER, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
         text: "SASL authentication failed. Check user and password (sasl.jaas.config) on both sides. See the log of the server",
     },
     Pair {
         rule: "sasl_expired",
-        triggers: |scenario| asks_after_login(scenario, ALICE, 60_001),
-        does_not_trigger: |scenario| asks_after_login(scenario, ALICE, 60_000),
+        triggers: |scenario| heartbeat_after_authentication(scenario, ALICE, 60_001),
+        does_not_trigger: |scenario| heartbeat_after_authentication(scenario, ALICE, 60_000),
         field: "",
         evidence_frame: Some(4),
         text: "The SASL session of alice has expired: the server closes the connection. The client must re-authenticate in time \
                (KIP-368)",
     },
     Pair {
-        // Another login in time begins another session.
+        // Re-authenticating in time starts a new session.
         rule: "sasl_expired",
-        triggers: |scenario| asks_after_login(scenario, BEARER, 61_000),
+        triggers: |scenario| heartbeat_after_authentication(scenario, BEARER, 61_000),
         does_not_trigger: |scenario| {
-            let line = logs_in_for(scenario, BEARER, 60_000);
+            let connection = open_session(scenario, BEARER, 60_000);
             scenario.pause(50_000);
-            logs_in_again(scenario, line, BEARER, 60_000);
+            authenticate_on(scenario, connection, BEARER, 60_000);
             scenario.pause(50_000);
-            scenario.request(line, 1, &heartbeat(1, 7));
+            scenario.request(connection, 1, &heartbeat(1, 7));
         },
         field: "",
         evidence_frame: Some(4),
@@ -969,61 +988,58 @@ const LOGINS: &[Pair] = &[
     },
 ];
 
-/// A client logs in for a minute, and goes on after a time.
-fn asks_after_login(scenario: &mut Scenario, token: &'static [u8], milliseconds: i64) {
-    let line = logs_in_for(scenario, token, 60_000);
+/// A client authenticates for a session of one minute, and sends a heartbeat after `milliseconds`.
+fn heartbeat_after_authentication(scenario: &mut Scenario, token: &'static [u8], milliseconds: i64) {
+    let connection = open_session(scenario, token, 60_000);
     scenario.pause(milliseconds);
-    scenario.request(line, 1, &heartbeat(1, 7));
+    scenario.request(connection, 1, &heartbeat(1, 7));
 }
 
-/// A client logs in, and the server says for how long: four frames.
-fn logs_in_for(scenario: &mut Scenario, token: &'static [u8], milliseconds: i64) -> ConnectionHandle {
-    let line = scenario.connect(HOST_1);
-    logs_in_again(scenario, line, token, milliseconds);
-    line
+/// Authenticates on a new connection, with a session lifetime of `milliseconds` (four frames).
+fn open_session(scenario: &mut Scenario, token: &'static [u8], milliseconds: i64) -> ConnectionHandle {
+    let connection = scenario.connect(HOST_1);
+    authenticate_on(scenario, connection, token, milliseconds);
+    connection
 }
 
-fn logs_in_again(scenario: &mut Scenario, line: ConnectionHandle, token: &'static [u8], milliseconds: i64) {
-    scenario.request(line, 1, &SaslHandshakeRequest::default().with_mechanism("PLAIN".into()));
+fn authenticate_on(scenario: &mut Scenario, connection: ConnectionHandle, token: &'static [u8], milliseconds: i64) {
+    scenario.request(
+        connection,
+        1,
+        &SaslHandshakeRequest::default().with_mechanism("PLAIN".into()),
+    );
     scenario.respond(
-        line,
+        connection,
         &SaslHandshakeResponse::default().with_mechanisms(vec!["PLAIN".into()]),
     );
     scenario.request(
-        line,
+        connection,
         2,
         &SaslAuthenticateRequest::default().with_auth_bytes(token.into()),
     );
     scenario.respond(
-        line,
+        connection,
         &SaslAuthenticateResponse::default().with_session_lifetime_ms(milliseconds),
     );
-}
-
-fn spoken(scenario: &Scenario, rule: &str) -> Vec<String> {
-    let told = scenario.messages.iter().flat_map(|said| scenario.expert_items(said));
-    told.filter(|told| told.rule.name == rule)
-        .map(|told| told.text)
-        .collect()
 }
 
 #[test]
 fn repeated_findings_are_counted() {
     let mut scenario = Scenario::new();
-    asks(&mut scenario, CLUSTER, &answer(0));
+    fetch_log(&mut scenario, CLUSTER, &partition_error(0));
     for _ in 0..1000 {
-        asks(&mut scenario, OTHER_CLUSTER, &top(104));
+        fetch_log(&mut scenario, OTHER_CLUSTER, &top_level_error(104));
     }
-    let told: Vec<ExpertItem> = scenario
+    let items: Vec<ExpertItem> = scenario
         .messages
         .iter()
-        .flat_map(|said| scenario.expert_items(said))
+        .flat_map(|message| scenario.expert_items(message))
         .collect();
-    let counted: Vec<_> = told.iter().map(|told| (told.rule.name, told.occurrences)).collect();
+    let counted: Vec<_> = items.iter().map(|item| (item.rule.name, item.occurrences)).collect();
     assert_eq!(counted, [("quorum_wrong_cluster", Some(1000))]);
-    let found = (0..scenario.analysis.state.pdus.next_id().0)
+    let findings_per_pdu = (0..scenario.analysis.state.pdus.next_id().0)
         .map(|pdu| scenario.analysis.journal.findings_of(PduId(pdu)).len());
-    assert_eq!(found.sum::<usize>(), 1);
+    assert_eq!(findings_per_pdu.sum::<usize>(), 1);
 }
 
 #[test]
@@ -1036,33 +1052,33 @@ fn different_nodes_servers_and_ids_are_different_causes() {
         (0, 2, OTHER_CLUSTER),
         (9, 2, CLUSTER),
     ] {
-        let line = scenario.connect_to(HOST_1, server);
-        scenario.request(line, VERSION, &fetch(node, cluster, 3));
-        scenario.respond(line, &top(104));
+        let connection = scenario.connect_to(HOST_1, server);
+        scenario.request(connection, FETCH_VERSION, &fetch_request(node, cluster, 3));
+        scenario.respond(connection, &top_level_error(104));
     }
-    assert_eq!(spoken(&scenario, "quorum_wrong_cluster").len(), 4);
+    assert_eq!(finding_texts(&scenario, "quorum_wrong_cluster").len(), 4);
 }
 
 #[test]
-fn failed_logins_name_the_user_but_not_the_password() {
+fn failed_authentication_names_the_user_but_not_the_password() {
     let mut scenario = Scenario::new();
     for _ in 0..3 {
-        let line = logs_in(&mut scenario, "bob");
+        let connection = start_authentication(&mut scenario, "bob");
         scenario.respond(
-            line,
+            connection,
             &SaslAuthenticateResponse::default()
                 .with_error_code(58)
                 .with_error_message(Some("no".into())),
         );
     }
-    let all: Vec<String> = scenario
+    let texts: Vec<String> = scenario
         .messages
         .iter()
-        .flat_map(|said| scenario.expert_items(said))
-        .map(|told| told.text)
+        .flat_map(|message| scenario.expert_items(message))
+        .map(|item| item.text)
         .collect();
     assert_eq!(
-        all,
+        texts,
         [
             "SASL user bob failed to authenticate. Check user and password (sasl.jaas.config) on both sides. The server says: no"
         ]
@@ -1073,14 +1089,14 @@ fn failed_logins_name_the_user_but_not_the_password() {
 #[test]
 fn controllers_need_not_register_as_brokers() {
     let mut scenario = Scenario::new();
-    votes(&mut scenario, 1, 0);
-    let line = scenario.connect(HOST_2);
+    exchange_vote(&mut scenario, 1, 0);
+    let connection = scenario.connect(HOST_2);
     for _ in 0..2 {
         for node in [3001, 3002] {
-            scenario.request(line, VERSION, &fetch(node, CLUSTER, 3));
-            scenario.respond(line, &led_by(0, 3000, 3));
+            scenario.request(connection, FETCH_VERSION, &fetch_request(node, CLUSTER, 3));
+            scenario.respond(connection, &partition_error_with_leader(0, 3000, 3));
         }
         scenario.pause(40_000);
     }
-    assert_eq!(spoken(&scenario, "never_registers"), [""; 0]);
+    assert_eq!(finding_texts(&scenario, "never_registers"), [""; 0]);
 }

@@ -3,15 +3,18 @@
 use kafka_protocol::messages::BrokerRegistrationRequest;
 use uuid::Uuid;
 
-use super::edit::up_to;
+use super::edit::bytes_before;
 use super::messages::{
-    CLUSTER, OTHER_CLUSTER, accepted, alive, directory, feature, finalized, heartbeat, incarnation, listener, refused,
-    registration,
+    CLUSTER, OTHER_CLUSTER, accepted, directory, feature, finalized, heartbeat, incarnation, listener, registration,
+    rejected, unfenced,
 };
 use super::pair::Pair;
-use super::quorum::{fetch, fetched, knows_leader, read_in_turn};
-use super::registration_request::elsewhere;
-use super::scenes::{NEWEST, asking, beats, gets, joins, learns};
+use super::quorum::{fetch_as_two_processes, log_fetch_request, log_fetch_response, reveal_leader};
+use super::registration_request::second_process_at;
+use super::scenes::{
+    REGISTRATION_VERSION, exchange_api_versions, exchange_heartbeat, exchange_registration, register_broker,
+    start_registration,
+};
 use crate::support::batches::{batch, record, register_at, unfence};
 use crate::support::scenario::{Address, CONTROLLER, CONTROLLER_2, ConnectionHandle, HOST_1, Scenario};
 
@@ -29,8 +32,8 @@ pub const PAIRS: &[&[Pair]] = &[
 const PLAIN: &[Pair] = &[
     Pair {
         rule: "timed_out",
-        triggers: |scenario| gets(scenario, &registration(1), &refused(7)),
-        does_not_trigger: |scenario| gets(scenario, &registration(1), &accepted(7)),
+        triggers: |scenario| exchange_registration(scenario, &registration(1), &rejected(7)),
+        does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(7)),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 did not process the registration in time: is it overloaded or shutting down? The \
@@ -38,8 +41,8 @@ const PLAIN: &[Pair] = &[
     },
     Pair {
         rule: "not_authorized",
-        triggers: |scenario| gets(scenario, &registration(1), &refused(31)),
-        does_not_trigger: |scenario| gets(scenario, &registration(1), &accepted(31)),
+        triggers: |scenario| exchange_registration(scenario, &registration(1), &rejected(31)),
+        does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(31)),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The broker is not authorized for ClusterAction on the cluster. Check the controller's ACLs and super.users, and the \
@@ -47,16 +50,16 @@ const PLAIN: &[Pair] = &[
     },
     Pair {
         rule: "not_controller",
-        triggers: |scenario| gets(scenario, &registration(1), &refused(41)),
-        does_not_trigger: |scenario| gets(scenario, &registration(1), &accepted(41)),
+        triggers: |scenario| exchange_registration(scenario, &registration(1), &rejected(41)),
+        does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(41)),
         field: "ErrorCode",
         evidence_frame: None,
         text: "[::]:9093 is not the active controller. The broker will try another one",
     },
     Pair {
         rule: "not_controller",
-        triggers: |scenario| asks_around(scenario, &[(CONTROLLER, 41), (CONTROLLER_2, 41), (CONTROLLER, 41)]),
-        does_not_trigger: |scenario| asks_around(scenario, &[(CONTROLLER, 7), (CONTROLLER_2, 7), (CONTROLLER, 7)]),
+        triggers: |scenario| register_at_each(scenario, &[(CONTROLLER, 41), (CONTROLLER_2, 41), (CONTROLLER, 41)]),
+        does_not_trigger: |scenario| register_at_each(scenario, &[(CONTROLLER, 7), (CONTROLLER_2, 7), (CONTROLLER, 7)]),
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "There is likely no active controller: all 2 controllers in the capture responded with NOT_CONTROLLER. Check the quorum",
@@ -64,12 +67,12 @@ const PLAIN: &[Pair] = &[
     Pair {
         rule: "not_controller",
         triggers: |scenario| {
-            knows_leader(scenario, (3000, 7));
-            gets(scenario, &registration(1), &refused(41));
+            reveal_leader(scenario, (3000, 7));
+            exchange_registration(scenario, &registration(1), &rejected(41));
         },
         does_not_trigger: |scenario| {
-            knows_leader(scenario, (3000, 7));
-            gets(scenario, &registration(1), &refused(7));
+            reveal_leader(scenario, (3000, 7));
+            exchange_registration(scenario, &registration(1), &rejected(7));
         },
         field: "ErrorCode",
         evidence_frame: Some(2),
@@ -77,77 +80,77 @@ const PLAIN: &[Pair] = &[
     },
     Pair {
         rule: "controller_failed",
-        triggers: |scenario| speaks(scenario, 4, -1),
-        does_not_trigger: |scenario| speaks(scenario, 4, 0),
+        triggers: |scenario| register_security_protocol(scenario, 4, -1),
+        does_not_trigger: |scenario| register_security_protocol(scenario, 4, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Security protocol 4 does not exist: the controller responds with UNKNOWN_SERVER_ERROR (-1) and resigns",
     },
     Pair {
         rule: "controller_failed",
-        triggers: |scenario| speaks(scenario, 3, -1),
-        does_not_trigger: |scenario| speaks(scenario, 3, 0),
+        triggers: |scenario| register_security_protocol(scenario, 3, -1),
+        does_not_trigger: |scenario| register_security_protocol(scenario, 3, 0),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 failed while processing the registration. See its log for the exception",
     },
     Pair {
         rule: "registration_rejected",
-        triggers: |scenario| gets(scenario, &registration(1), &refused(44)),
-        does_not_trigger: |scenario| gets(scenario, &registration(1), &refused(41)),
+        triggers: |scenario| exchange_registration(scenario, &registration(1), &rejected(44)),
+        does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &rejected(41)),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The registration was rejected with POLICY_VIOLATION (44). Apache Kafka's controllers never respond to a registration with that error",
     },
 ];
 
-/// A broker asks these controllers in turn and gets these codes.
-fn asks_around(scenario: &mut Scenario, answers: &[(Address, i16)]) {
-    for &(controller, code) in answers {
-        let line = scenario.connect_to(HOST_1, controller);
-        scenario.request(line, NEWEST, &registration(1));
-        scenario.respond(line, &refused(code));
+/// A broker sends its registration to these controllers in turn, and gets these error codes.
+fn register_at_each(scenario: &mut Scenario, responses: &[(Address, i16)]) {
+    for &(controller, code) in responses {
+        let connection = scenario.connect_to(HOST_1, controller);
+        scenario.request(connection, REGISTRATION_VERSION, &registration(1));
+        scenario.respond(connection, &rejected(code));
     }
 }
 
-fn speaks(scenario: &mut Scenario, protocol: i16, code: i16) {
+fn register_security_protocol(scenario: &mut Scenario, protocol: i16, code: i16) {
     let listener = listener("PLAINTEXT", "broker-1").with_security_protocol(protocol);
-    gets(
+    exchange_registration(
         scenario,
         &registration(1).with_listeners(vec![listener]),
-        &refused(code),
+        &rejected(code),
     );
 }
 
 const UNSUPPORTED: &[Pair] = &[
     Pair {
         rule: "unsupported_feature",
-        triggers: |scenario| offers(scenario, Some(("kraft.version", 2)), 35),
-        does_not_trigger: |scenario| offers(scenario, Some(("kraft.version", 2)), 0),
+        triggers: |scenario| register_with_finalized(scenario, Some(("kraft.version", 2)), 35),
+        does_not_trigger: |scenario| register_with_finalized(scenario, Some(("kraft.version", 2)), 0),
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "The broker supports kraft.version 0-1, but the finalized level is 2. Upgrade this broker",
     },
     Pair {
         rule: "unsupported_feature",
-        triggers: |scenario| offers(scenario, Some(("metadata.version", 26)), 35),
-        does_not_trigger: |scenario| offers(scenario, Some(("metadata.version", 26)), 0),
+        triggers: |scenario| register_with_finalized(scenario, Some(("metadata.version", 26)), 35),
+        does_not_trigger: |scenario| register_with_finalized(scenario, Some(("metadata.version", 26)), 0),
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "The broker supports metadata.version 1-25, but the finalized level is 26 (4.1-IV0). Upgrade this broker",
     },
     Pair {
         rule: "unsupported_feature",
-        triggers: |scenario| gets(scenario, &inverted(), &refused(35)),
-        does_not_trigger: |scenario| gets(scenario, &inverted(), &accepted(7)),
+        triggers: |scenario| exchange_registration(scenario, &inverted_feature_range(), &rejected(35)),
+        does_not_trigger: |scenario| exchange_registration(scenario, &inverted_feature_range(), &accepted(7)),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "kraft.version 1-0 has its minimum above its maximum, so no level is supported",
     },
     Pair {
         rule: "unsupported_feature",
-        triggers: |scenario| offers(scenario, None, 35),
-        does_not_trigger: |scenario| offers(scenario, None, 0),
+        triggers: |scenario| register_with_finalized(scenario, None, 35),
+        does_not_trigger: |scenario| register_with_finalized(scenario, None, 0),
         field: "ErrorCode",
         evidence_frame: None,
         text: "A finalized feature level is likely outside the broker's range. Run kafka-features.sh describe: no \
@@ -155,8 +158,8 @@ const UNSUPPORTED: &[Pair] = &[
     },
     Pair {
         rule: "unsupported_feature",
-        triggers: |scenario| offers(scenario, Some(("metadata.version", 25)), 35),
-        does_not_trigger: |scenario| offers(scenario, Some(("metadata.version", 25)), 0),
+        triggers: |scenario| register_with_finalized(scenario, Some(("metadata.version", 25)), 35),
+        does_not_trigger: |scenario| register_with_finalized(scenario, Some(("metadata.version", 25)), 0),
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "A feature level was likely finalized after the broker had connected. Run kafka-features.sh describe: the \
@@ -164,25 +167,26 @@ const UNSUPPORTED: &[Pair] = &[
     },
 ];
 
-/// A broker knows what is finalized, or does not, and gets this code.
-fn offers(scenario: &mut Scenario, level: Option<(&'static str, i16)>, code: i16) {
-    let line = match level {
-        Some(level) => learns(scenario, &finalized(&[level])),
+/// A broker registers and gets the error `code`. With `level`, an ApiVersions response first shows that finalized
+/// level.
+fn register_with_finalized(scenario: &mut Scenario, level: Option<(&'static str, i16)>, code: i16) {
+    let connection = match level {
+        Some(level) => exchange_api_versions(scenario, &finalized(&[level])),
         None => scenario.connect(HOST_1),
     };
-    scenario.request(line, NEWEST, &registration(1));
-    scenario.respond(line, &refused(code));
+    scenario.request(connection, REGISTRATION_VERSION, &registration(1));
+    scenario.respond(connection, &rejected(code));
 }
 
-fn inverted() -> BrokerRegistrationRequest {
+fn inverted_feature_range() -> BrokerRegistrationRequest {
     registration(1).with_features(vec![feature("metadata.version", 1, 25), feature("kraft.version", 1, 0)])
 }
 
 const DUPLICATE: &[Pair] = &[
     Pair {
         rule: "duplicate_registration",
-        triggers: |scenario| second_process(scenario, Some(7), None, 101),
-        does_not_trigger: |scenario| second_process(scenario, Some(7), None, 0),
+        triggers: |scenario| register_two_processes(scenario, Some(7), None, 101),
+        does_not_trigger: |scenario| register_two_processes(scenario, Some(7), None, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still rejected \
@@ -190,8 +194,8 @@ const DUPLICATE: &[Pair] = &[
     },
     Pair {
         rule: "duplicate_registration",
-        triggers: |scenario| second_process(scenario, None, None, 101),
-        does_not_trigger: |scenario| second_process(scenario, None, None, 0),
+        triggers: |scenario| register_two_processes(scenario, None, None, 101),
+        does_not_trigger: |scenario| register_two_processes(scenario, None, None, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still rejected \
@@ -199,8 +203,8 @@ const DUPLICATE: &[Pair] = &[
     },
     Pair {
         rule: "duplicate_registration",
-        triggers: |scenario| gets(scenario, &registration(1), &refused(101)),
-        does_not_trigger: |scenario| gets(scenario, &registration(1), &accepted(101)),
+        triggers: |scenario| exchange_registration(scenario, &registration(1), &rejected(101)),
+        does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(101)),
         field: "ErrorCode",
         evidence_frame: None,
         text: "node.id 1 is taken. Change it if another broker has it; after a restart, wait until the old session times \
@@ -208,17 +212,17 @@ const DUPLICATE: &[Pair] = &[
     },
     Pair {
         rule: "duplicate_registration",
-        triggers: |scenario| second_process(scenario, Some(7), Some(7), 101),
-        does_not_trigger: |scenario| second_process(scenario, Some(7), Some(7), 0),
+        triggers: |scenario| register_two_processes(scenario, Some(7), Some(7), 101),
+        does_not_trigger: |scenario| register_two_processes(scenario, Some(7), Some(7), 0),
         field: "ErrorCode",
         evidence_frame: Some(4),
         text: "Two brokers have node.id 1: change one of them",
     },
     Pair {
-        // A heartbeat with another epoch is not the holder's.
+        // A heartbeat with another epoch is not from the registered process.
         rule: "duplicate_registration",
-        triggers: |scenario| second_process(scenario, Some(7), Some(6), 101),
-        does_not_trigger: |scenario| second_process(scenario, Some(7), Some(6), 0),
+        triggers: |scenario| register_two_processes(scenario, Some(7), Some(6), 101),
+        does_not_trigger: |scenario| register_two_processes(scenario, Some(7), Some(6), 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still rejected \
@@ -226,34 +230,34 @@ const DUPLICATE: &[Pair] = &[
     },
     Pair {
         rule: "duplicate_registration",
-        triggers: |scenario| registers_as_one_of_two(scenario, 101),
-        does_not_trigger: |scenario| registers_as_one_of_two(scenario, 0),
+        triggers: |scenario| register_as_one_of_two(scenario, 101),
+        does_not_trigger: |scenario| register_as_one_of_two(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(19),
         text: "Two brokers have node.id 1: change one of them",
     },
     Pair {
         rule: "duplicate_registration",
-        triggers: |scenario| registers_elsewhere(scenario, Some(7), 101),
-        does_not_trigger: |scenario| registers_elsewhere(scenario, Some(7), 0),
+        triggers: |scenario| register_two_hosts(scenario, Some(7), 101),
+        does_not_trigger: |scenario| register_two_hosts(scenario, Some(7), 0),
         field: "ErrorCode",
         evidence_frame: Some(4),
         text: "Two brokers have node.id 1, change one: broker-1:9092 and broker-2:9092",
     },
     Pair {
         rule: "duplicate_registration",
-        triggers: |scenario| registers_elsewhere(scenario, None, 101),
-        does_not_trigger: |scenario| registers_elsewhere(scenario, None, 0),
+        triggers: |scenario| register_two_hosts(scenario, None, 101),
+        does_not_trigger: |scenario| register_two_hosts(scenario, None, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Two brokers likely have node.id 1, change one: broker-1:9092 and broker-2:9092. If one broker has moved, it is accepted when its old \
                session times out (default 9 s)",
     },
     Pair {
-        // Only the refused broker's machine is in the capture. It has read in the metadata log who has its id.
+        // Only the rejected broker's machine is in the capture. The metadata log that it fetched shows who has its id.
         rule: "duplicate_registration",
-        triggers: |scenario| reads_who_is_registered(scenario, 2, 101),
-        does_not_trigger: |scenario| reads_who_is_registered(scenario, 2, 0),
+        triggers: |scenario| register_after_reading_log(scenario, 2, 101),
+        does_not_trigger: |scenario| register_after_reading_log(scenario, 2, 0),
         field: "ErrorCode",
         evidence_frame: Some(2),
         text: "Two brokers likely have node.id 1, change one: broker-9:9092 and broker-1:9092. If one broker has moved, it is accepted when \
@@ -262,8 +266,8 @@ const DUPLICATE: &[Pair] = &[
     Pair {
         // The log names the process itself.
         rule: "duplicate_registration",
-        triggers: |scenario| reads_who_is_registered(scenario, 1, 101),
-        does_not_trigger: |scenario| reads_who_is_registered(scenario, 1, 0),
+        triggers: |scenario| register_after_reading_log(scenario, 1, 101),
+        does_not_trigger: |scenario| register_after_reading_log(scenario, 1, 0),
         field: "ErrorCode",
         evidence_frame: None,
         text: "node.id 1 is taken. Change it if another broker has it; after a restart, wait until the old session times out \
@@ -271,8 +275,8 @@ const DUPLICATE: &[Pair] = &[
     },
     Pair {
         rule: "session_not_expired",
-        triggers: |scenario| comes_back_soon(scenario, true),
-        does_not_trigger: |scenario| comes_back_soon(scenario, false),
+        triggers: |scenario| restart_within_session(scenario, true),
+        does_not_trigger: |scenario| restart_within_session(scenario, false),
         field: "ErrorCode",
         evidence_frame: Some(4),
         text: "Broker 1 must wait until its old session times out (default 9 s). It has shut down and restarted, and tries \
@@ -281,8 +285,8 @@ const DUPLICATE: &[Pair] = &[
     Pair {
         // The request is captured up to its incarnation id only.
         rule: "duplicate_registration",
-        triggers: |scenario| cut_request_gets(scenario, 101, "IncarnationId"),
-        does_not_trigger: |scenario| cut_request_gets(scenario, 0, "IncarnationId"),
+        triggers: |scenario| register_truncated(scenario, 101, "IncarnationId"),
+        does_not_trigger: |scenario| register_truncated(scenario, 0, "IncarnationId"),
         field: "ErrorCode",
         evidence_frame: None,
         text: "This node.id is taken. Change it if another broker has it; after a restart, wait until the old session times \
@@ -290,14 +294,14 @@ const DUPLICATE: &[Pair] = &[
     },
 ];
 
-/// Process 1 is registered with an epoch, or only tries (frame 1). Process 2 tries. Then a heartbeat with some epoch comes,
-/// and process 2 gets its answer.
-fn second_process(scenario: &mut Scenario, given: Option<i64>, heartbeat_epoch: Option<i64>, code: i16) {
-    let first = match given {
-        Some(epoch) => joins(scenario, &registration(1), epoch),
-        None => asking(scenario, &registration(1)),
+/// Process 1 registers with `first_epoch`, or gets no response for `None` (frame 1). Process 2 sends its registration.
+/// Process 1 then sends a heartbeat with `heartbeat_epoch`, if any, before process 2 gets the error `code`.
+fn register_two_processes(scenario: &mut Scenario, first_epoch: Option<i64>, heartbeat_epoch: Option<i64>, code: i16) {
+    let first = match first_epoch {
+        Some(epoch) => register_broker(scenario, &registration(1), epoch),
+        None => start_registration(scenario, &registration(1)),
     };
-    comes_second(
+    register_second_process(
         scenario,
         first,
         &registration(1).with_incarnation_id(incarnation(2)),
@@ -306,81 +310,84 @@ fn second_process(scenario: &mut Scenario, given: Option<i64>, heartbeat_epoch: 
     );
 }
 
-/// The same, and process 2 has another listener.
-fn registers_elsewhere(scenario: &mut Scenario, heartbeat_epoch: Option<i64>, code: i16) {
-    let first = joins(scenario, &registration(1), 7);
-    comes_second(scenario, first, &elsewhere("broker-2"), heartbeat_epoch, code);
+/// Like [`register_two_processes`], but process 2 has another listener.
+fn register_two_hosts(scenario: &mut Scenario, heartbeat_epoch: Option<i64>, code: i16) {
+    let first = register_broker(scenario, &registration(1), 7);
+    register_second_process(scenario, first, &second_process_at("broker-2"), heartbeat_epoch, code);
 }
 
-fn comes_second(
+fn register_second_process(
     scenario: &mut Scenario,
     first: ConnectionHandle,
     request: &BrokerRegistrationRequest,
     heartbeat_epoch: Option<i64>,
     code: i16,
 ) {
-    let second = asking(scenario, request);
+    let second = start_registration(scenario, request);
     scenario.pause(1000);
     if let Some(epoch) = heartbeat_epoch {
         scenario.request(first, 1, &heartbeat(1, epoch));
     }
-    scenario.respond(second, &refused(code));
+    scenario.respond(second, &rejected(code));
 }
 
-/// A process reads in the metadata log that this one is registered as broker 1, and unfenced. Then it tries to register itself.
-fn reads_who_is_registered(scenario: &mut Scenario, process: u8, code: i16) {
+/// A process reads in the metadata log that `process` is registered as broker 1 and unfenced. Then it tries to register
+/// itself.
+fn register_after_reading_log(scenario: &mut Scenario, process: u8, code: i16) {
     let records = [
         register_at("broker-9", 1, incarnation(process).into_bytes(), 7),
         unfence(1, 7),
     ];
     let records = batch(7, 0, &[record(0, &records[0]), record(1, &records[1])]);
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 12, &fetch(1, 7));
-    scenario.respond(line, &fetched(0, (3000, 1), 9, records));
-    gets(scenario, &registration(1), &refused(code));
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 12, &log_fetch_request(1, 7));
+    scenario.respond(connection, &log_fetch_response(0, (3000, 1), 9, records));
+    exchange_registration(scenario, &registration(1), &rejected(code));
 }
 
-/// Two processes read the metadata log as broker 1. One of them asks to be registered, and gets an answer.
-fn registers_as_one_of_two(scenario: &mut Scenario, code: i16) {
-    read_in_turn(scenario, 1, 2);
-    gets(scenario, &registration(1), &refused(code));
+/// Two processes fetch the metadata log as broker 1. One of them registers and gets the error `code`.
+fn register_as_one_of_two(scenario: &mut Scenario, code: i16) {
+    fetch_as_two_processes(scenario, 1, 2);
+    exchange_registration(scenario, &registration(1), &rejected(code));
 }
 
-/// A broker comes back after its last heartbeat, by which it may have been let go, and is refused.
-fn comes_back_soon(scenario: &mut Scenario, was_let_go: bool) {
-    let line = joins(scenario, &registration(1), 7);
-    beats(
+/// A broker restarts right after its last heartbeat, which may have allowed it to shut down, and is rejected.
+fn restart_within_session(scenario: &mut Scenario, may_shut_down: bool) {
+    let connection = register_broker(scenario, &registration(1), 7);
+    exchange_heartbeat(
         scenario,
-        line,
+        connection,
         &heartbeat(1, 7),
-        &alive().with_should_shut_down(was_let_go),
+        &unfenced().with_should_shut_down(may_shut_down),
     );
-    gets(
+    exchange_registration(
         scenario,
         &registration(1).with_incarnation_id(incarnation(2)),
-        &refused(101),
+        &rejected(101),
     );
 }
 
-/// Of the request nothing is captured from a field on.
-fn cut_request_gets(scenario: &mut Scenario, code: i16, path: &str) {
-    let line = scenario.connect(HOST_1);
-    scenario.truncated_request(line, NEWEST, &registration(1), |bytes| up_to(bytes, path));
-    scenario.respond(line, &refused(code));
+/// A registration that is only captured up to the field at `path` gets the error `code`.
+fn register_truncated(scenario: &mut Scenario, code: i16, path: &str) {
+    let connection = scenario.connect(HOST_1);
+    scenario.truncated_request(connection, REGISTRATION_VERSION, &registration(1), |bytes| {
+        bytes_before(bytes, path)
+    });
+    scenario.respond(connection, &rejected(code));
 }
 
 const MIGRATION: &[Pair] = &[
     Pair {
         rule: "id_not_registered",
         triggers: |scenario| {
-            gets(
+            exchange_registration(
                 scenario,
                 &registration(1).with_is_migrating_zk_broker(true),
-                &refused(102),
+                &rejected(102),
             )
         },
         does_not_trigger: |scenario| {
-            gets(
+            exchange_registration(
                 scenario,
                 &registration(1).with_is_migrating_zk_broker(true),
                 &accepted(102),
@@ -392,8 +399,8 @@ const MIGRATION: &[Pair] = &[
     },
     Pair {
         rule: "id_not_registered",
-        triggers: |scenario| gets(scenario, &registration(1), &refused(102)),
-        does_not_trigger: |scenario| gets(scenario, &registration(1), &accepted(102)),
+        triggers: |scenario| exchange_registration(scenario, &registration(1), &rejected(102)),
+        does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(102)),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The controller likely accepts only ZooKeeper brokers now, as before and during a migration (Kafka 3.4 to \
@@ -401,8 +408,8 @@ const MIGRATION: &[Pair] = &[
     },
     Pair {
         rule: "id_not_registered",
-        triggers: |scenario| cut_request_gets(scenario, 102, "IncarnationId"),
-        does_not_trigger: |scenario| cut_request_gets(scenario, 0, "IncarnationId"),
+        triggers: |scenario| register_truncated(scenario, 102, "IncarnationId"),
+        does_not_trigger: |scenario| register_truncated(scenario, 0, "IncarnationId"),
         field: "ErrorCode",
         evidence_frame: None,
         text: "The controller likely accepts only ZooKeeper brokers now, as before and during a migration (Kafka 3.4 to \
@@ -413,8 +420,8 @@ const MIGRATION: &[Pair] = &[
 const WRONG_CLUSTER: &[Pair] = &[
     Pair {
         rule: "wrong_cluster",
-        triggers: |scenario| beside_broker_of(scenario, OTHER_CLUSTER, 104),
-        does_not_trigger: |scenario| beside_broker_of(scenario, OTHER_CLUSTER, 0),
+        triggers: |scenario| register_after_broker_of(scenario, OTHER_CLUSTER, 104),
+        does_not_trigger: |scenario| register_after_broker_of(scenario, OTHER_CLUSTER, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Controller [::]:9093 belongs to another cluster, likely AAAAAAAAQACAAAAAAAAAAQ. Compare cluster.id in \
@@ -422,8 +429,8 @@ const WRONG_CLUSTER: &[Pair] = &[
     },
     Pair {
         rule: "wrong_cluster",
-        triggers: |scenario| beside_broker_of(scenario, CLUSTER, 104),
-        does_not_trigger: |scenario| beside_broker_of(scenario, CLUSTER, 0),
+        triggers: |scenario| register_after_broker_of(scenario, CLUSTER, 104),
+        does_not_trigger: |scenario| register_after_broker_of(scenario, CLUSTER, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Controller [::]:9093 does not belong to cluster 3iGUV1m1HTdSD1vw6s_3qA. Was its storage reformatted? Broker \
@@ -431,8 +438,8 @@ const WRONG_CLUSTER: &[Pair] = &[
     },
     Pair {
         rule: "wrong_cluster",
-        triggers: |scenario| gets(scenario, &registration(2), &refused(104)),
-        does_not_trigger: |scenario| gets(scenario, &registration(2), &accepted(104)),
+        triggers: |scenario| exchange_registration(scenario, &registration(2), &rejected(104)),
+        does_not_trigger: |scenario| exchange_registration(scenario, &registration(2), &accepted(104)),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 does not belong to cluster 3iGUV1m1HTdSD1vw6s_3qA. Compare cluster.id in \
@@ -440,8 +447,8 @@ const WRONG_CLUSTER: &[Pair] = &[
     },
     Pair {
         rule: "wrong_cluster",
-        triggers: |scenario| cut_request_gets(scenario, 104, "ClusterId"),
-        does_not_trigger: |scenario| cut_request_gets(scenario, 0, "ClusterId"),
+        triggers: |scenario| register_truncated(scenario, 104, "ClusterId"),
+        does_not_trigger: |scenario| register_truncated(scenario, 0, "ClusterId"),
         field: "ErrorCode",
         evidence_frame: None,
         text: "Controller [::]:9093 belongs to another cluster than the broker. Compare cluster.id in meta.properties on \
@@ -449,17 +456,17 @@ const WRONG_CLUSTER: &[Pair] = &[
     },
 ];
 
-/// Broker 1 is accepted with this cluster id, then broker 2 gets its answer.
-fn beside_broker_of(scenario: &mut Scenario, cluster: &'static str, code: i16) {
-    joins(scenario, &registration(1).with_cluster_id(cluster.into()), 7);
-    gets(scenario, &registration(2), &refused(code));
+/// Broker 1 is accepted with the id `cluster`, then broker 2 gets the error `code`.
+fn register_after_broker_of(scenario: &mut Scenario, cluster: &'static str, code: i16) {
+    register_broker(scenario, &registration(1).with_cluster_id(cluster.into()), 7);
+    exchange_registration(scenario, &registration(2), &rejected(code));
 }
 
 const INVALID: &[Pair] = &[
     Pair {
         rule: "invalid_registration",
-        triggers: |scenario| names(scenario, &[], 119),
-        does_not_trigger: |scenario| names(scenario, &[], 0),
+        triggers: |scenario| register_directories(scenario, &[], 119),
+        does_not_trigger: |scenario| register_directories(scenario, &[], 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "The broker has no log directories. Is it older than 3.7, or have all its directories failed? \
@@ -468,8 +475,8 @@ const INVALID: &[Pair] = &[
     Pair {
         // Up to v1 a registration has no place for log directories.
         rule: "invalid_registration",
-        triggers: |scenario| old_broker_gets(scenario, 119),
-        does_not_trigger: |scenario| old_broker_gets(scenario, 0),
+        triggers: |scenario| register_in_v1(scenario, 119),
+        does_not_trigger: |scenario| register_in_v1(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "The broker has no log directories. Is it older than 3.7, or have all its directories failed? \
@@ -477,8 +484,8 @@ const INVALID: &[Pair] = &[
     },
     Pair {
         rule: "invalid_registration",
-        triggers: |scenario| names(scenario, &[directory(1), Uuid::from_u128(2)], 119),
-        does_not_trigger: |scenario| names(scenario, &[directory(1), Uuid::from_u128(2)], 0),
+        triggers: |scenario| register_directories(scenario, &[directory(1), Uuid::from_u128(2)], 119),
+        does_not_trigger: |scenario| register_directories(scenario, &[directory(1), Uuid::from_u128(2)], 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Directory id AAAAAAAAAAAAAAAAAAAAAg is reserved: check directory.id in meta.properties",
@@ -486,32 +493,34 @@ const INVALID: &[Pair] = &[
     Pair {
         // The controller looks for reserved ids first.
         rule: "invalid_registration",
-        triggers: |scenario| names(scenario, &[directory(1), directory(1), Uuid::from_u128(2)], 119),
-        does_not_trigger: |scenario| names(scenario, &[directory(1), directory(1), Uuid::from_u128(2)], 0),
+        triggers: |scenario| register_directories(scenario, &[directory(1), directory(1), Uuid::from_u128(2)], 119),
+        does_not_trigger: |scenario| {
+            register_directories(scenario, &[directory(1), directory(1), Uuid::from_u128(2)], 0)
+        },
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Directory id AAAAAAAAAAAAAAAAAAAAAg is reserved: check directory.id in meta.properties",
     },
     Pair {
         rule: "invalid_registration",
-        triggers: |scenario| names(scenario, &[directory(1), directory(1)], 119),
-        does_not_trigger: |scenario| names(scenario, &[directory(1), directory(1)], 0),
+        triggers: |scenario| register_directories(scenario, &[directory(1), directory(1)], 119),
+        does_not_trigger: |scenario| register_directories(scenario, &[directory(1), directory(1)], 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ is listed twice. Was it copied with its meta.properties?",
     },
     Pair {
         rule: "invalid_registration",
-        triggers: |scenario| copied_directory(scenario, 119),
-        does_not_trigger: |scenario| copied_directory(scenario, 0),
+        triggers: |scenario| register_copied_directory(scenario, 119),
+        does_not_trigger: |scenario| register_copied_directory(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties?",
     },
     Pair {
         rule: "invalid_registration",
-        triggers: |scenario| names(scenario, &[directory(1)], 119),
-        does_not_trigger: |scenario| names(scenario, &[directory(1)], 0),
+        triggers: |scenario| register_directories(scenario, &[directory(1)], 119),
+        does_not_trigger: |scenario| register_directories(scenario, &[directory(1)], 0),
         field: "ErrorCode",
         evidence_frame: None,
         text: "A log directory is likely registered by another broker, since before the capture. The controller's log \
@@ -519,8 +528,8 @@ const INVALID: &[Pair] = &[
     },
     Pair {
         rule: "invalid_registration",
-        triggers: |scenario| cut_request_gets(scenario, 119, "IncarnationId"),
-        does_not_trigger: |scenario| cut_request_gets(scenario, 0, "IncarnationId"),
+        triggers: |scenario| register_truncated(scenario, 119, "IncarnationId"),
+        does_not_trigger: |scenario| register_truncated(scenario, 0, "IncarnationId"),
         field: "ErrorCode",
         evidence_frame: None,
         text: "A log directory is missing, reserved, listed twice or registered by another broker. The request was not \
@@ -528,8 +537,10 @@ const INVALID: &[Pair] = &[
     },
     Pair {
         rule: "invalid_registration",
-        triggers: |scenario| gets(scenario, &registration(1).with_features(vec![]), &refused(119)),
-        does_not_trigger: |scenario| gets(scenario, &registration(1).with_features(vec![]), &accepted(7)),
+        triggers: |scenario| exchange_registration(scenario, &registration(1).with_features(vec![]), &rejected(119)),
+        does_not_trigger: |scenario| {
+            exchange_registration(scenario, &registration(1).with_features(vec![]), &accepted(7))
+        },
         field: "ErrorCode",
         evidence_frame: Some(1),
         text: "metadata.version is missing in the request, which Kafka 4.x rejects. Is this a broker of 3.2 or older?",
@@ -537,14 +548,14 @@ const INVALID: &[Pair] = &[
     Pair {
         rule: "invalid_registration",
         triggers: |scenario| {
-            gets(
+            exchange_registration(
                 scenario,
                 &registration(1).with_is_migrating_zk_broker(true),
-                &refused(119),
+                &rejected(119),
             )
         },
         does_not_trigger: |scenario| {
-            gets(
+            exchange_registration(
                 scenario,
                 &registration(1).with_is_migrating_zk_broker(true),
                 &accepted(7),
@@ -557,35 +568,35 @@ const INVALID: &[Pair] = &[
     },
 ];
 
-fn names(scenario: &mut Scenario, directories: &[Uuid], code: i16) {
-    gets(
+fn register_directories(scenario: &mut Scenario, directories: &[Uuid], code: i16) {
+    exchange_registration(
         scenario,
         &registration(1).with_log_dirs(directories.to_vec()),
-        &refused(code),
+        &rejected(code),
     );
 }
 
-fn old_broker_gets(scenario: &mut Scenario, code: i16) {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 1, &registration(1));
-    scenario.respond(line, &refused(code));
+fn register_in_v1(scenario: &mut Scenario, code: i16) {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 1, &registration(1));
+    scenario.respond(connection, &rejected(code));
 }
 
-/// Broker 2 comes with the directory of broker 1.
-fn copied_directory(scenario: &mut Scenario, code: i16) {
-    joins(scenario, &registration(1), 7);
-    gets(
+/// Broker 2 registers with the directory of broker 1.
+fn register_copied_directory(scenario: &mut Scenario, code: i16) {
+    register_broker(scenario, &registration(1), 7);
+    exchange_registration(
         scenario,
         &registration(2).with_log_dirs(vec![directory(2), directory(1)]),
-        &refused(code),
+        &rejected(code),
     );
 }
 
 const ACCEPTED: &[Pair] = &[
     Pair {
         rule: "epoch_changed",
-        triggers: |scenario| amends(scenario, 1, 9),
-        does_not_trigger: |scenario| amends(scenario, 1, 7),
+        triggers: |scenario| register_again(scenario, 1, 9),
+        does_not_trigger: |scenario| register_again(scenario, 1, 7),
         field: "BrokerEpoch",
         evidence_frame: Some(2),
         text: "Broker 1 has a new epoch without a restart: heartbeats with the old one will be rejected with \
@@ -593,8 +604,8 @@ const ACCEPTED: &[Pair] = &[
     },
     Pair {
         rule: "epoch_changed",
-        triggers: |scenario| amends(scenario, 1, 9),
-        does_not_trigger: |scenario| amends(scenario, 2, 9),
+        triggers: |scenario| register_again(scenario, 1, 9),
+        does_not_trigger: |scenario| register_again(scenario, 2, 9),
         field: "BrokerEpoch",
         evidence_frame: Some(2),
         text: "Broker 1 has a new epoch without a restart: heartbeats with the old one will be rejected with \
@@ -602,18 +613,24 @@ const ACCEPTED: &[Pair] = &[
     },
     Pair {
         rule: "throttled",
-        triggers: |scenario| gets(scenario, &registration(1), &accepted(7).with_throttle_time_ms(1)),
-        does_not_trigger: |scenario| gets(scenario, &registration(1), &accepted(7).with_throttle_time_ms(0)),
+        triggers: |scenario| exchange_registration(scenario, &registration(1), &accepted(7).with_throttle_time_ms(1)),
+        does_not_trigger: |scenario| {
+            exchange_registration(scenario, &registration(1), &accepted(7).with_throttle_time_ms(0))
+        },
         field: "ThrottleTimeMs",
         evidence_frame: None,
         text: "A quota throttled the request. The response says for how long",
     },
 ];
 
-/// Process 1 is registered with epoch 7, and after a heartbeat this process with this epoch.
-fn amends(scenario: &mut Scenario, process: u8, epoch: i64) {
-    let line = joins(scenario, &registration(1), 7);
-    beats(scenario, line, &heartbeat(1, 7), &alive());
-    scenario.request(line, NEWEST, &registration(1).with_incarnation_id(incarnation(process)));
-    scenario.respond(line, &accepted(epoch));
+/// Process 1 registers with epoch 7 and sends a heartbeat. Then `process` registers and gets `epoch`.
+fn register_again(scenario: &mut Scenario, process: u8, epoch: i64) {
+    let connection = register_broker(scenario, &registration(1), 7);
+    exchange_heartbeat(scenario, connection, &heartbeat(1, 7), &unfenced());
+    scenario.request(
+        connection,
+        REGISTRATION_VERSION,
+        &registration(1).with_incarnation_id(incarnation(process)),
+    );
+    scenario.respond(connection, &accepted(epoch));
 }

@@ -1,4 +1,4 @@
-//! Common starts of conversations.
+//! Steps that many scenarios share: broker registration, ApiVersions and heartbeats.
 
 use kafka_protocol::messages::{
     ApiVersionsRequest, ApiVersionsResponse, BrokerHeartbeatRequest, BrokerHeartbeatResponse,
@@ -8,60 +8,64 @@ use kafka_protocol::messages::{
 use super::messages::accepted;
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
-/// The version of registrations where nothing depends on it.
-pub const NEWEST: i16 = 4;
+/// The version of BrokerRegistration for tests that do not depend on the version.
+pub const REGISTRATION_VERSION: i16 = 4;
 
-/// A broker asks to be registered, on a connection of its own.
-pub fn asks(scenario: &mut Scenario, request: &BrokerRegistrationRequest) {
-    asking(scenario, request);
+/// Sends a registration request on a new connection.
+pub fn send_registration(scenario: &mut Scenario, request: &BrokerRegistrationRequest) {
+    start_registration(scenario, request);
 }
 
-/// The same, with the connection.
-pub fn asking(scenario: &mut Scenario, request: &BrokerRegistrationRequest) -> ConnectionHandle {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, NEWEST, request);
-    line
+/// Sends a registration request on a new connection, and returns that connection.
+pub fn start_registration(scenario: &mut Scenario, request: &BrokerRegistrationRequest) -> ConnectionHandle {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, REGISTRATION_VERSION, request);
+    connection
 }
 
-/// A broker asks to be registered, and gets this answer.
-pub fn gets(scenario: &mut Scenario, request: &BrokerRegistrationRequest, answer: &BrokerRegistrationResponse) {
-    let line = asking(scenario, request);
-    scenario.respond(line, answer);
-}
-
-/// A broker is registered with this epoch.
-pub fn joins(scenario: &mut Scenario, request: &BrokerRegistrationRequest, epoch: i64) -> ConnectionHandle {
-    let line = asking(scenario, request);
-    scenario.respond(line, &accepted(epoch));
-    line
-}
-
-/// A broker learns first what the controller offers: two frames.
-pub fn learns(scenario: &mut Scenario, offered: &ApiVersionsResponse) -> ConnectionHandle {
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 3, &ApiVersionsRequest::default());
-    scenario.respond(line, offered);
-    line
-}
-
-/// A broker that has learned what is finalized asks to be registered in some version.
-pub fn asks_knowing(
+/// Sends a registration request on a new connection, and responds with `response`.
+pub fn exchange_registration(
     scenario: &mut Scenario,
-    offered: &ApiVersionsResponse,
+    request: &BrokerRegistrationRequest,
+    response: &BrokerRegistrationResponse,
+) {
+    let connection = start_registration(scenario, request);
+    scenario.respond(connection, response);
+}
+
+/// Registers a broker on a new connection. The controller accepts it with `epoch`.
+pub fn register_broker(scenario: &mut Scenario, request: &BrokerRegistrationRequest, epoch: i64) -> ConnectionHandle {
+    let connection = start_registration(scenario, request);
+    scenario.respond(connection, &accepted(epoch));
+    connection
+}
+
+/// Opens a connection and exchanges ApiVersions on it (two frames).
+pub fn exchange_api_versions(scenario: &mut Scenario, api_versions: &ApiVersionsResponse) -> ConnectionHandle {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 3, &ApiVersionsRequest::default());
+    scenario.respond(connection, api_versions);
+    connection
+}
+
+/// Exchanges ApiVersions, then sends a registration request in `version` on the same connection.
+pub fn send_registration_after_api_versions(
+    scenario: &mut Scenario,
+    api_versions: &ApiVersionsResponse,
     version: i16,
     request: &BrokerRegistrationRequest,
 ) {
-    let line = learns(scenario, offered);
-    scenario.request(line, version, request);
+    let connection = exchange_api_versions(scenario, api_versions);
+    scenario.request(connection, version, request);
 }
 
-/// A heartbeat on a line, and its answer.
-pub fn beats(
+/// Sends a broker heartbeat, and responds with `response`.
+pub fn exchange_heartbeat(
     scenario: &mut Scenario,
-    line: ConnectionHandle,
+    connection: ConnectionHandle,
     heartbeat: &BrokerHeartbeatRequest,
-    answer: &BrokerHeartbeatResponse,
+    response: &BrokerHeartbeatResponse,
 ) {
-    scenario.request(line, 1, heartbeat);
-    scenario.respond(line, answer);
+    scenario.request(connection, 1, heartbeat);
+    scenario.respond(connection, response);
 }

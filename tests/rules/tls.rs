@@ -1,4 +1,4 @@
-//! Tests what the rules say of TLS handshakes that fail.
+//! Tests the findings about failed TLS handshakes.
 
 use std::ops::Range;
 
@@ -43,7 +43,7 @@ fn findings(failure: &TlsFailure) -> Vec<ExpertItem> {
             frame: day,
             time: Timestamp::from_secs(i64::from(day) * DAY_S),
         };
-        let case = EventContext {
+        let context = EventContext {
             event,
             at,
             tcp: None,
@@ -53,7 +53,7 @@ fn findings(failure: &TlsFailure) -> Vec<ExpertItem> {
             connection: None,
             state,
         };
-        let occasion = Trigger {
+        let trigger = Trigger {
             at,
             site: Site::Frame(day),
             event: None,
@@ -62,26 +62,28 @@ fn findings(failure: &TlsFailure) -> Vec<ExpertItem> {
             group_or_transaction: None,
             library: Default::default(),
         };
-        EventCheck::run_all(EVENT_RULES, &case, &mut Reporter::new(journal, occasion));
+        EventCheck::run_all(EVENT_RULES, &context, &mut Reporter::new(journal, trigger));
     }
     connection_expert_items(&analysis)
         .into_iter()
-        .map(|(_, told)| told)
+        .map(|(_, item)| item)
         .collect()
 }
 
-/// The text of the warning.
-fn warning(failure: &TlsFailure) -> String {
-    let mut all = findings(failure);
+/// The text of the warning for a repeated failure. Also checks that a note precedes it, and that both fit a label.
+fn warning_text(failure: &TlsFailure) -> String {
+    let mut items = findings(failure);
     assert_eq!(
-        all.iter().map(|told| told.rule.severity).collect::<Vec<_>>(),
+        items.iter().map(|item| item.rule.severity).collect::<Vec<_>>(),
         [Severity::Note, Severity::Warn]
     );
-    all.iter().for_each(|told| assert!(told.text.len() <= SHOWN, "{told}"));
-    all.remove(1).text
+    for item in &items {
+        assert!(item.text.len() <= SHOWN, "{item}");
+    }
+    items.remove(1).text
 }
 
-fn refused(cause: TlsFailureCause, valid: Range<i64>, names: &[&str]) -> TlsFailure {
+fn certificate_failure(cause: TlsFailureCause, valid: Range<i64>, names: &[&str]) -> TlsFailure {
     let certificate = Certificate {
         validity: valid,
         names: names.iter().map(|name| (*name).into()).collect(),
@@ -95,29 +97,34 @@ fn refused(cause: TlsFailureCause, valid: Range<i64>, names: &[&str]) -> TlsFail
 }
 
 #[test]
-fn a_readable_certificate_tells_what_is_wrong_with_it() {
-    let of_server = |valid, names: &[&str]| warning(&refused(TlsFailureCause::ServerCertificate, valid, names));
-    assert!(of_server(0..DAY_S / 2, &[]).starts_with("The certificate of 10.0.0.1:9093 expired on 1970-01-01. "));
-    let early = of_server(5 * DAY_S..9 * DAY_S, &[]);
+fn a_readable_certificate_shows_why_it_was_rejected() {
+    let server_warning =
+        |valid, names: &[&str]| warning_text(&certificate_failure(TlsFailureCause::ServerCertificate, valid, names));
+    assert!(server_warning(0..DAY_S / 2, &[]).starts_with("The certificate of 10.0.0.1:9093 expired on 1970-01-01. "));
+    let early = server_warning(5 * DAY_S..9 * DAY_S, &[]);
     assert!(
         early.starts_with("The certificate of 10.0.0.1:9093 is only valid from 1970-01-06 on. "),
         "{early}"
     );
-    let other = of_server(0..9 * DAY_S, &["a", "b", "c"]);
+    let other = server_warning(0..9 * DAY_S, &["a", "b", "c"]);
     assert!(other.starts_with("The certificate of 10.0.0.1:9093 is not for c1.example.test, only for a, b ..."));
-    let fits = of_server(0..9 * DAY_S, &["*.example.test"]);
+    let fits = server_warning(0..9 * DAY_S, &["*.example.test"]);
     assert!(fits.starts_with("10.0.0.9 rejects the certificate of 10.0.0.1:9093. Check that it is for c1.example"));
-    let of_client = warning(&refused(TlsFailureCause::ClientCertificate, 0..DAY_S / 2, &[]));
+    let client_warning = warning_text(&certificate_failure(
+        TlsFailureCause::ClientCertificate,
+        0..DAY_S / 2,
+        &[],
+    ));
     assert!(
-        of_client.starts_with("The certificate of 10.0.0.9 expired on 1970-01-01. "),
-        "{of_client}"
+        client_warning.starts_with("The certificate of 10.0.0.9 expired on 1970-01-01. "),
+        "{client_warning}"
     );
 }
 
 #[test]
 fn each_cause_has_its_own_text() {
     let text = |cause, alert| {
-        warning(&TlsFailure {
+        warning_text(&TlsFailure {
             cause,
             alert,
             certificate: None,
@@ -132,7 +139,12 @@ fn each_cause_has_its_own_text() {
         text(TlsFailureCause::NoCommonVersionOrCipher, Some(alert::HANDSHAKE_FAILURE)),
         text(TlsFailureCause::NoCommonVersionOrCipher, Some(alert::PROTOCOL_VERSION)),
     ];
-    let causes = texts.map(|text| text.split_once(". ").expect("it says what to do").0.to_owned());
+    let causes = texts.map(|text| {
+        text.split_once(". ")
+            .expect("advice should follow the cause")
+            .0
+            .to_owned()
+    });
     assert_eq!(
         causes,
         [
@@ -147,20 +159,20 @@ fn each_cause_has_its_own_text() {
 }
 
 #[test]
-fn only_a_working_handshake_of_the_same_host_ends_a_row_of_failures() {
+fn only_a_successful_handshake_of_the_same_host_ends_a_series_of_failures() {
     const HELLO: &[u8] = &[22, 3, 3, 0, 4, 1, 0, 0, 0];
     const FAILS: &[u8] = &[21, 3, 3, 0, 2, 2, alert::HANDSHAKE_FAILURE];
     const WORKS: &[u8] = &[23, 3, 3, 0, 1, 0];
-    let warns = |answers: [(u8, &[u8]); 4]| {
+    let warns = |responses: [(u8, &[u8]); 4]| {
         let mut analysis = Analysis::new();
-        for (frame, (host, answer)) in (1..).zip(answers) {
-            let ends = [([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 1], 9093).into()];
-            let connection = analysis.state.add_connection(Some(ends));
-            let sighting = FrameRef {
+        for (frame, (host, response)) in (1..).zip(responses) {
+            let addresses = [([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 1], 9093).into()];
+            let connection = analysis.state.add_connection(Some(addresses));
+            let frame_ref = FrameRef {
                 frame,
                 time: Timestamp(0),
             };
-            for (sender, captured) in [(Side::A, HELLO), (Side::B, answer)] {
+            for (sender, captured) in [(Side::A, HELLO), (Side::B, response)] {
                 let segment = Segment {
                     captured,
                     length: captured.len() as u32,
@@ -170,14 +182,14 @@ fn only_a_working_handshake_of_the_same_host_ends_a_row_of_failures() {
                 analysis.on_tls_segment(&TlsSegment {
                     segment,
                     connection,
-                    frame: sighting,
+                    frame: frame_ref,
                     sender,
                 });
             }
         }
         connection_expert_items(&analysis)
             .iter()
-            .any(|(_, told)| told.rule.severity == Severity::Warn)
+            .any(|(_, item)| item.rule.severity == Severity::Warn)
     };
     assert!(warns([(8, FAILS), (8, FAILS), (9, WORKS), (8, FAILS)]));
     assert!(!warns([(8, FAILS), (8, FAILS), (8, WORKS), (8, FAILS)]));
