@@ -10,10 +10,10 @@ use crate::support::instructions::{CountChange, TempFolder, Valgrind, classify_c
 use crate::support::work::{RegistrationLoad, decode_registration};
 use crate::support::{fetch_responses, registration};
 
-/// Pairs of request and response after which everything that grows has been big enough, and as many again.
-const PAIRS: i32 = 20_000;
-/// Allocations of so many pairs: buffers that grow to the double, and no more.
-const GROWTH: u64 = 100;
+/// The number of exchanges that warm up all growing buffers. The same number is then measured.
+const EXCHANGES: i32 = 20_000;
+/// The allocations that buffers may need for doubling their capacity during [`EXCHANGES`] exchanges.
+const GROWTH_ALLOCATIONS: u64 = 100;
 
 #[test]
 fn decoding_into_a_used_tape_allocates_nothing() {
@@ -29,55 +29,55 @@ fn decoding_into_a_used_tape_allocates_nothing() {
 }
 
 #[test]
-fn a_conversation_allocates_only_as_it_grows_and_for_a_registration_that_waits() {
-    let mut exchange = RegistrationLoad::new(10, &registration::request(), &registration::response());
-    exchange.shares_directories = false;
-    exchange.rejected_of_ten = 0;
-    let mut converse = |numbers: std::ops::Range<i32>| {
-        numbers.for_each(|number| {
-            exchange.request(number);
-            exchange.respond(number);
-        });
+fn an_exchange_allocates_only_for_growth_and_for_the_pending_registration() {
+    let mut load = RegistrationLoad::new(10, &registration::request(), &registration::response());
+    load.shares_directories = false;
+    load.rejected_of_ten = 0;
+    let mut run_exchanges = |numbers: std::ops::Range<i32>| {
+        for number in numbers {
+            load.request(number);
+            load.respond(number);
+        }
     };
-    converse(0..PAIRS);
-    let info = allocation_counter::measure(|| converse(PAIRS..2 * PAIRS));
+    run_exchanges(0..EXCHANGES);
+    let info = allocation_counter::measure(|| run_exchanges(EXCHANGES..2 * EXCHANGES));
     assert!(
-        info.count_total <= PAIRS as u64 + GROWTH,
-        "{} allocations of {PAIRS} pairs",
+        info.count_total <= EXCHANGES as u64 + GROWTH_ALLOCATIONS,
+        "{} allocations of {EXCHANGES} pairs",
         info.count_total
     );
 }
 
-/// What is remembered of a capture: every PDU, its partner, and the findings about it. Here each broker has its own log
-/// directories. If all share them, troubles open and end all the time, and a PDU needs twice as much as this test allows.
+/// The analysis keeps every PDU, its partner, and its findings. Here each broker has its own log directories. If all
+/// share them, problems open and are resolved all the time, and a PDU needs twice as much as this test allows.
 #[test]
 fn a_pdu_needs_no_more_than_110_bytes() {
-    // So many records fill their list without reserve.
-    const PAIRS: i32 = 1 << 16;
+    // A power of two fills the list of PDUs without spare capacity.
+    const EXCHANGES: i32 = 1 << 16;
     let request = registration::request();
     let response = registration::response();
-    let mut exchange = None;
+    let mut load = None;
     let info = allocation_counter::measure(|| {
-        let exchange = exchange.insert(RegistrationLoad::new(10, &request, &response));
-        exchange.shares_directories = false;
-        (0..PAIRS).for_each(|number| {
-            exchange.request(number);
-            exchange.respond(number);
-        });
+        let load = load.insert(RegistrationLoad::new(10, &request, &response));
+        load.shares_directories = false;
+        for number in 0..EXCHANGES {
+            load.request(number);
+            load.respond(number);
+        }
     });
-    let per_pdu = info.bytes_current / (2 * i64::from(PAIRS));
+    let per_pdu = info.bytes_current / (2 * i64::from(EXCHANGES));
     assert!((1..=110).contains(&per_pdu), "{per_pdu} bytes");
 }
 
 #[test]
-fn troubles_that_open_and_end_all_the_time_have_a_limit() {
-    let mut exchange = RegistrationLoad::new(10, &registration::request(), &registration::response());
-    let counts = [0..PAIRS, PAIRS..2 * PAIRS].map(|numbers| {
-        numbers.for_each(|number| {
-            exchange.request(number);
-            exchange.respond(number);
-        });
-        exchange.analysis.journal.problems().len()
+fn the_number_of_problems_is_limited_when_they_keep_opening_and_resolving() {
+    let mut load = RegistrationLoad::new(10, &registration::request(), &registration::response());
+    let counts = [0..EXCHANGES, EXCHANGES..2 * EXCHANGES].map(|numbers| {
+        for number in numbers {
+            load.request(number);
+            load.respond(number);
+        }
+        load.analysis.journal.problems().len()
     });
     assert!(counts[0] > 10_000 && counts[1] == counts[0], "{counts:?}");
 }
@@ -96,23 +96,19 @@ fn the_decoder_needs_no_more_instructions() {
     ];
     let files = messages.map(|(name, content)| {
         let path = folder.0.join(name);
-        fs::write(&path, content).expect("a folder of ours");
+        fs::write(&path, content).expect("the temporary directory should be writable");
         path.to_string_lossy().into_owned()
     });
     let count = |(work, times): (&'static str, u64)| {
         let mut command = Command::new(&program);
-        (
-            work,
-            valgrind.instructions_in_function(
-                "kraft_work::counted*",
-                command.args([work, &times.to_string()]).args(&files),
-            ) / times,
-        )
+        command.args([work, &times.to_string()]).args(&files);
+        let instructions = valgrind.instructions_in_function("kraft_work::counted*", &command);
+        (work, instructions / times)
     };
-    let [(_, healthy), (_, trouble)] = [("healthy", 1000), ("trouble", 1000)].map(count);
+    let [(_, accepted), (_, rejected)] = [("healthy", 1000), ("trouble", 1000)].map(count);
     assert!(
-        trouble <= 2 * healthy,
-        "a refused registration takes {trouble} instructions, an accepted one {healthy}"
+        rejected <= 2 * accepted,
+        "a rejected registration takes {rejected} instructions, an accepted one {accepted}"
     );
     let counts = [
         ("request", 100),

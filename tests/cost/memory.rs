@@ -8,36 +8,38 @@ use kraft::{NotReadReason, Report, report_from};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::produce_v3::{request, response};
 
-/// A capture that is made while it is read, round by round.
-struct Endless<F> {
+/// A capture that is generated round by round while it is read.
+struct GeneratedCapture<F> {
     writer: CaptureWriter,
     rounds: std::ops::Range<u32>,
     round: F,
     bytes: io::Cursor<Vec<u8>>,
 }
 
-impl<F: FnMut(&mut CaptureWriter, u32)> Read for Endless<F> {
+impl<F: FnMut(&mut CaptureWriter, u32)> Read for GeneratedCapture<F> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.bytes.position() == self.bytes.get_ref().len() as u64 {
-            self.rounds
-                .by_ref()
-                .take(10)
-                .for_each(|number| (self.round)(&mut self.writer, number));
+            for number in self.rounds.by_ref().take(10) {
+                (self.round)(&mut self.writer, number);
+            }
             self.bytes = io::Cursor::new(self.writer.take());
         }
         self.bytes.read(buffer)
     }
 }
 
-/// The report of a capture, and the most memory that it takes at a time, in MB.
-fn measured(capture: impl Read) -> (Report, u64) {
+/// The report of a capture, and the peak memory of producing it, in MB.
+fn measure(capture: impl Read) -> (Report, u64) {
     let mut report = None;
-    let taken = allocation_counter::measure(|| report = report_from(capture).ok());
-    (report.expect("it is a capture"), taken.bytes_max >> 20)
+    let allocations = allocation_counter::measure(|| report = report_from(capture).ok());
+    (
+        report.expect("the capture should be valid"),
+        allocations.bytes_max >> 20,
+    )
 }
 
-fn of_rounds(rounds: u32, round: impl FnMut(&mut CaptureWriter, u32)) -> (Report, u64) {
-    measured(Endless {
+fn measure_rounds(rounds: u32, round: impl FnMut(&mut CaptureWriter, u32)) -> (Report, u64) {
+    measure(GeneratedCapture {
         writer: CaptureWriter::new(),
         rounds: 0..rounds,
         round,
@@ -46,10 +48,10 @@ fn of_rounds(rounds: u32, round: impl FnMut(&mut CaptureWriter, u32)) -> (Report
 }
 
 #[test]
-fn a_million_messages_with_trouble_that_comes_and_goes_take_little_memory() {
+fn a_million_messages_with_an_intermittent_problem_take_little_memory() {
     const DENIED: u8 = 29;
     let mut connection = Connection::midstream(40_000, 9092);
-    let (report, megabytes) = of_rounds(500_000, |capture, id| {
+    let (report, megabytes) = measure_rounds(500_000, |capture, id| {
         capture.send(&mut connection, End::Client, &request(id));
         capture.send(
             &mut connection,
@@ -65,8 +67,8 @@ fn a_million_messages_with_trouble_that_comes_and_goes_take_little_memory() {
 }
 
 #[test]
-fn closed_connections_are_forgotten_without_a_word() {
-    let (report, megabytes) = of_rounds(200_000, |capture, number| {
+fn closed_connections_are_evicted_silently() {
+    let (report, megabytes) = measure_rounds(200_000, |capture, number| {
         let mut connection = capture.open(
             20_000 + (number % 40_000) as u16,
             9092 + 10_000 * (number / 40_000) as u16,
@@ -84,15 +86,15 @@ fn closed_connections_are_forgotten_without_a_word() {
         report
             .problems
             .iter()
-            .all(|it| it.rule == "connection_per_message" && it.count == 40_000),
+            .all(|entry| entry.rule == "connection_per_message" && entry.count == 40_000),
         "{report}"
     );
     assert!(megabytes < 64, "{megabytes} MB");
 }
 
 #[test]
-fn a_request_that_waits_is_not_forgotten_among_idle_connections() {
-    let (report, _) = of_rounds(40_000, |capture, number| {
+fn a_pending_request_is_not_evicted_among_idle_connections() {
+    let (report, _) = measure_rounds(40_000, |capture, number| {
         let mut connection = capture.open(20_000 + number as u16, if number == 0 { 9092 } else { 19092 });
         capture.send(&mut connection, End::Client, &request(1));
         capture.send(&mut connection, End::Server, &response(1, 0));
@@ -101,17 +103,17 @@ fn a_request_that_waits_is_not_forgotten_among_idle_connections() {
         }
         capture.pause(Duration::from_millis(100));
     });
-    let trouble = &report.problems[0];
+    let problem = &report.problems[0];
     assert_eq!(
-        (&*trouble.rule, trouble.first_frame, report.not_read.len()),
+        (&*problem.rule, problem.first_frame, report.not_read.len()),
         ("no_response", 6, 0)
     );
 }
 
 #[test]
-fn requests_that_nobody_answers_have_a_limit() {
+fn the_number_of_pending_requests_is_limited() {
     let mut connection = Connection::midstream(40_000, 9092);
-    let (report, megabytes) = of_rounds(600_000, |capture, id| {
+    let (report, megabytes) = measure_rounds(600_000, |capture, id| {
         capture.send(&mut connection, End::Client, &request(id));
         if id == 0 {
             capture.send(&mut connection, End::Server, &response(id, 0));
@@ -126,15 +128,15 @@ fn requests_that_nobody_answers_have_a_limit() {
 }
 
 #[test]
-fn large_messages_that_never_end_make_room_and_the_report_says_so() {
+fn incomplete_large_messages_are_evicted_and_the_report_says_so() {
     const SEGMENT: usize = 60_000;
     const SEGMENTS: u32 = 150;
     let mut connections: Vec<Connection> = (0..40)
-        .map(|place| Connection::midstream(40_000 + place, 9092))
+        .map(|index| Connection::midstream(40_000 + index, 9092))
         .collect();
     let mut first = [&(SEGMENT as u32 * SEGMENTS - 4).to_be_bytes(), &request(1)[4..]].concat();
     first.resize(SEGMENT, 0);
-    let (report, megabytes) = of_rounds(40 * SEGMENTS, |capture, number| {
+    let (report, megabytes) = measure_rounds(40 * SEGMENTS, |capture, number| {
         let bytes = if number < 40 { &first[..] } else { &[0; SEGMENT] };
         capture.send(&mut connections[number as usize % 40], End::Client, bytes);
     });

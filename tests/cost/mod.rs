@@ -1,4 +1,4 @@
-//! Tests of what the analysis costs, in instructions and bytes. No test measures time.
+//! Tests the cost of the analysis, in instructions and bytes. No test measures time.
 
 mod decoder;
 mod hostile;

@@ -5,50 +5,78 @@ use crate::support::instructions::{Valgrind, compare};
 use crate::support::registration;
 use crate::support::tshark::{minor_version, tshark};
 
-/// What is counted: a name, the functions whose instructions count, with everything that epan does for them, and how many times
-/// they do their work.
-type Work = (&'static str, &'static [&'static str], u64);
+/// One instruction count.
+struct Measurement {
+    name: &'static str,
+    /// The functions whose instructions count, including everything that epan does for them.
+    functions: &'static [&'static str],
+    /// How many times the functions do their work. The count is divided by this.
+    times: u64,
+}
 
-/// The functions that Wireshark calls, and the arguments of tshark with the work that is counted then.
-const ENTRIES: [&str; 3] = ["dissect_tcp", "kraft_register_protocol", "kraft_register_handoff"];
-const RUNS: [(&[&str], &[Work]); 3] = [
+impl Measurement {
+    /// The cost of dissecting one PDU.
+    const fn dissection(name: &'static str) -> Measurement {
+        Measurement {
+            name,
+            functions: &["dissect_tcp"],
+            times: PDUS,
+        }
+    }
+}
+
+/// The functions that Wireshark calls.
+const ENTRY_POINTS: [&str; 3] = ["dissect_tcp", "kraft_register_protocol", "kraft_register_handoff"];
+/// The arguments of each run of tshark, with the measurements that are taken from it.
+const RUNS: [(&[&str], &[Measurement]); 3] = [
     // One line for each packet.
-    (&[], &[("summary", &["dissect_tcp"], PDUS), CONNECTION, START]),
+    (&[], &[Measurement::dissection("summary"), CONNECTION, START]),
     // Wireshark 4.0 builds the whole tree for one field.
     (
         &["-T", "fields", "-e", "kraft.broker_id"],
-        &[("fields", &["dissect_tcp"], PDUS)],
+        &[Measurement::dissection("fields")],
     ),
     // A filter that finds nothing.
     (
         &["-2", "-Y", "kraft.broker_id == -5"],
-        &[("filter", &["dissect_tcp"], PDUS)],
+        &[Measurement::dissection("filter")],
     ),
 ];
-/// The connection of a message, and the times in the header of its frame. To look the connection up each time would cost twice as much.
-const CONNECTION: Work = ("connection", &["kraft_fill_connection"], PDUS);
+/// Finding the connection of a message and the times in the header of its frame. Looking the connection up each time
+/// would cost twice as much.
+const CONNECTION: Measurement = Measurement {
+    name: "connection",
+    functions: &["kraft_fill_connection"],
+    times: PDUS,
+};
 /// Registration, on each start of Wireshark. Most of it is epan's work for a thousand fields.
-const START: Work = ("start", &["kraft_register_protocol", "kraft_register_handoff"], 1);
-const PAIRS: u64 = 500;
-const PDUS: u64 = 2 * PAIRS;
+const START: Measurement = Measurement {
+    name: "start",
+    functions: &["kraft_register_protocol", "kraft_register_handoff"],
+    times: 1,
+};
+const EXCHANGES: u64 = 500;
+const PDUS: u64 = 2 * EXCHANGES;
 
 #[test]
 fn the_plugin_needs_no_more_instructions() {
     let valgrind = Valgrind::require();
     let capture = tshark().write("cost.pcap", &capture());
-    let toggles = ENTRIES.map(|function| format!("--toggle-collect={function}"));
-    let words = [&valgrind.callgrind()[..], &toggles].concat();
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let toggles = ENTRY_POINTS.map(|function| format!("--toggle-collect={function}"));
+    let wrapper = [&valgrind.callgrind()[..], &toggles].concat();
+    let wrapper: Vec<&str> = wrapper.iter().map(String::as_str).collect();
     let mut counts = Vec::new();
-    for (arguments, works) in RUNS {
-        tshark().output_under(&words, &[&["-n", "-r", &capture], arguments].concat());
-        let of_function = valgrind.instructions_by_function();
-        let of = |functions: &[&str]| functions.iter().map(|function| of_function(function)).sum::<u64>();
-        counts.extend(
-            works
+    for (arguments, measurements) in RUNS {
+        tshark().output_under(&wrapper, &[&["-n", "-r", &capture], arguments].concat());
+        let instructions_of = valgrind.instructions_by_function();
+        for measurement in measurements {
+            let instructions: u64 = measurement
+                .functions
                 .iter()
-                .map(|(name, functions, times)| (*name, of(functions) / times)),
-        );
+                .map(|function| instructions_of(function))
+                .sum();
+            counts.push((measurement.name, instructions / measurement.times));
+        }
     }
     compare(
         &format!("wireshark-{}", minor_version(&tshark().run(&["--version"]))),
@@ -56,13 +84,13 @@ fn the_plugin_needs_no_more_instructions() {
     );
 }
 
-/// Registrations over one connection, each answered before the next.
+/// Registrations on one connection, each with its response before the next request.
 fn capture() -> Vec<u8> {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(40_000, 9093);
     let mut request = registration::request();
     let mut response = registration::response();
-    for number in 0..PAIRS as i32 {
+    for number in 0..EXCHANGES as i32 {
         request[8..12].copy_from_slice(&number.to_be_bytes());
         response[4..8].copy_from_slice(&number.to_be_bytes());
         writer.send(&mut connection, End::Client, &request);

@@ -1,4 +1,5 @@
-//! Tests `kraftshark capture` without rights to capture and without Wireshark: scripts stand in for dumpcap and editcap.
+//! Tests `kraftshark capture` without capture privileges and without Wireshark. Scripts stand in for dumpcap and
+//! editcap.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -7,48 +8,53 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use super::command::end;
+use super::command::{Outcome, wait_for};
 
 const CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/captures/ok/problem-duplicate-id.pcap");
-const STORY: &str = "Two brokers have node.id 1";
-/// Like the real one, it writes the last packets when it is stopped.
+const PROBLEM_TEXT: &str = "Two brokers have node.id 1";
+/// A stand-in for dumpcap. Like the real one, it writes the last packets when it is stopped.
 const DUMPCAP: &str =
     r#"trap 'kill $!; tail -c +101 "$CAPTURE"; exit' TERM; sleep 60 >&- 2>&- & head -c 100 "$CAPTURE"; wait"#;
 const LOGS_A_KEY: &str = r#"echo CLIENT_RANDOM 1 2 >>"$SSLKEYLOGFILE""#;
 
-/// An empty folder to record in. The only programs in the PATH are the stand-ins, in the folder above it.
-struct Scene(PathBuf);
+/// An empty directory to capture into. The PATH contains only its parent directory, which holds the stand-ins.
+struct Sandbox {
+    dir: PathBuf,
+}
 
-impl Scene {
-    fn new(name: &str) -> Scene {
+impl Sandbox {
+    fn new(name: &str) -> Sandbox {
         let programs = Path::new(env!("CARGO_TARGET_TMPDIR")).join("record").join(name);
         let _ = fs::remove_dir_all(&programs);
-        fs::create_dir_all(programs.join("a b")).expect("the folder is ours");
-        Scene(programs.join("a b"))
+        fs::create_dir_all(programs.join("a b")).expect("the test directory should be writable");
+        Sandbox {
+            dir: programs.join("a b"),
+        }
     }
 
-    fn with(self, program: &str, script: &str) -> Scene {
+    /// Installs a shell script as `program`.
+    fn with(self, program: &str, script: &str) -> Sandbox {
         // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
         let write = r#"printf '#!/bin/sh\nPATH=/usr/bin:/bin\n%s\n' "$1" >"../$0" && chmod +x "../$0""#;
         let written = Command::new("sh")
             .args(["-c", write, program, script])
-            .current_dir(&self.0)
+            .current_dir(&self.dir)
             .status();
         assert!(written.is_ok_and(|status| status.success()));
         self
     }
 
-    /// Records `app` into `out`.
+    /// Starts `kraftshark capture`, which runs `app` and writes the file `out`.
     fn start(&self, options: &[&str]) -> Child {
         let mut command = Command::new(env!("CARGO_BIN_EXE_kraftshark"));
         command
             .arg("capture")
             .args(options)
             .args(["out", "--", "app", "--json"])
-            .current_dir(&self.0)
+            .current_dir(&self.dir)
             .env_clear();
         command
-            .env("PATH", self.0.join(".."))
+            .env("PATH", self.dir.join(".."))
             .env("CAPTURE", CAPTURE)
             .env("NODE_OPTIONS", "--mine");
         command
@@ -56,22 +62,22 @@ impl Scene {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
-            .expect("cargo has built it")
+            .expect("cargo should have built kraftshark")
     }
 
-    fn run(&self, options: &[&str]) -> (i32, String, String) {
-        end(self.start(options))
+    fn run(&self, options: &[&str]) -> Outcome {
+        wait_for(self.start(options))
     }
 
-    /// The names of the files that are left. Only their owner can read them.
+    /// The names of the files in the directory. Asserts that only their owner can read them.
     fn files(&self) -> Vec<String> {
-        let files = fs::read_dir(&self.0)
-            .expect("it was made")
-            .map(|file| file.expect("it can be listed"));
+        let files = fs::read_dir(&self.dir)
+            .expect("the directory should exist")
+            .map(|file| file.expect("the directory should be readable"));
         let mut names = Vec::new();
         for file in files {
             assert_eq!(
-                file.metadata().expect("it is there").permissions().mode() & 0o777,
+                file.metadata().expect("the file should exist").permissions().mode() & 0o777,
                 0o600,
                 "{file:?}"
             );
@@ -82,104 +88,107 @@ impl Scene {
     }
 
     fn read(&self, name: &str) -> Vec<u8> {
-        fs::read(self.0.join(name)).expect("it is kept")
+        fs::read(self.dir.join(name)).expect("the file should be kept")
     }
 
     fn has_the_whole_capture(&self) -> bool {
-        self.read("out") == fs::read(CAPTURE).expect("it is bundled")
+        self.read("out") == fs::read(CAPTURE).expect("the bundled capture should be readable")
     }
 }
 
 #[test]
-fn the_program_gets_the_settings_of_each_runtime_and_the_story_follows() {
+fn the_program_gets_the_key_log_settings_of_each_runtime_and_the_report_follows() {
     let app = r#"printf '%s\n' "$1" "$SSLKEYLOGFILE" "$NODE_OPTIONS" "$JAVA_TOOL_OPTIONS"; exit 7"#;
-    let scene = Scene::new("settings").with("dumpcap", DUMPCAP).with("app", app);
-    let (status, out, error) = scene.run(&["--java-agent", CAPTURE]);
-    let keys = scene
-        .0
+    let sandbox = Sandbox::new("settings").with("dumpcap", DUMPCAP).with("app", app);
+    let Outcome { status, stdout, stderr } = sandbox.run(&["--java-agent", CAPTURE]);
+    let keys = sandbox
+        .dir
         .canonicalize()
-        .expect("it was made")
+        .expect("the directory should exist")
         .join("out.keys")
         .display()
         .to_string();
     let settings = format!("--json\n{keys}\n--mine \"--tls-keylog={keys}\"\n\"-javaagent:{CAPTURE}={keys}\"\n");
     assert_eq!(
-        (status, out),
+        (status, stdout),
         (
             0,
-            format!("{settings}{}", kraft::report(CAPTURE).expect("it is bundled"))
+            format!(
+                "{settings}{}",
+                kraft::report(CAPTURE).expect("the bundled capture should be readable")
+            )
         )
     );
     assert!(
-        error.contains("status 7") && error.contains("Keep out secret: it contains passwords"),
-        "{error}"
+        stderr.contains("status 7") && stderr.contains("Keep out secret: it contains passwords"),
+        "{stderr}"
     );
-    assert!(scene.has_the_whole_capture());
+    assert!(sandbox.has_the_whole_capture());
 }
 
 #[test]
 fn the_output_of_the_program_stays_out_of_json() {
-    let (status, out, error) = Scene::new("json")
+    let Outcome { status, stdout, stderr } = Sandbox::new("json")
         .with("dumpcap", DUMPCAP)
         .with("app", "echo hello")
         .run(&["--json", "--check"]);
     assert!(
-        status == 1 && out.starts_with('{') && error.contains("hello"),
-        "{out}{error}"
+        status == 1 && stdout.starts_with('{') && stderr.contains("hello"),
+        "{stdout}{stderr}"
     );
 }
 
 #[test]
-fn a_key_log_with_only_a_comment_gets_the_remedy() {
-    let scene = Scene::new("empty")
+fn a_key_log_with_only_a_comment_is_reported_with_a_remedy() {
+    let sandbox = Sandbox::new("empty")
         .with("dumpcap", DUMPCAP)
         .with("app", r##"echo "# TLS secrets" >>"$SSLKEYLOGFILE""##);
-    let (_, out, error) = scene.run(&[]);
+    let Outcome { stdout, stderr, .. } = sandbox.run(&[]);
     assert!(
-        out.contains(STORY) && error.contains("no TLS keys") && error.contains("--java-agent"),
-        "{out}{error}"
+        stdout.contains(PROBLEM_TEXT) && stderr.contains("no TLS keys") && stderr.contains("--java-agent"),
+        "{stdout}{stderr}"
     );
-    assert_eq!(scene.files(), ["out"]);
+    assert_eq!(sandbox.files(), ["out"]);
 }
 
 #[test]
 fn capture_and_keys_are_kept_if_editcap_is_missing_or_fails() {
-    let failing = Scene::new("editcap-fails").with("editcap", "echo half; echo disk is full >&2; exit 2");
-    for (scene, words) in [
-        (Scene::new("no-editcap"), "editcap is not in the PATH"),
+    let failing = Sandbox::new("editcap-fails").with("editcap", "echo half; echo disk is full >&2; exit 2");
+    for (sandbox, message) in [
+        (Sandbox::new("no-editcap"), "editcap is not in the PATH"),
         (failing, "disk is full"),
     ] {
-        let scene = scene.with("dumpcap", DUMPCAP).with("app", LOGS_A_KEY);
-        let (status, out, error) = scene.run(&[]);
+        let sandbox = sandbox.with("dumpcap", DUMPCAP).with("app", LOGS_A_KEY);
+        let Outcome { status, stdout, stderr } = sandbox.run(&[]);
         assert!(
-            status == 0 && out.contains(STORY) && error.contains(words) && error.contains("--keys"),
-            "{out}{error}"
+            status == 0 && stdout.contains(PROBLEM_TEXT) && stderr.contains(message) && stderr.contains("--keys"),
+            "{stdout}{stderr}"
         );
-        assert_eq!(scene.files(), ["out", "out.keys"]);
-        assert!(scene.has_the_whole_capture() && scene.read("out.keys") == b"CLIENT_RANDOM 1 2\n");
+        assert_eq!(sandbox.files(), ["out", "out.keys"]);
+        assert!(sandbox.has_the_whole_capture() && sandbox.read("out.keys") == b"CLIENT_RANDOM 1 2\n");
     }
 }
 
 #[test]
 fn the_capture_is_kept_if_the_program_does_not_start() {
-    let scene = Scene::new("no-program").with("dumpcap", DUMPCAP);
-    let (status, _, error) = scene.run(&[]);
+    let sandbox = Sandbox::new("no-program").with("dumpcap", DUMPCAP);
+    let Outcome { status, stderr, .. } = sandbox.run(&[]);
     assert!(
-        status == 2 && error.contains("app cannot be started") && !error.contains("no TLS keys"),
-        "{error}"
+        status == 2 && stderr.contains("app cannot be started") && !stderr.contains("no TLS keys"),
+        "{stderr}"
     );
-    assert!(scene.has_the_whole_capture() && scene.files() == ["out"]);
+    assert!(sandbox.has_the_whole_capture() && sandbox.files() == ["out"]);
 }
 
 #[test]
-fn a_dumpcap_that_ends_early_is_told_and_its_packets_are_read() {
-    let scene = Scene::new("early")
+fn an_early_exit_of_dumpcap_is_reported_and_its_packets_are_read() {
+    let sandbox = Sandbox::new("early")
         .with("dumpcap", r#"cat "$CAPTURE"; echo interface is gone >&2"#)
         .with("app", "sleep 1");
-    let (_, out, error) = scene.run(&[]);
+    let Outcome { stdout, stderr, .. } = sandbox.run(&[]);
     assert!(
-        out.contains(STORY) && error.contains("lacks the end") && error.contains("interface is gone"),
-        "{out}{error}"
+        stdout.contains(PROBLEM_TEXT) && stderr.contains("lacks the end") && stderr.contains("interface is gone"),
+        "{stdout}{stderr}"
     );
 }
 
@@ -187,9 +196,9 @@ fn a_dumpcap_that_ends_early_is_told_and_its_packets_are_read() {
 fn the_first_interrupt_goes_to_the_program_and_the_second_kills_it() {
     let app = r#"trap 'echo INT' INT; trap 'echo TERM' TERM; echo ready; for i in $(seq 300); do sleep 0.1; done; echo survived"#;
     for signal in ["INT", "TERM"] {
-        let scene = Scene::new(signal).with("dumpcap", DUMPCAP).with("app", app);
-        let mut child = scene.start(&[]);
-        let mut lines = BufReader::new(child.stdout.take().expect("it is piped"))
+        let sandbox = Sandbox::new(signal).with("dumpcap", DUMPCAP).with("app", app);
+        let mut child = sandbox.start(&[]);
+        let mut lines = BufReader::new(child.stdout.take().expect("the stream should be piped"))
             .lines()
             .map_while(Result::ok);
         for expected in ["ready", signal] {
@@ -201,20 +210,21 @@ fn the_first_interrupt_goes_to_the_program_and_the_second_kills_it() {
             assert!(sent.is_ok_and(|status| status.success()));
         }
         let rest: String = lines.collect();
-        assert!(rest.contains(STORY) && !rest.contains("survived"), "{rest}");
-        assert!(end(child).0 == 0 && scene.has_the_whole_capture());
+        assert!(rest.contains(PROBLEM_TEXT) && !rest.contains("survived"), "{rest}");
+        assert!(wait_for(child).status == 0 && sandbox.has_the_whole_capture());
     }
 }
 
 #[test]
-fn what_is_missing_gets_its_remedy_before_a_file_is_made_or_the_program_runs() {
-    let says = |name, words: &str| Scene::new(name).with("dumpcap", &format!("echo \"{words}\" >&2; exit 1"));
-    let not_executable = Scene::new("not-executable");
-    fs::write(not_executable.0.join("../dumpcap"), "").expect("the folder is ours");
-    for (scene, options, words) in [
-        (Scene::new("no-dumpcap"), &[][..], "wireshark-common"),
+fn missing_prerequisites_are_reported_before_a_file_is_created_or_the_program_runs() {
+    let failing_dumpcap =
+        |name, message: &str| Sandbox::new(name).with("dumpcap", &format!("echo \"{message}\" >&2; exit 1"));
+    let not_executable = Sandbox::new("not-executable");
+    fs::write(not_executable.dir.join("../dumpcap"), "").expect("the test directory should be writable");
+    for (sandbox, options, message) in [
+        (Sandbox::new("no-dumpcap"), &[][..], "wireshark-common"),
         (
-            says(
+            failing_dumpcap(
                 "no-rights",
                 "dumpcap: You do not have permission to capture on device any",
             ),
@@ -223,22 +233,22 @@ fn what_is_missing_gets_its_remedy_before_a_file_is_made_or_the_program_runs() {
         ),
         (not_executable, &[], "usermod -aG wireshark"),
         (
-            says("filter", "Invalid capture filter: $*"),
+            failing_dumpcap("filter", "Invalid capture filter: $*"),
             &["--capture-filter", "prot 1"],
             "-f prot 1",
         ),
         (
-            Scene::new("no-agent").with("dumpcap", DUMPCAP),
+            Sandbox::new("no-agent").with("dumpcap", DUMPCAP),
             &["--java-agent", "a.jar"],
             "a.jar cannot be read",
         ),
-        (Scene::new("a\"b").with("dumpcap", DUMPCAP), &[], "it contains \""),
+        (Sandbox::new("a\"b").with("dumpcap", DUMPCAP), &[], "it contains \""),
     ] {
-        let scene = scene.with("app", "echo ran");
-        let (status, out, error) = scene.run(options);
+        let sandbox = sandbox.with("app", "echo ran");
+        let Outcome { status, stdout, stderr } = sandbox.run(options);
         assert!(
-            status == 2 && out.is_empty() && error.contains(words) && scene.files().is_empty(),
-            "{words}: {out}{error}"
+            status == 2 && stdout.is_empty() && stderr.contains(message) && sandbox.files().is_empty(),
+            "{message}: {stdout}{stderr}"
         );
     }
 }
@@ -246,18 +256,18 @@ fn what_is_missing_gets_its_remedy_before_a_file_is_made_or_the_program_runs() {
 #[test]
 fn no_file_is_overwritten() {
     for name in ["out", "out.keys", "out.new"] {
-        let scene = Scene::new(name)
+        let sandbox = Sandbox::new(name)
             .with("dumpcap", DUMPCAP)
             .with("editcap", "echo new")
             .with("app", LOGS_A_KEY);
-        fs::write(scene.0.join(name), "mine").expect("the folder is ours");
-        let (_, _, error) = scene.run(&[]);
+        fs::write(sandbox.dir.join(name), "mine").expect("the test directory should be writable");
+        let Outcome { stderr, .. } = sandbox.run(&[]);
         assert!(
-            error.contains(&format!("{name} exists")) && scene.read(name) == b"mine",
-            "{error}"
+            stderr.contains(&format!("{name} exists")) && sandbox.read(name) == b"mine",
+            "{stderr}"
         );
     }
-    let scene = Scene::new("link").with("dumpcap", DUMPCAP).with("app", "");
-    symlink("elsewhere", scene.0.join("out")).expect("the folder is ours");
-    assert!(scene.run(&[]).0 == 2 && !scene.0.join("elsewhere").exists());
+    let sandbox = Sandbox::new("link").with("dumpcap", DUMPCAP).with("app", "");
+    symlink("elsewhere", sandbox.dir.join("out")).expect("the test directory should be writable");
+    assert!(sandbox.run(&[]).status == 2 && !sandbox.dir.join("elsewhere").exists());
 }

@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 
 use kraft::{NotReadReason, Report, Verdict};
 
-const TROUBLE: &str = "captures/ok/problem-duplicate-id.pcap";
+const WITH_PROBLEM: &str = "captures/ok/problem-duplicate-id.pcap";
 const HEALTHY: &str = "captures/ok/v4-kafka-4.4.pcap";
 const WITH_SECRETS: &str = "captures/ok/tls13-kafka-4.4.pcapng";
 
@@ -18,81 +18,113 @@ fn start(arguments: &[&str]) -> Child {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
-        .expect("cargo has built it")
+        .expect("cargo should have built kraftshark")
 }
 
-/// The exit status, and what is written to standard output and standard error.
-pub(super) fn end(child: Child) -> (i32, String, String) {
-    let output = child.wait_with_output().expect("it was started");
-    let [out, error] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("it is text"));
-    (output.status.code().expect("no signal ends it"), out, error)
+/// The result of running the command.
+#[derive(Debug, PartialEq)]
+pub(super) struct Outcome {
+    pub status: i32,
+    pub stdout: String,
+    pub stderr: String,
 }
 
-fn run(arguments: &[&str]) -> (i32, String, String) {
-    end(start(arguments))
+impl Outcome {
+    /// An exit with `status` and without any output.
+    fn silent(status: i32) -> Outcome {
+        Outcome {
+            status,
+            stdout: String::new(),
+            stderr: String::new(),
+        }
+    }
 }
 
+/// Waits for the command to exit, and collects its output.
+pub(super) fn wait_for(child: Child) -> Outcome {
+    let output = child.wait_with_output().expect("the command should be running");
+    Outcome {
+        status: output
+            .status
+            .code()
+            .expect("the command should not be killed by a signal"),
+        stdout: String::from_utf8(output.stdout).expect("stdout should be UTF-8"),
+        stderr: String::from_utf8(output.stderr).expect("stderr should be UTF-8"),
+    }
+}
+
+fn run(arguments: &[&str]) -> Outcome {
+    wait_for(start(arguments))
+}
+
+/// Writes the capture at `path` to the command's standard input.
 fn feed(child: &mut Child, path: &str) {
-    let capture = fs::read(path).expect("it is bundled");
+    let capture = fs::read(path).expect("the bundled capture should be readable");
     child
         .stdin
         .as_mut()
-        .expect("it is piped")
+        .expect("the stream should be piped")
         .write_all(&capture)
-        .expect("the command reads it");
+        .expect("the command should read its input");
 }
 
 fn report(path: &str) -> Report {
-    kraft::report(path).expect("it is bundled")
+    kraft::report(path).expect("the bundled capture should be readable")
 }
 
 #[test]
-fn it_prints_the_report_of_the_library() {
-    let report = report(TROUBLE);
+fn the_command_prints_the_same_report_as_the_library() {
+    let report = report(WITH_PROBLEM);
     let mut json = Vec::new();
     let mut table = Vec::new();
-    assert_eq!(run(&[TROUBLE]), (0, report.to_string(), String::new()));
-    report.write_json(&mut json).expect("a vector takes all");
-    assert_eq!(run(&["--json", TROUBLE]).1.as_bytes(), json);
+    assert_eq!(
+        run(&[WITH_PROBLEM]),
+        Outcome {
+            stdout: report.to_string(),
+            ..Outcome::silent(0)
+        }
+    );
+    report.write_json(&mut json).expect("writing to a Vec should not fail");
+    assert_eq!(run(&["--json", WITH_PROBLEM]).stdout.as_bytes(), json);
     let mut page = Vec::new();
     let masked = kraft::Reader::new()
-        .file(TROUBLE)
+        .file(WITH_PROBLEM)
         .mask()
         .report()
-        .expect("it is bundled");
-    masked.write_html(&mut page).expect("a vector takes all");
-    assert_eq!(run(&["--html", "--mask", TROUBLE]).1.as_bytes(), page);
+        .expect("the bundled capture should be readable");
+    masked.write_html(&mut page).expect("writing to a Vec should not fail");
+    assert_eq!(run(&["--html", "--mask", WITH_PROBLEM]).stdout.as_bytes(), page);
     report
         .write_table("brokers", kraft::Style::PLAIN, &mut table)
-        .expect("there is such a table");
-    assert_eq!(run(&["--table", "brokers", TROUBLE]).1.as_bytes(), table);
+        .expect("the table should exist");
+    assert_eq!(run(&["--table", "brokers", WITH_PROBLEM]).stdout.as_bytes(), table);
 }
 
 #[test]
 fn report_is_the_default_command() {
-    assert_eq!(run(&["report", TROUBLE]), run(&[TROUBLE]));
+    assert_eq!(run(&["report", WITH_PROBLEM]), run(&[WITH_PROBLEM]));
     assert_eq!(
-        run(&["report", "--check", "--json", TROUBLE]),
-        run(&["--check", "--json", TROUBLE])
+        run(&["report", "--check", "--json", WITH_PROBLEM]),
+        run(&["--check", "--json", WITH_PROBLEM])
     );
 }
 
 #[test]
-fn only_with_check_the_exit_status_tells_the_verdict() {
+fn the_exit_status_reflects_the_verdict_only_with_check() {
     let files = [
         HEALTHY,
-        TROUBLE,
+        WITH_PROBLEM,
         "README.md",
         "captures/ok/tls-without-secrets.pcap",
         "captures/cases/http-on-9093.pcap",
     ];
-    assert_eq!(files.map(|file| run(&["--check", file]).0), [0, 1, 2, 3, 3]);
-    assert_eq!(files.map(|file| run(&[file]).0), [0, 0, 2, 0, 0]);
+    assert_eq!(files.map(|file| run(&["--check", file]).status), [0, 1, 2, 3, 3]);
+    assert_eq!(files.map(|file| run(&[file]).status), [0, 0, 2, 0, 0]);
 }
 
 #[test]
 fn wrong_usage_says_what_is_wrong_and_prints_no_report() {
-    for (arguments, words) in [
+    for (arguments, expected_text) in [
         (&[][..], "Usage: kraftshark"),
         (&["--table", "broker", HEALTHY], "brokers"),
         (&["--table", "brokers", "--json", HEALTHY], "cannot be used with"),
@@ -112,10 +144,10 @@ fn wrong_usage_says_what_is_wrong_and_prints_no_report() {
         (&["a\x1b[2J"], "a\u{fffd}[2J cannot be read"),
         (&["-"], "The standard input cannot be read: it is empty"),
     ] {
-        let (status, out, error) = run(arguments);
+        let Outcome { status, stdout, stderr } = run(arguments);
         assert!(
-            status == 2 && out.is_empty() && error.contains(words),
-            "{arguments:?}: {status}\n{error}"
+            status == 2 && stdout.is_empty() && stderr.contains(expected_text),
+            "{arguments:?}: {status}\n{stderr}"
         );
     }
 }
@@ -123,12 +155,12 @@ fn wrong_usage_says_what_is_wrong_and_prints_no_report() {
 #[test]
 fn a_pipe_is_read_like_a_file() {
     let mut child = start(&["-"]);
-    feed(&mut child, TROUBLE);
-    assert_eq!(end(child), run(&[TROUBLE]));
+    feed(&mut child, WITH_PROBLEM);
+    assert_eq!(wait_for(child), run(&[WITH_PROBLEM]));
 }
 
 #[test]
-fn a_reader_that_has_left_is_no_error() {
+fn a_closed_stdout_is_not_an_error() {
     for arguments in [
         &["--check", "-"][..],
         &["--check", "--json", "-"],
@@ -136,78 +168,78 @@ fn a_reader_that_has_left_is_no_error() {
     ] {
         let mut child = start(arguments);
         drop(child.stdout.take());
-        feed(&mut child, TROUBLE);
-        assert_eq!(end(child), (1, String::new(), String::new()), "{arguments:?}");
+        feed(&mut child, WITH_PROBLEM);
+        assert_eq!(wait_for(child), Outcome::silent(1), "{arguments:?}");
     }
 }
 
 #[test]
-fn follow_tells_a_trouble_while_the_capture_runs_and_ctrl_c_prints_the_report() {
+fn follow_prints_a_problem_during_the_capture_and_ctrl_c_prints_the_report() {
     let mut child = start(&["--follow", "--check", "-"]);
-    let report = report(TROUBLE);
-    feed(&mut child, TROUBLE);
+    let report = report(WITH_PROBLEM);
+    feed(&mut child, WITH_PROBLEM);
     // The capture has written half a packet, and stays open.
-    let mut capture = child.stdin.take().expect("it is piped");
-    capture.write_all(&[0; 7]).expect("the command reads it");
-    let mut out = BufReader::new(child.stdout.take().expect("it is piped"));
-    let is_told = out
+    let mut capture = child.stdin.take().expect("the stream should be piped");
+    capture.write_all(&[0; 7]).expect("the command should read its input");
+    let mut stdout = BufReader::new(child.stdout.take().expect("the stream should be piped"));
+    let is_printed = stdout
         .by_ref()
         .lines()
         .map_while(Result::ok)
         .any(|line| line.contains(&*report.problems[0].text));
-    assert!(is_told);
+    assert!(is_printed);
     let interrupted = Command::new("sh")
         .args(["-c", &format!("kill -INT {}", child.id())])
         .status();
     assert!(interrupted.is_ok_and(|status| status.success()));
-    let rest = std::io::read_to_string(out).expect("it is text");
+    let rest = std::io::read_to_string(stdout).expect("the text should be UTF-8");
     assert!(rest.ends_with(&report.to_string()), "{rest}");
-    assert_eq!(end(child).0, 1);
+    assert_eq!(wait_for(child).status, 1);
 }
 
 #[test]
-fn the_verdict_is_about_the_whole_capture_even_if_nobody_reads_the_news() {
+fn the_verdict_covers_the_whole_capture_even_if_nobody_reads_the_updates() {
     const RECOVERS: &str = "captures/ok/log-kafka-4.4.pcap";
     let mut child = start(&["--follow", "--check", "--json", "-"]);
     drop(child.stderr.take());
     feed(&mut child, RECOVERS);
-    let (status, out, _) = end(child);
-    assert_eq!((status, out), (0, run(&["--json", RECOVERS]).1));
+    let Outcome { status, stdout, .. } = wait_for(child);
+    assert_eq!((status, stdout), (0, run(&["--json", RECOVERS]).stdout));
 
     let mut child = start(&["--follow", "--check", "-"]);
     drop(child.stdout.take());
     feed(&mut child, RECOVERS);
-    assert_eq!(end(child).0, 0);
+    assert_eq!(wait_for(child).status, 0);
 }
 
 #[test]
-fn follow_leaves_a_running_capture_if_nobody_gets_a_verdict() {
+fn follow_exits_early_if_stdout_is_closed_and_check_is_off() {
     let mut child = start(&["--follow", "-"]);
     drop(child.stdout.take());
-    let mut capture = child.stdin.take().expect("it is piped");
-    // The command may leave before it has read all.
-    let _ = capture.write_all(&fs::read(TROUBLE).expect("it is bundled"));
-    assert_eq!(end(child), (0, String::new(), String::new()));
+    let mut capture = child.stdin.take().expect("the stream should be piped");
+    // The command may exit before it has read everything.
+    let _ = capture.write_all(&fs::read(WITH_PROBLEM).expect("the bundled capture should be readable"));
+    assert_eq!(wait_for(child), Outcome::silent(0));
 }
 
 #[test]
-fn follow_leaves_json_alone() {
-    let (_, out, error) = run(&["--follow", "--json", TROUBLE]);
-    assert_eq!(out, run(&["--json", TROUBLE]).1);
-    assert!(error.contains("Two brokers have node.id 1"), "{error}");
+fn follow_does_not_change_the_json_output() {
+    let Outcome { stdout, stderr, .. } = run(&["--follow", "--json", WITH_PROBLEM]);
+    assert_eq!(stdout, run(&["--json", WITH_PROBLEM]).stdout);
+    assert!(stderr.contains("Two brokers have node.id 1"), "{stderr}");
 }
 
 #[test]
-fn secrets_that_cannot_be_used_get_the_remedy() {
-    for (files, words) in [
+fn unusable_tls_secrets_are_reported_with_a_remedy() {
+    for (files, expected_text) in [
         (&[WITH_SECRETS][..], "Install it with the plugin"),
         (&[WITH_SECRETS; 2], "mergecap"),
     ] {
-        let report = Report::from_json(run(&[&["--json"], files].concat()).1.as_bytes()).expect("it is JSON");
+        let report = Report::from_json(run(&[&["--json"], files].concat()).stdout.as_bytes()).expect("it is JSON");
         assert_eq!(
             (report.verdict, report.not_read[0].reason),
             (Verdict::Incomplete, NotReadReason::Encrypted)
         );
-        assert!(report.not_read[0].remedy.contains(words), "{report}");
+        assert!(report.not_read[0].remedy.contains(expected_text), "{report}");
     }
 }

@@ -1,4 +1,5 @@
-//! Tests what the report says of TLS without its secrets: of recordings, and of scenes that only look like a trouble.
+//! Tests the report for TLS traffic without its secrets, on recordings and on synthetic captures that only resemble a
+//! problem.
 
 use std::time::Duration;
 
@@ -7,19 +8,19 @@ use kraft::{Certainty, NotReadReason, Report, Verdict, report_from};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::encrypted::{client_hello, exchange, failed_authentication, handshake, record};
 
-fn recorded(name: &str) -> Report {
-    kraft::report(format!("captures/cases/tls-{name}.pcap")).expect("it is bundled")
+fn recorded_report(name: &str) -> Report {
+    kraft::report(format!("captures/cases/tls-{name}.pcap")).expect("the bundled capture should be readable")
 }
 
-fn report(scene: impl FnOnce(&mut CaptureWriter)) -> Report {
+fn report(write_packets: impl FnOnce(&mut CaptureWriter)) -> Report {
     let mut writer = CaptureWriter::new();
-    scene(&mut writer);
-    report_from(&writer.finish()[..]).expect("it is a capture")
+    write_packets(&mut writer);
+    report_from(&writer.finish()[..]).expect("the capture should be valid")
 }
 
-/// The rules of the troubles, also of those that are over.
-fn rules(scene: impl FnOnce(&mut CaptureWriter)) -> Vec<String> {
-    let report = report(scene);
+/// The rules of all problems, including resolved ones.
+fn problem_rules(write_packets: impl FnOnce(&mut CaptureWriter)) -> Vec<String> {
+    let report = report(write_packets);
     report
         .problems
         .iter()
@@ -28,8 +29,8 @@ fn rules(scene: impl FnOnce(&mut CaptureWriter)) -> Vec<String> {
         .collect()
 }
 
-/// A connection on which so many short requests are answered, two in a second.
-fn works(writer: &mut CaptureWriter, client: u16, requests: usize) -> Connection {
+/// Opens a connection and exchanges `requests` short requests and responses on it, two per second.
+fn healthy_connection(writer: &mut CaptureWriter, client: u16, requests: usize) -> Connection {
     let mut connection = handshake(writer, (client, 9096), None);
     for _ in 0..requests {
         exchange(writer, &mut connection, 50, Duration::ZERO);
@@ -41,8 +42,8 @@ fn works(writer: &mut CaptureWriter, client: u16, requests: usize) -> Connection
 const NONE: [&str; 0] = [];
 
 #[test]
-fn troubles_that_show_without_secrets_are_likely_and_name_the_server() {
-    for (name, says) in [
+fn problems_detected_without_secrets_are_likely_and_name_the_server() {
+    for (name, expected_text) in [
         (
             "wrong-password",
             "boot.kafka.lab.test:9096 likely rejects the SASL authentication",
@@ -70,20 +71,20 @@ fn troubles_that_show_without_secrets_are_likely_and_name_the_server() {
             "kafka.lab.test:9094 likely advertises kafka-0.kafka.svc.internal",
         ),
     ] {
-        let report = recorded(name);
-        let [trouble] = &report.problems[..] else {
+        let report = recorded_report(name);
+        let [problem] = &report.problems[..] else {
             panic!("{name}: {report}")
         };
         assert!(
-            trouble.text.contains(says) && trouble.certainty == Certainty::Likely,
+            problem.text.contains(expected_text) && problem.certainty == Certainty::Likely,
             "{name}: {report}"
         );
     }
 }
 
 #[test]
-fn a_broker_that_answers_again_hangs_no_longer() {
-    for report in ["hangs-kafkajs", "hangs-sarama"].map(recorded) {
+fn a_hang_is_resolved_when_the_broker_responds_again() {
+    for report in ["hangs-kafkajs", "hangs-sarama"].map(recorded_report) {
         assert!(report.problems.is_empty(), "{report}");
         assert!(
             report.resolved.iter().any(|entry| entry.rule == "tls_broker_hangs"),
@@ -93,11 +94,13 @@ fn a_broker_that_answers_again_hangs_no_longer() {
 }
 
 #[test]
-fn connections_without_an_answer_are_not_read_either() {
+fn connections_without_a_response_are_also_reported_as_encrypted() {
     for (port, from) in [(9092, End::Client), (9094, End::Client), (9094, End::Server)] {
         let report = report(|writer| {
             let mut connection = Connection::midstream(40_000, port);
-            (0..5).for_each(|_| _ = writer.send(&mut connection, from, &record(23, &[0; 300])));
+            for _ in 0..5 {
+                writer.send(&mut connection, from, &record(23, &[0; 300]));
+            }
         });
         let unread: Vec<_> = report
             .not_read
@@ -117,8 +120,8 @@ fn connections_without_an_answer_are_not_read_either() {
 }
 
 #[test]
-fn healthy_connections_are_only_not_read() {
-    let report = recorded("healthy");
+fn healthy_connections_are_only_reported_as_encrypted() {
+    let report = recorded_report("healthy");
     assert!(
         report.verdict == Verdict::Incomplete && report.resolved.is_empty() && report.notes.is_empty(),
         "{report}"
@@ -131,7 +134,7 @@ fn healthy_connections_are_only_not_read() {
 }
 
 #[test]
-fn other_protocols_and_other_ports_are_left_alone() {
+fn other_protocols_and_other_ports_are_ignored() {
     let verdict =
         |port, protocol, length| report(|writer| failed_authentication(writer, port, protocol, length)).verdict;
     for port in [9092, 9094, 9096, 9098] {
@@ -148,10 +151,10 @@ fn other_protocols_and_other_ports_are_left_alone() {
 }
 
 #[test]
-fn a_slow_answer_is_no_refusal_if_the_client_ends_the_connection() {
+fn a_slow_response_is_not_a_sasl_failure_if_the_client_ends_the_connection() {
     let ended_by = |end| {
-        rules(|writer| {
-            let mut connection = works(writer, 40_000, 2);
+        problem_rules(|writer| {
+            let mut connection = healthy_connection(writer, 40_000, 2);
             exchange(writer, &mut connection, 50, Duration::from_millis(500));
             writer.send(&mut connection, end, &record(23, &[0; 19]));
             writer.close(&connection, End::Server);
@@ -162,27 +165,27 @@ fn a_slow_answer_is_no_refusal_if_the_client_ends_the_connection() {
 }
 
 #[test]
-fn requests_that_need_no_answer_do_not_make_a_broker_hang() {
-    let after_answers = |answers| {
-        rules(|writer| {
-            let mut connection = works(writer, 40_000, answers);
+fn requests_that_need_no_response_are_not_a_hang() {
+    let after_responses = |responses| {
+        problem_rules(|writer| {
+            let mut connection = healthy_connection(writer, 40_000, responses);
             for _ in 0..3 {
                 writer.send(&mut connection, End::Client, &record(23, &[0; 150]));
                 writer.pause(Duration::from_secs(30));
             }
             writer.close(&connection, End::Client);
-            works(writer, 40_001, 3);
+            healthy_connection(writer, 40_001, 3);
         })
     };
-    assert_eq!(after_answers(7), NONE, "acks=0 after a login");
-    assert_eq!(after_answers(20), ["tls_broker_hangs"]);
+    assert_eq!(after_responses(7), NONE, "acks=0 after SASL authentication");
+    assert_eq!(after_responses(20), ["tls_broker_hangs"]);
 }
 
 #[test]
 fn a_consumer_that_is_stopped_while_it_waits_shows_no_hang() {
     let back_after = |seconds| {
-        rules(|writer| {
-            let mut connection = works(writer, 40_000, 20);
+        problem_rules(|writer| {
+            let mut connection = healthy_connection(writer, 40_000, 20);
             writer.send(&mut connection, End::Client, &record(23, &[0; 150]));
             writer.pause(Duration::from_secs(30));
             writer.close(&connection, End::Client);
@@ -195,9 +198,9 @@ fn a_consumer_that_is_stopped_while_it_waits_shows_no_hang() {
 }
 
 #[test]
-fn only_a_hello_that_waits_for_long_shows_a_hang() {
+fn only_a_long_wait_after_the_client_hello_shows_a_hang() {
     let waits = |seconds, protocol| {
-        rules(|writer| {
+        problem_rules(|writer| {
             let mut connection = writer.open(40_000, 9096);
             writer.send(&mut connection, End::Client, &client_hello(protocol));
             writer.pause(Duration::from_secs(seconds));
@@ -210,10 +213,10 @@ fn only_a_hello_that_waits_for_long_shows_a_hang() {
 }
 
 #[test]
-fn a_broker_that_restarts_is_no_trouble() {
+fn a_broker_restart_is_not_a_problem() {
     let down_for = |seconds| {
-        rules(|writer| {
-            let connection = works(writer, 40_000, 8);
+        problem_rules(|writer| {
+            let connection = healthy_connection(writer, 40_000, 8);
             writer.close(&connection, End::Server);
             for attempt in 0..seconds {
                 writer.refuse(40_001 + attempt, 9096);
@@ -228,15 +231,15 @@ fn a_broker_that_restarts_is_no_trouble() {
 #[test]
 fn a_reset_after_a_pause_shows_a_dropped_connection_unless_the_broker_was_down() {
     let reset = |was_down| {
-        rules(|writer| {
-            let mut connection = works(writer, 40_000, 8);
+        problem_rules(|writer| {
+            let mut connection = healthy_connection(writer, 40_000, 8);
             writer.pause(Duration::from_secs(400));
             writer.send(&mut connection, End::Client, &record(23, &[0; 150]));
             writer.reset(&connection, End::Server);
             if was_down {
                 writer.refuse(40_001, 9096);
             }
-            works(writer, 40_002, 8);
+            healthy_connection(writer, 40_002, 8);
         })
     };
     assert_eq!(reset(false), ["tls_idle_dropped"]);

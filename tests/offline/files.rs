@@ -15,27 +15,27 @@ use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::floods::with_size_prefix;
 use crate::support::frames::{ETHERNET_HEADER_LEN, Frame, frames, pcap, pcap_with_link_type};
 
-const TROUBLE: &str = "captures/ok/problem-duplicate-id.pcap";
+const WITH_PROBLEM: &str = "captures/ok/problem-duplicate-id.pcap";
 const HEALTHY: &str = "captures/ok/typical-v4.pcap";
 
-fn of(capture: &[u8]) -> Report {
-    report_from(capture).expect("it is a capture")
+fn report_of(capture: &[u8]) -> Report {
+    report_from(capture).expect("the capture should be valid")
 }
 
-fn expected() -> Report {
-    let expected = report(TROUBLE).expect("it is bundled");
+fn expected_report() -> Report {
+    let expected = report(WITH_PROBLEM).expect("the bundled capture should be readable");
     assert_eq!(expected.problems[0].rule, "duplicate_registration");
     expected
 }
 
 fn reasons(report: &Report) -> Vec<NotReadReason> {
-    report.not_read.iter().map(|it| it.reason).collect()
+    report.not_read.iter().map(|entry| entry.reason).collect()
 }
 
 #[test]
 fn each_link_type_gives_the_same_report() {
-    let frames = frames(TROUBLE);
-    let expected = expected();
+    let frames = frames(WITH_PROBLEM);
+    let expected = expected_report();
     let cooked = [&[0; 14][..], &[8, 0]].concat();
     let cooked_2 = [&[8, 0][..], &[0; 18]].concat();
     let two_vlans = [&[0; 12][..], &[0x88, 0xa8, 0, 7, 0x81, 0, 0, 9, 8, 0]].concat();
@@ -48,40 +48,33 @@ fn each_link_type_gives_the_same_report() {
         (DataLink::LINUX_SLL2, &cooked_2),
         (DataLink::ETHERNET, &two_vlans),
     ] {
-        assert_eq!(
-            of(&pcap_with_link_type(link, &frames, |frame| [
-                header,
-                &frame[ETHERNET_HEADER_LEN..]
-            ]
-            .concat())),
-            expected,
-            "{link:?}"
-        );
+        let capture = pcap_with_link_type(link, &frames, |frame| [header, &frame[ETHERNET_HEADER_LEN..]].concat());
+        assert_eq!(report_of(&capture), expected, "{link:?}");
     }
 }
 
 type Tunnel<'a> = dyn Fn(&[u8]) -> Vec<u8> + 'a;
 
-/// A frame with a datagram to this port.
-fn datagram(port: u16, header: &[u8], inside: &[u8]) -> Vec<u8> {
+/// An Ethernet frame with a UDP datagram to `port`, which contains `header` and `payload`.
+fn udp_frame(port: u16, header: &[u8], payload: &[u8]) -> Vec<u8> {
     let mut frame = Vec::new();
     let outer = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv6([1; 16], [2; 16], 64);
     outer
         .udp(50_000, port)
-        .write(&mut frame, &[header, inside].concat())
-        .expect("it is small enough");
+        .write(&mut frame, &[header, payload].concat())
+        .expect("the payload should fit in a packet");
     frame
 }
 
 #[test]
 fn mirrored_traffic_is_read_inside_its_tunnel() {
-    let frames = frames(TROUBLE);
-    let expected = expected();
-    let vxlan = |frame: &[u8]| datagram(4789, &[8, 0, 0, 0, 0, 0, 7, 0], frame);
-    let geneve = |frame: &[u8]| datagram(6081, &[0, 0, 0x65, 0x58, 0, 0, 7, 0], frame);
+    let frames = frames(WITH_PROBLEM);
+    let expected = expected_report();
+    let vxlan = |frame: &[u8]| udp_frame(4789, &[8, 0, 0, 0, 0, 0, 7, 0], frame);
+    let geneve = |frame: &[u8]| udp_frame(6081, &[0, 0, 0x65, 0x58, 0, 0, 7, 0], frame);
     // A gateway load balancer of AWS sends IP packets, with options.
-    let of_gateway = |frame: &[u8]| {
-        datagram(
+    let gateway = |frame: &[u8]| {
+        udp_frame(
             6081,
             &[2, 0, 8, 0, 0, 0, 7, 0, 1, 8, 3, 1, 9, 9, 9, 9],
             &frame[ETHERNET_HEADER_LEN..],
@@ -92,24 +85,22 @@ fn mirrored_traffic_is_read_inside_its_tunnel() {
         let header = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4([1; 4], [2; 4], 64);
         header
             .write(&mut outer, IpNumber::IPV4, &frame[ETHERNET_HEADER_LEN..])
-            .expect("it is small enough");
+            .expect("the payload should fit in a packet");
         outer
     };
-    let tunnels: [&Tunnel; 5] = [&vxlan, &geneve, &of_gateway, &ip_in_ip, &|frame| {
-        of_gateway(&vxlan(frame))
-    }];
-    for (place, tunnel) in tunnels.into_iter().enumerate() {
+    let tunnels: [&Tunnel; 5] = [&vxlan, &geneve, &gateway, &ip_in_ip, &|frame| gateway(&vxlan(frame))];
+    for (index, tunnel) in tunnels.into_iter().enumerate() {
         assert_eq!(
-            of(&pcap_with_link_type(DataLink::ETHERNET, &frames, tunnel)),
+            report_of(&pcap_with_link_type(DataLink::ETHERNET, &frames, tunnel)),
             expected,
-            "tunnel {place}"
+            "tunnel {index}"
         );
     }
 }
 
 #[test]
-fn an_unknown_link_type_is_not_called_free_of_kafka() {
-    let report = of(&pcap_with_link_type(
+fn an_unknown_link_type_makes_the_verdict_incomplete() {
+    let report = report_of(&pcap_with_link_type(
         DataLink::IEEE802_11,
         &frames(HEALTHY),
         <[u8]>::to_vec,
@@ -124,17 +115,20 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut file = GzEncoder::new(Vec::new(), Compression::fast());
     file.write_all(bytes)
         .and_then(|()| file.finish())
-        .expect("a vector takes all")
+        .expect("writing to a Vec should not fail")
 }
 
 #[test]
-fn gzip_is_read_also_in_several_parts_and_up_to_a_cut() {
-    let plain = fs::read(TROUBLE).expect("it is bundled");
-    let expected = expected();
+fn gzip_is_read_even_with_several_members_or_truncated() {
+    let plain = fs::read(WITH_PROBLEM).expect("the bundled capture should be readable");
+    let expected = expected_report();
     let whole = gzip(&plain);
     let parts = plain.chunks(1000).flat_map(gzip).collect::<Vec<u8>>();
-    assert_eq!((of(&whole), of(&parts)), (expected.clone(), expected.clone()));
-    let cut = of(&whole[..whole.len() - 200]);
+    assert_eq!(
+        (report_of(&whole), report_of(&parts)),
+        (expected.clone(), expected.clone())
+    );
+    let cut = report_of(&whole[..whole.len() - 200]);
     assert_eq!(
         (&cut.problems[0].text, reasons(&cut)),
         (&expected.problems[0].text, vec![NotReadReason::FileDamaged])
@@ -144,19 +138,19 @@ fn gzip_is_read_also_in_several_parts_and_up_to_a_cut() {
 #[test]
 fn a_file_that_is_cut_anywhere_has_all_packets_before_the_cut() {
     for path in [HEALTHY, "captures/ok/pcapng-interfaces.pcapng"] {
-        let whole = fs::read(path).expect("it is bundled");
+        let whole = fs::read(path).expect("the bundled capture should be readable");
         let mut frames = 0;
         let mut clean_ends = 0;
         for report in (0..=whole.len())
             .map(|end| report_from(&whole[..end]))
             .skip_while(Result::is_err)
         {
-            let report = report.expect("the header is there");
+            let report = report.expect("the file header should be complete");
             assert!((frames..=frames + 1).contains(&report.capture.frames));
             match reasons(&report)[..] {
                 [] => clean_ends += 1,
                 [NotReadReason::FileDamaged] => {
-                    assert!(report.capture.frames == frames && report.verdict != Verdict::Ok)
+                    assert!(report.capture.frames == frames && report.verdict != Verdict::Ok);
                 }
                 _ => panic!("{report}"),
             }
@@ -171,11 +165,11 @@ fn a_file_that_is_cut_anywhere_has_all_packets_before_the_cut() {
 
 #[test]
 fn damage_does_not_become_a_packet() {
-    let whole = fs::read(HEALTHY).expect("it is bundled");
-    let expected = report(HEALTHY).expect("it is bundled");
+    let whole = fs::read(HEALTHY).expect("the bundled capture should be readable");
+    let expected = report(HEALTHY).expect("the bundled capture should be readable");
     let endless = [&whole[24..32], &[0xff, 0xff, 0xff, 0x7f, 1, 0, 0, 0], &[7; 1 << 20]].concat();
     for tail in [&[0; 4096][..], &[0xff; 4096], &endless] {
-        let report = of(&[&whole, tail].concat());
+        let report = report_of(&[&whole, tail].concat());
         assert_eq!(
             (report.capture, reasons(&report)),
             (expected.capture, vec![NotReadReason::FileDamaged])
@@ -184,8 +178,8 @@ fn damage_does_not_become_a_packet() {
 }
 
 #[test]
-fn what_is_no_capture_is_an_error_that_names_it() {
-    let error = |result: std::io::Result<Report>| result.expect_err("it is no capture").to_string();
+fn a_file_that_is_not_a_capture_is_an_error_that_names_it() {
+    let error = |result: std::io::Result<Report>| result.expect_err("the input should be rejected").to_string();
     assert!(error(report("README.md")).starts_with("README.md cannot be read: it is not a capture"));
     assert!(error(report("nowhere.pcap")).starts_with("nowhere.pcap cannot be read: No such file"));
     assert!(error(report("src")).starts_with("src cannot be read: Is a directory"));
@@ -198,41 +192,44 @@ fn what_is_no_capture_is_an_error_that_names_it() {
 #[test]
 fn the_files_of_a_ring_buffer_are_one_capture_in_any_order() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("ring");
-    fs::create_dir_all(&folder).expect("the folder of the build can be written");
+    fs::create_dir_all(&folder).expect("the target directory should be writable");
     let mut reader = Reader::new();
-    for (number, part) in frames(TROUBLE).chunks(17).chain([&[][..]]).rev().enumerate() {
+    for (number, part) in frames(WITH_PROBLEM).chunks(17).chain([&[][..]]).rev().enumerate() {
         let path = folder.join(format!("{number}.pcap"));
-        fs::write(&path, pcap(part)).expect("the folder of the build can be written");
+        fs::write(&path, pcap(part)).expect("the target directory should be writable");
         reader = reader.file(path);
     }
-    assert_eq!(reader.report().expect("all are captures"), expected());
+    assert_eq!(
+        reader.report().expect("all files should be valid captures"),
+        expected_report()
+    );
 }
 
 #[test]
 fn packets_that_two_machines_have_captured_count_once() {
-    let all = frames(TROUBLE);
-    let expected = expected();
+    let packets = frames(WITH_PROBLEM);
+    let expected = expected_report();
     let later = |(time, bytes): &Frame| (*time + Duration::from_micros(40), bytes.clone());
-    let one = pcap(&all[..150]);
-    let other = pcap(&all[50..].iter().map(later).collect::<Vec<_>>());
+    let one = pcap(&packets[..150]);
+    let other = pcap(&packets[50..].iter().map(later).collect::<Vec<_>>());
     let report = Reader::new()
         .stream("one", &one[..])
         .stream("other", &other[..])
         .report()
-        .expect("both are captures");
+        .expect("both streams should be valid captures");
     assert_eq!(report.capture.frames, expected.capture.frames + 100);
-    let told = |report: &Report| {
+    let summary = |report: &Report| {
         (
             report.capture.messages,
             report.problems[0].text.to_string(),
             report.problems[0].count,
         )
     };
-    assert_eq!((told(&report), report.problems.len()), (told(&expected), 1));
+    assert_eq!((summary(&report), report.problems.len()), (summary(&expected), 1));
 }
 
 #[test]
-fn a_named_port_is_read_like_that_of_kafka() {
+fn a_configured_port_is_treated_as_a_kafka_port() {
     let mut capture = CaptureWriter::new();
     for client in 40_000..40_020 {
         capture.refuse(client, 7000);
@@ -243,12 +240,12 @@ fn a_named_port_is_read_like_that_of_kafka() {
         let report = reader
             .stream("", std::io::Cursor::new(capture.clone()))
             .report()
-            .expect("it is a capture");
+            .expect("the capture should be valid");
         report
             .problems
             .into_iter()
             .chain(report.notes)
-            .map(|trouble| trouble.rule)
+            .map(|entry| entry.rule)
             .collect()
     };
     assert_eq!(rules(Reader::new()), [""; 0]);
@@ -257,32 +254,32 @@ fn a_named_port_is_read_like_that_of_kafka() {
 }
 
 #[test]
-fn an_empty_file_of_a_ring_buffer_does_not_end_the_story() {
+fn an_empty_file_of_a_ring_buffer_does_not_prevent_the_report() {
     let empty = Path::new(env!("CARGO_TARGET_TMPDIR")).join("empty.pcap");
-    fs::write(&empty, []).expect("the folder of the build can be written");
+    fs::write(&empty, []).expect("the target directory should be writable");
     let report = Reader::new()
-        .file(TROUBLE)
+        .file(WITH_PROBLEM)
         .file(empty)
         .report()
-        .expect("one is a capture");
+        .expect("one valid capture should be enough");
     assert_eq!(
         (reasons(&report), report.problems),
-        (vec![NotReadReason::FileDamaged], expected().problems)
+        (vec![NotReadReason::FileDamaged], expected_report().problems)
     );
 }
 
 #[test]
 fn pcapng_is_read_in_both_byte_orders_whatever_its_options_are() {
-    for is_big in [false, true] {
+    for is_big_endian in [false, true] {
         let word = |number: u32| {
-            if is_big {
+            if is_big_endian {
                 number.to_be_bytes()
             } else {
                 number.to_le_bytes()
             }
         };
         let halves = |first: u32, second: u32| {
-            word(if is_big {
+            word(if is_big_endian {
                 first << 16 | second
             } else {
                 second << 16 | first
@@ -318,18 +315,18 @@ fn pcapng_is_read_in_both_byte_orders_whatever_its_options_are() {
             block(0xbad, b"odd"),
         ]
         .concat();
-        for (time, bytes) in frames(TROUBLE) {
-            let ticks = time.as_nanos();
+        for (time, bytes) in frames(WITH_PROBLEM) {
+            let nanos = time.as_nanos();
             let length = bytes.len() as u32;
-            let head = [0, (ticks >> 32) as u32, ticks as u32, length, length].map(word);
+            let head = [0, (nanos >> 32) as u32, nanos as u32, length, length].map(word);
             file.extend(block(6, &[head.as_flattened(), &bytes].concat()));
         }
-        assert_eq!(of(&file), expected(), "big endian: {is_big}");
+        assert_eq!(report_of(&file), expected_report(), "big endian: {is_big_endian}");
     }
 }
 
 #[test]
-fn first_segments_that_overtake_each_other_are_read_at_any_port() {
+fn out_of_order_first_segments_are_read_on_any_port() {
     let request = with_size_prefix([&[0, 18, 0, 0, 0, 0, 0, 1, 0, 30][..], &[b'a'; 30]].concat());
     let response = with_size_prefix(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
     let mut capture = CaptureWriter::new();
@@ -344,11 +341,14 @@ fn first_segments_that_overtake_each_other_are_read_at_any_port() {
     let messages = Reader::new()
         .stream("", &capture[..])
         .messages()
-        .expect("it is a capture");
-    let whole =
-        messages.filter(|it| it.api() == Some("ApiVersions") && it["kraft.client_id"] == "a".repeat(30).as_str());
+        .expect("the capture should be valid");
+    let whole = messages.filter(|message| {
+        message.api() == Some("ApiVersions") && message["kraft.client_id"] == "a".repeat(30).as_str()
+    });
     assert_eq!(
-        whole.map(|it| (it.frame(), it.is_response())).collect::<Vec<_>>(),
+        whole
+            .map(|message| (message.frame(), message.is_response()))
+            .collect::<Vec<_>>(),
         [(5, false), (7, true)]
     );
 }

@@ -1,4 +1,4 @@
-//! Tests the report as a web page. `.ci/run all` also shows it to a real browser.
+//! Tests the HTML report. `.ci/run all` also loads it in a real browser.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
@@ -16,19 +16,20 @@ use crate::support::uniform_names;
 
 fn page(report: &Report) -> String {
     let mut page = Vec::new();
-    report.write_html(&mut page).expect("a vector takes all");
-    String::from_utf8(page).expect("it is text")
+    report.write_html(&mut page).expect("writing to a Vec should not fail");
+    String::from_utf8(page).expect("the text should be UTF-8")
 }
 
-/// The page of a capture in which every text is this name.
+/// The page for a capture in which every string is `name`.
 fn page_with(name: &str) -> String {
     const DENIED: i16 = 29;
-    page(&report_from(&uniform_names::capture(name, DENIED)[..]).expect("it is a capture"))
+    page(&report_from(&uniform_names::capture(name, DENIED)[..]).expect("the capture should be valid"))
 }
 
 #[test]
-fn the_page_has_the_verdict_the_pictures_and_the_tables() {
-    let page = page(&kraft::report("captures/cases/report-poison-pill.pcap").expect("it is bundled"));
+fn the_page_has_the_verdict_the_charts_and_the_tables_in_order() {
+    let page =
+        page(&kraft::report("captures/cases/report-poison-pill.pcap").expect("the bundled capture should be readable"));
     let parts = [
         "<h1>1 problem found",
         "Group pill is stuck at offset 3",
@@ -44,29 +45,27 @@ fn the_page_has_the_verdict_the_pictures_and_the_tables() {
         "<h2>Groups",
         "pill-0: 64",
     ];
-    parts.iter().fold(0, |start, part| {
-        start + page[start..].find(part).unwrap_or_else(|| panic!("no {part}"))
-    });
+    let mut position = 0;
+    for part in parts {
+        position += page[position..].find(part).unwrap_or_else(|| panic!("no {part}"));
+    }
 }
 
 #[test]
-fn a_report_that_was_read_back_gives_the_same_page_and_that_links_to_nothing_else() {
+fn the_page_is_self_contained_and_survives_a_json_round_trip() {
     in_parallel(&sample(all_captures(), 0), |path| {
-        let report = kraft::report(path).expect("it is bundled");
+        let report = kraft::report(path).expect("the bundled capture should be readable");
         let mut json = Vec::new();
-        report.write_json(&mut json).expect("a vector takes all");
+        report.write_json(&mut json).expect("writing to a Vec should not fail");
         let text = page(&report);
         assert!(
-            text == page(&Report::from_json(&json).expect("it is a report")),
+            text == page(&Report::from_json(&json).expect("the JSON should be a valid report")),
             "{}",
             path.display()
         );
-        for link in text
-            .split("href=\"")
-            .skip(1)
-            .filter_map(|rest| rest.split('"').next())
-            .filter(|it| *it != "data:,")
-        {
+
+        let links = text.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next());
+        for link in links.filter(|link| *link != "data:,") {
             assert!(
                 link.strip_prefix('#')
                     .is_some_and(|id| text.contains(&format!("id=\"{id}\""))),
@@ -76,7 +75,7 @@ fn a_report_that_was_read_back_gives_the_same_page_and_that_links_to_nothing_els
         assert!(
             !["<script", " src=", "url(", "@import", "NaN"]
                 .iter()
-                .any(|it| text.contains(it)),
+                .any(|forbidden| text.contains(forbidden)),
             "{}",
             path.display()
         );
@@ -84,13 +83,13 @@ fn a_report_that_was_read_back_gives_the_same_page_and_that_links_to_nothing_els
 }
 
 #[test]
-fn a_name_is_only_text() {
+fn names_are_escaped() {
     let text = page_with("\"><x-evil a='\u{202e}'>&lt;</style>");
     assert!(text.matches("&quot;&gt;&lt;x-evil a='\u{fffd}'&gt;&amp;lt;").count() > 50);
     assert!(!text.contains("<x-evil") && !text.contains('\u{202e}'));
 }
 
-/// Each client writes to a topic of its own, and every other one is refused.
+/// A report in which each client produces to its own topic, and every second one is not authorized.
 fn many_clients(count: u16, name: &str) -> Report {
     let mut writer = CaptureWriter::new();
     for client in 0..count {
@@ -116,7 +115,7 @@ fn many_clients(count: u16, name: &str) -> Report {
         writer.pause(Duration::from_millis(u64::from(client % 7)));
         writer.send(&mut connection, End::Server, &with_size_prefix(response.concat()));
     }
-    report_from(&writer.finish()[..]).expect("it is a capture")
+    report_from(&writer.finish()[..]).expect("the capture should be valid")
 }
 
 #[test]
@@ -133,12 +132,14 @@ fn ten_thousand_clients_fit_and_the_page_says_what_it_leaves_out() {
 fn the_longest_texts_everywhere_give_less_than_2_mb() {
     let mut report = many_clients(400, &"\"".repeat(250));
     let long = || kraft::RedactableText::from("\"".repeat(40_000));
-    let trouble = kraft::Entry {
+    let problem = kraft::Entry {
         text: long(),
         remedy: long(),
         ..report.problems[0].clone()
     };
-    [report.problems, report.resolved, report.notes] = [(); 3].map(|()| vec![trouble.clone(); 60]);
+    report.problems = vec![problem.clone(); 60];
+    report.resolved = vec![problem.clone(); 60];
+    report.notes = vec![problem; 60];
     let text = page(&report);
     assert!(
         text.len() < 2_000_000 && text.contains("(truncated; see the JSON)") && text.contains("Not shown: "),
@@ -147,12 +148,20 @@ fn the_longest_texts_everywhere_give_less_than_2_mb() {
     );
 }
 
-/// Shows a page to Chromium. Returns what the page has become, and all else that was asked of its server. `make` gets the address of that.
-fn in_browser(make: impl FnOnce(&str) -> String) -> (String, Vec<String>) {
-    let server = TcpListener::bind("127.0.0.1:0").expect("there is a port");
-    let address = server.local_addr().expect("it is bound").to_string();
-    let page = make(&address);
-    let (asked, heard) = mpsc::channel();
+/// The result of loading a page in a browser.
+struct PageLoad {
+    /// The DOM after scripts have run.
+    dom: String,
+    /// The request lines of all other requests to the page's server.
+    other_requests: Vec<String>,
+}
+
+/// Serves a page and loads it in Chromium. `make_page` gets the address of the server.
+fn load_in_browser(make_page: impl FnOnce(&str) -> String) -> PageLoad {
+    let server = TcpListener::bind("127.0.0.1:0").expect("a port should be free");
+    let address = server.local_addr().expect("the server should be bound").to_string();
+    let page = make_page(&address);
+    let (sender, receiver) = mpsc::channel();
     thread::spawn(move || {
         for mut stream in server.incoming().flatten() {
             let head: Vec<String> = BufReader::new(&stream)
@@ -161,10 +170,11 @@ fn in_browser(make: impl FnOnce(&str) -> String) -> (String, Vec<String>) {
                 .take_while(|line| !line.is_empty())
                 .collect();
             let is_page = head.first().is_some_and(|line| line.starts_with("GET /page "));
-            head.into_iter()
-                .take(1)
-                .filter(|_| !is_page)
-                .for_each(|line| _ = asked.send(line));
+            if !is_page {
+                if let Some(request_line) = head.first() {
+                    let _ = sender.send(request_line.clone());
+                }
+            }
             let body = if is_page { &page[..] } else { "" };
             let _ = write!(
                 stream,
@@ -172,11 +182,13 @@ fn in_browser(make: impl FnOnce(&str) -> String) -> (String, Vec<String>) {
             );
         }
     });
+
     let profile = env::temp_dir().join(format!("kraft-browser-{}", address.replace(':', "-")));
     let is_root = Command::new("id")
         .arg("-u")
         .output()
-        .is_ok_and(|it| it.stdout == b"0\n");
+        .is_ok_and(|output| output.stdout == b"0\n");
+    let root_flags: &[&str] = if is_root { &["--no-sandbox"] } else { &[] };
     let output = Command::new("chromium")
         .args([
             "--headless",
@@ -190,15 +202,15 @@ fn in_browser(make: impl FnOnce(&str) -> String) -> (String, Vec<String>) {
             "--dump-dom",
             &format!("--user-data-dir={}", profile.display()),
         ])
-        .args(is_root.then_some("--no-sandbox"))
+        .args(root_flags)
         .arg(format!("http://{address}/page"))
         .output()
         .expect("this test needs chromium: apt install chromium");
     let _ = fs::remove_dir_all(profile);
-    (
-        String::from_utf8_lossy(&output.stdout).into_owned(),
-        heard.try_iter().collect(),
-    )
+    PageLoad {
+        dom: String::from_utf8_lossy(&output.stdout).into_owned(),
+        other_requests: receiver.try_iter().collect(),
+    }
 }
 
 #[test]
@@ -207,17 +219,27 @@ fn in_a_browser_no_request_leaves_and_no_script_from_a_name_runs() {
     let hostile = |server: &str| page_with(&format!("<img src=//{server}/x onerror=document.title=6*7>"));
     let no_policy = |page: String| page.replace("Content-Security-Policy", "None");
     let no_escapes = |page: String| page.replace("&lt;", "<").replace("&gt;", ">");
-    let harm = |(page, asked): (String, Vec<String>)| {
+    // Whether a script ran, and whether the page made a request.
+    let harm = |PageLoad {
+                    dom: page,
+                    other_requests,
+                }: PageLoad| {
         assert!(page.contains("<h2>Trouble"), "{page}");
-        (page.contains("<title>42"), !asked.is_empty())
+        (page.contains("<title>42"), !other_requests.is_empty())
     };
     assert_eq!(
-        harm(in_browser(|server| no_policy(no_escapes(hostile(server))))),
+        harm(load_in_browser(|server| no_policy(no_escapes(hostile(server))))),
         (true, true),
         "the test can fail"
     );
-    // The escapes and the policy each protect alone.
-    assert_eq!(harm(in_browser(|server| no_policy(hostile(server)))), (false, false));
-    assert_eq!(harm(in_browser(|server| no_escapes(hostile(server)))), (false, false));
-    assert_eq!(harm(in_browser(hostile)), (false, false));
+    // Escaping and the content security policy are each sufficient alone.
+    assert_eq!(
+        harm(load_in_browser(|server| no_policy(hostile(server)))),
+        (false, false)
+    );
+    assert_eq!(
+        harm(load_in_browser(|server| no_escapes(hostile(server)))),
+        (false, false)
+    );
+    assert_eq!(harm(load_in_browser(hostile)), (false, false));
 }

@@ -1,11 +1,12 @@
-//! Tests the account of time, and the causes of slowness, on recordings of real clients whose own measurements are known.
+//! Tests the latency breakdown and the causes of slowness, on recordings of real clients whose own measurements are
+//! known.
 
 use kraft::{Cell, Cells, Report, Verdict, report_from};
 
 use crate::support::frames::{frames, pcap};
 
-/// Each recording with the rule of its only trouble, and some of its words.
-const TROUBLES: &[(&str, &str, &str)] = &[
+/// Each recording with the rule of its only problem, and part of that problem's text.
+const PROBLEMS: &[(&str, &str, &str)] = &[
     ("acks-0", "window_too_small", "send.buffer.bytes"),
     ("application", "backlog_growing", "its application is slow"),
     ("broker", "produce_slow", "and another broker only"),
@@ -32,14 +33,14 @@ const TROUBLES: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// The same for those in which nobody is held up.
+/// Recordings in which no client is slowed down, each with the rule and part of the text of a note.
 const NOTES: &[(&str, &str, &str)] = &[
     ("fetch-min-bytes", "fetch_min_bytes_delay", "up to 3.0 s late"),
     ("nagle", "nagle_delay", "socket.nagle.disable"),
 ];
 
 fn report(name: &str) -> Report {
-    kraft::report(format!("captures/cases/{name}.pcap")).expect("it is bundled")
+    kraft::report(format!("captures/cases/{name}.pcap")).expect("the bundled capture should be readable")
 }
 
 fn number(row: &Cells, key: &str) -> f64 {
@@ -52,12 +53,12 @@ fn number(row: &Cells, key: &str) -> f64 {
 
 #[test]
 fn each_slow_client_gets_its_cause_and_no_other() {
-    for (name, rule, says) in TROUBLES {
+    for (name, rule, expected_text) in PROBLEMS {
         let report = report(&format!("slow-{name}"));
         let is_right = report
             .problems
             .iter()
-            .all(|entry| entry.rule == *rule && entry.to_string().contains(says));
+            .all(|entry| entry.rule == *rule && entry.to_string().contains(expected_text));
         let has_other = report.notes.iter().any(|entry| entry.rule == "nagle_delay");
         assert!(
             is_right && !has_other && report.verdict == Verdict::Problems,
@@ -67,19 +68,19 @@ fn each_slow_client_gets_its_cause_and_no_other() {
 }
 
 #[test]
-fn what_holds_nobody_up_is_a_note() {
-    for (name, rule, says) in NOTES {
+fn a_delay_that_slows_no_client_down_is_a_note() {
+    for (name, rule, expected_text) in NOTES {
         let report = report(&format!("slow-{name}"));
         let is_noted = report
             .notes
             .iter()
-            .any(|entry| entry.rule == *rule && entry.to_string().contains(says));
+            .any(|entry| entry.rule == *rule && entry.to_string().contains(expected_text));
         assert!(is_noted && report.verdict == Verdict::Ok, "{name}: {report}");
     }
 }
 
 #[test]
-fn a_large_share_alone_is_no_finding() {
+fn a_large_share_alone_is_not_a_problem() {
     let far = report("busy-far");
     let batching = report("busy-batching");
     assert!(number(&far.tables["latency"][0], "network_percent") > 60.0);
@@ -88,12 +89,12 @@ fn a_large_share_alone_is_no_finding() {
 }
 
 #[test]
-fn the_shares_add_up_also_in_a_capture_that_begins_in_the_middle() {
-    for (name, ..) in TROUBLES {
+fn the_shares_add_up_even_in_a_capture_that_starts_midstream() {
+    for (name, ..) in PROBLEMS {
         let whole = frames(format!("captures/cases/slow-{name}.pcap"));
         for part in [&whole[..], &whole[whole.len() / 3..]] {
-            let report = report_from(&pcap(part)[..]).expect("it is a capture");
-            let lasts = part[part.len() - 1].0 - part[0].0;
+            let report = report_from(&pcap(part)[..]).expect("the capture should be valid");
+            let duration = part[part.len() - 1].0 - part[0].0;
             for row in report.tables["latency"]
                 .iter()
                 .filter(|row| row["role"] == "producer" || row["role"] == "consumer")
@@ -104,7 +105,7 @@ fn the_shares_add_up_also_in_a_capture_that_begins_in_the_middle() {
                     .map(|(key, _)| number(row, key))
                     .sum();
                 assert!(
-                    (97.0..=103.0).contains(&shares) && number(row, "time") <= lasts.as_secs_f64(),
+                    (97.0..=103.0).contains(&shares) && number(row, "time") <= duration.as_secs_f64(),
                     "{name}: {row:?}"
                 );
             }
@@ -113,7 +114,7 @@ fn the_shares_add_up_also_in_a_capture_that_begins_in_the_middle() {
 }
 
 #[test]
-fn the_service_is_that_of_the_request_log_and_the_calls_take_what_the_client_measures() {
+fn latencies_match_the_request_log_and_the_client_metrics() {
     // The leader has logged a mean totalTimeMs of 136.7, and the client has a request-latency-avg of 664.9.
     let report = report("slow-follower-at-leader");
     let row = &report.tables["latency"][0];
@@ -126,18 +127,18 @@ fn the_service_is_that_of_the_request_log_and_the_calls_take_what_the_client_mea
     let produce = report.tables["latency_by_api"]
         .iter()
         .find(|row| row["api"] == "Produce")
-        .expect("it writes");
+        .expect("the client should produce");
     assert!(number(produce, "p50") < number(produce, "p99"), "{produce:?}");
     assert_eq!(report.tables["slowest_requests"][0]["latency"], produce["max"]);
 }
 
 #[test]
-fn a_copy_of_each_packet_is_no_loss() {
+fn duplicate_packets_are_not_retransmits() {
     let twice: Vec<_> = frames("captures/cases/busy-far.pcap")
         .into_iter()
-        .flat_map(|it| [it.clone(), it])
+        .flat_map(|frame| [frame.clone(), frame])
         .collect();
-    let report = report_from(&pcap(&twice)[..]).expect("it is a capture");
+    let report = report_from(&pcap(&twice)[..]).expect("the capture should be valid");
     assert!(
         report.tables["latency"]
             .iter()
@@ -162,7 +163,7 @@ fn two_causes_are_both_named() {
 fn a_producer_that_sends_by_a_timer_does_not_wait_for_its_records() {
     let whole = frames("captures/cases/busy-timer.pcap");
     for part in [&whole[..], &whole[whole.len() / 4..]] {
-        let report = report_from(&pcap(part)[..]).expect("it is a capture");
+        let report = report_from(&pcap(part)[..]).expect("the capture should be valid");
         assert_eq!(report.verdict, Verdict::Ok, "{report}");
     }
 }

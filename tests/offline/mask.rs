@@ -1,4 +1,4 @@
-//! Tests that a masked report has no name of the capture, and still says the same.
+//! Tests that a masked report contains no names from the capture, and otherwise says the same.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,18 +12,22 @@ use crate::support::uniform_names;
 /// The report as text, as each table, as JSON and as a page.
 fn all_output(report: &Report) -> String {
     let mut out = report.to_string().into_bytes();
-    Report::table_names()
-        .try_for_each(|name| report.write_table(name, Style::PLAIN, &mut out))
-        .expect("it has them");
-    report
-        .write_json(&mut out)
-        .and_then(|()| report.write_html(&mut out))
-        .expect("a vector takes all");
-    String::from_utf8(out).expect("it is text")
+    for name in Report::table_names() {
+        report
+            .write_table(name, Style::PLAIN, &mut out)
+            .expect("the table should exist");
+    }
+    report.write_json(&mut out).expect("writing to a Vec should not fail");
+    report.write_html(&mut out).expect("writing to a Vec should not fail");
+    String::from_utf8(out).expect("the text should be UTF-8")
 }
 
 fn masked(path: impl AsRef<Path>) -> Report {
-    Reader::new().file(path).mask().report().expect("it is bundled")
+    Reader::new()
+        .file(path)
+        .mask()
+        .report()
+        .expect("the bundled capture should be readable")
 }
 
 #[test]
@@ -35,8 +39,8 @@ fn a_marker_in_each_text_of_each_api_is_gone_whatever_the_error() {
             let report = reader
                 .stream("MARKER.pcap", &capture[..capture.len() - 1])
                 .report()
-                .expect("it is a capture");
-            rules.extend(report.problems.iter().map(|it| it.rule.clone()));
+                .expect("the capture should be valid");
+            rules.extend(report.problems.iter().map(|entry| entry.rule.clone()));
             all_output(&report)
         });
         assert!(plain.contains("MARKER.pcap") && plain.contains("BwcHBw"));
@@ -48,7 +52,7 @@ fn a_marker_in_each_text_of_each_api_is_gone_whatever_the_error() {
     assert!(rules.len() > 10, "{rules:?}");
 }
 
-/// The words of a text. An address and a name with dots are one word; a number is none.
+/// Splits a text into words. An IP address or a dotted name is one word, and a number is not a word.
 fn words(text: &str) -> impl Iterator<Item = &str> {
     let words = text
         .split(|c: char| !(c.is_alphanumeric() || "._".contains(c)))
@@ -61,11 +65,11 @@ fn code_in(path: &Path) -> String {
     if path.is_dir() {
         return path
             .read_dir()
-            .expect("it is there")
-            .map(|entry| code_in(&entry.expect("it can be read").path()))
+            .expect("the directory should exist")
+            .map(|entry| code_in(&entry.expect("the directory should be readable").path()))
             .collect();
     }
-    let text = fs::read_to_string(path).expect("it is text");
+    let text = fs::read_to_string(path).expect("the text should be UTF-8");
     let lines = text
         .lines()
         .take_while(|line| *line != "mod tests {")
@@ -76,51 +80,55 @@ fn code_in(path: &Path) -> String {
 #[test]
 fn no_word_and_no_address_of_a_recording_is_left() {
     let code = code_in(Path::new("src"));
-    let own: BTreeSet<&str> = words(&code).filter(|word| word.contains(char::is_alphabetic)).collect();
+    let own_words: BTreeSet<&str> = words(&code).filter(|word| word.contains(char::is_alphabetic)).collect();
     let checked = in_parallel(&[all_captures(), regression_captures()].concat(), |path| {
         let mut names = BTreeSet::new();
-        for message in kraft::messages(path).expect("it is bundled") {
+        for message in kraft::messages(path).expect("the bundled capture should be readable") {
             names.extend([message.source(), message.destination()].map(|end| end.ip().to_string()));
             let texts = message
                 .fields()
                 .filter(|(_, value)| matches!(value, kraft::Value::Text(_) | kraft::Value::Uuid(_)));
-            texts.for_each(|(_, value)| names.extend(words(&value.to_string()).map(str::to_owned)));
+            for (_, value) in texts {
+                names.extend(words(&value.to_string()).map(str::to_owned));
+            }
         }
-        let (report, plain) = (masked(path), kraft::report(path).expect("it is bundled"));
+
+        let report = masked(path);
+        let plain = kraft::report(path).expect("the bundled capture should be readable");
         let rules = |report: &Report| {
             report
                 .problems
                 .iter()
-                .map(|it| (it.rule.clone(), it.count))
+                .map(|entry| (entry.rule.clone(), entry.count))
                 .collect::<Vec<_>>()
         };
         assert_eq!((report.verdict, rules(&report)), (plain.verdict, rules(&plain)));
         let output = all_output(&report);
-        let left = words(&output).filter(|word| names.contains(*word) && !own.contains(word));
-        (
-            names.len(),
-            left.map(|word| format!("{}: {word}", path.display()))
-                .collect::<BTreeSet<_>>(),
-        )
+        let leaked = words(&output).filter(|word| names.contains(*word) && !own_words.contains(word));
+        let leaks: BTreeSet<String> = leaked.map(|word| format!("{}: {word}", path.display())).collect();
+        (names.len(), leaks)
     });
     assert!(checked.iter().map(|(names, _)| names).sum::<usize>() > 2000);
-    assert_eq!(checked.iter().flat_map(|(_, left)| left).collect::<Vec<_>>(), [""; 0]);
+    assert_eq!(
+        checked.iter().flat_map(|(_, leaked)| leaked).collect::<Vec<_>>(),
+        [""; 0]
+    );
 }
 
 #[test]
 fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
     let report = masked("captures/cases/report-poison-pill.pcap");
-    let trouble = &report.problems[0];
+    let problem = &report.problems[0];
     let group = &report.tables["groups"][0];
     assert!(
-        trouble
+        problem
             .text
             .starts_with("Group group-1 is stuck at offset 3 of topic-1-0"),
-        "{trouble}"
+        "{problem}"
     );
     assert!(
-        trouble.who == ["client-1 (host-1)"] && trouble.proof[0].client == "client-1 (host-1)",
-        "{trouble:?}"
+        problem.who == ["client-1 (host-1)"] && problem.proof[0].client == "client-1 (host-1)",
+        "{problem:?}"
     );
     assert!(
         group["group"] == "group-1" && group["clients"] == "client-1" && group["filter"] == kraft::Cell::Unknown,
@@ -134,22 +142,22 @@ fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
     assert_eq!(
         all_output(&report).matches("The capture itself is not").count(),
         2,
-        "in the story, and on the page"
+        "in the text report, and on the page"
     );
 }
 
 #[test]
-fn news_have_the_same_numbers_as_the_report_behind_them() {
+fn problem_updates_use_the_same_masked_names_as_the_final_report() {
     let mut reading = Reader::new()
         .file("captures/ok/problem-duplicate-id.pcap")
         .mask()
         .start()
-        .expect("it is bundled");
+        .expect("the bundled capture should be readable");
     while reading.step() != ReadStep::End {}
-    let news = reading.problem_updates();
+    let updates = reading.problem_updates();
     assert_eq!(
-        news[0].problem.text,
+        updates[0].problem.text,
         "Two brokers have node.id 1, change one: host-1:19092 and host-1:19094"
     );
-    assert_eq!(news[0].problem.text, reading.report().problems[0].text);
+    assert_eq!(updates[0].problem.text, reading.report().problems[0].text);
 }

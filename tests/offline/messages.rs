@@ -1,17 +1,18 @@
-//! Tests the message of the library as its users see it. `plugin::messages` compares all its fields with tshark.
+//! Tests the public `Message` type. `plugin::messages` compares all its fields with tshark.
 
 use std::panic::catch_unwind;
 use std::path::Path;
 
 use kraft::{Message, Value};
 
-fn first(capture: &str, is_it: impl Fn(&Message) -> bool) -> Message {
-    let mut messages = kraft::messages(Path::new("captures").join(capture)).expect("it is bundled");
-    messages.find(is_it).expect("the capture has such a message")
+fn first_message(capture: &str, predicate: impl Fn(&Message) -> bool) -> Message {
+    let mut messages =
+        kraft::messages(Path::new("captures").join(capture)).expect("the bundled capture should be readable");
+    messages.find(predicate).expect("the capture has such a message")
 }
 
 fn registration() -> Message {
-    first("ok/v4-kafka-3.9.pcap", |message| {
+    first_message("ok/v4-kafka-3.9.pcap", |message| {
         message.is_request_of("BrokerRegistration")
     })
 }
@@ -19,7 +20,9 @@ fn registration() -> Message {
 #[test]
 fn a_message_knows_its_place_in_the_capture() {
     let request = registration();
-    let response = first("ok/v4-kafka-3.9.pcap", |it| it.is_response_of("BrokerRegistration"));
+    let response = first_message("ok/v4-kafka-3.9.pcap", |message| {
+        message.is_response_of("BrokerRegistration")
+    });
     assert_eq!(
         (request.frame(), request.destination().to_string()),
         (57, "127.0.0.1:9093".to_owned())
@@ -64,24 +67,24 @@ fn values_are_compared_as_in_a_filter() {
 }
 
 #[test]
-fn a_refusal_has_its_error_and_its_finding() {
-    let refusal = first("ok/errors-v4.pcap", |message| message.has("kraft.error"));
-    assert_eq!(refusal["kraft.error"].name(), Some("DUPLICATE_BROKER_REGISTRATION"));
-    assert_eq!(refusal["kraft.broker_id"], 4);
-    let mut findings = refusal.fields().filter(|(name, _)| name.starts_with("kraft.expert."));
+fn an_error_response_has_its_error_and_its_finding() {
+    let response = first_message("ok/errors-v4.pcap", |message| message.has("kraft.error"));
+    assert_eq!(response["kraft.error"].name(), Some("DUPLICATE_BROKER_REGISTRATION"));
+    assert_eq!(response["kraft.broker_id"], 4);
+    let mut findings = response.fields().filter(|(name, _)| name.starts_with("kraft.expert."));
     assert!(
         findings.any(|(_, text)| text.as_str().is_some_and(|text| text.contains("node.id"))),
-        "{refusal:#}"
+        "{response:#}"
     );
 }
 
 #[test]
-fn a_login_has_the_user_but_not_the_token() {
-    let login = first("ok/sasl-kafka-4.4.pcap", |message| {
+fn sasl_authenticate_has_the_user_but_not_the_token() {
+    let request = first_message("ok/sasl-kafka-4.4.pcap", |message| {
         message.is_request_of("SaslAuthenticate")
     });
-    assert_eq!(login["kraft.auth_bytes"], Value::Hidden);
-    assert!(login["kraft.sasl.user"].as_str().is_some_and(|user| !user.is_empty()));
+    assert_eq!(request["kraft.auth_bytes"], Value::Hidden);
+    assert!(request["kraft.sasl.user"].as_str().is_some_and(|user| !user.is_empty()));
 }
 
 #[test]
@@ -93,19 +96,28 @@ fn a_displayed_text_cannot_control_a_terminal() {
 }
 
 #[test]
-fn a_name_that_no_message_can_have_is_a_panic() {
+fn an_impossible_field_or_api_name_panics() {
     let request = registration();
-    let said = |ask: fn(&Message) -> bool| {
-        *catch_unwind(|| ask(&request))
-            .expect_err("a panic")
+    let panic_message = |query: fn(&Message) -> bool| {
+        *catch_unwind(|| query(&request))
+            .expect_err("the query should panic")
             .downcast::<String>()
-            .expect("a text")
+            .expect("the panic should have a message")
     };
     assert!(!request.has("kraft.error") && !request.has("kraft.group_id") && !request.has("kraft.expert.truncated"));
-    assert!(said(|it| it.has("kraft.brokerid")).starts_with("\"kraft.brokerid\" is no filter name"));
-    assert!(said(|it| it.has("kraft.expert.truncate")).starts_with("\"kraft.expert.truncate\" is no filter name"));
-    assert!(said(|it| it.has("kraft.response_in")).contains("needs later frames"));
-    assert!(said(|it| it.has("kraft.expert.connection_refused")).contains("is about a connection"));
-    assert!(said(|it| it.is_response_of("Registration")).starts_with("Kafka has no API \"Registration\""));
-    assert!(said(|it| it["kraft.group_id"] == "a").starts_with("kraft.group_id is null or missing in frame 57"));
+    assert!(panic_message(|message| message.has("kraft.brokerid")).starts_with("\"kraft.brokerid\" is no filter name"));
+    assert!(
+        panic_message(|message| message.has("kraft.expert.truncate"))
+            .starts_with("\"kraft.expert.truncate\" is no filter name")
+    );
+    assert!(panic_message(|message| message.has("kraft.response_in")).contains("needs later frames"));
+    assert!(panic_message(|message| message.has("kraft.expert.connection_refused")).contains("is about a connection"));
+    assert!(
+        panic_message(|message| message.is_response_of("Registration"))
+            .starts_with("Kafka has no API \"Registration\"")
+    );
+    assert!(
+        panic_message(|message| message["kraft.group_id"] == "a")
+            .starts_with("kraft.group_id is null or missing in frame 57")
+    );
 }

@@ -1,4 +1,4 @@
-//! Tests of the library and of the command `kraftshark`, as their users call them.
+//! Tests the library and the `kraftshark` command through their public interfaces.
 
 #[cfg(target_os = "linux")]
 mod capture;

@@ -1,4 +1,4 @@
-//! Tests what the report says of single captures, and how its parts are used.
+//! Tests the report of single captures, and the API for its parts.
 
 use std::fs;
 use std::time::Duration;
@@ -9,15 +9,15 @@ use serde_json::Value;
 use crate::support::capture_writer::{CaptureWriter, with_ports_mapped};
 
 fn report(name: &str) -> Report {
-    kraft::report(format!("captures/ok/{name}")).expect("it is bundled")
+    kraft::report(format!("captures/ok/{name}")).expect("the bundled capture should be readable")
 }
 
 #[test]
 fn only_a_whole_report_of_this_format_is_read_back() {
-    let json = serde_json::to_string_pretty(&report("problem-duplicate-id.pcap")).expect("it is plain data");
+    let json = serde_json::to_string_pretty(&report("problem-duplicate-id.pcap")).expect("a report should serialize");
     let error = |json: &str| {
         Report::from_json(json.as_bytes())
-            .expect_err("it is no report")
+            .expect_err("the JSON should be rejected")
             .to_string()
     };
     assert!(error(&json.replace("\"format\": 2", "\"format\": 1")).contains("has format 1"));
@@ -29,15 +29,15 @@ fn only_a_whole_report_of_this_format_is_read_back() {
 #[test]
 fn the_parts_of_a_report_compare_with_plain_values() {
     let report = report("problem-duplicate-id.pcap");
-    let trouble = &report.problems[0];
+    let problem = &report.problems[0];
     let broker = &report.tables["brokers"][1];
     assert!(
-        trouble.rule == "duplicate_registration" && trouble.text.contains("node.id 1"),
+        problem.rule == "duplicate_registration" && problem.text.contains("node.id 1"),
         "{report}"
     );
     assert!(
-        trouble.who == ["broker 1"] && trouble.values["id"] == 1 && trouble.values["id"] != "1",
-        "{trouble}"
+        problem.who == ["broker 1"] && problem.values["id"] == 1 && problem.values["id"] != "1",
+        "{problem}"
     );
     assert!(
         broker["state"] == "rejected" && broker["attempts"] == 5 && broker["attempts"] != 4,
@@ -61,7 +61,7 @@ fn two_brokers_with_one_id_have_a_row_each() {
 }
 
 #[test]
-fn a_late_poll_is_no_connection_that_failed() {
+fn a_late_poll_is_not_a_failed_connection() {
     for report in ["clients-late-poll.pcap", "clients-late-poll-librdkafka.pcap"].map(report) {
         let mut entries = report.problems.iter().chain(&report.resolved).chain(&report.notes);
         assert!(entries.any(|entry| entry.text.contains("poll()")), "{report}");
@@ -76,30 +76,30 @@ fn refused_connections_are_counted() {
         writer.refuse(40_000 + attempt, 9093);
         writer.pause(Duration::from_millis(500));
     }
-    let report = report_from(&writer.finish()[..]).expect("it is a capture");
-    let [trouble] = &report.problems[..] else {
+    let report = report_from(&writer.finish()[..]).expect("the capture should be valid");
+    let [problem] = &report.problems[..] else {
         panic!("{report}")
     };
-    assert_eq!((trouble.count, trouble.last_frame), (80, 160));
+    assert_eq!((problem.count, problem.last_frame), (80, 160));
     assert_eq!(report.tables["failed_connections"][0]["state"], "refused");
 }
 
 #[test]
-fn the_story_names_a_first_broker_that_refuses_connections() {
-    let capture = fs::read("captures/ok/problem-no-controller.pcap").expect("it is bundled");
-    let [of_kafka, other] = [9092, 8080].map(|port| {
+fn the_report_names_a_bootstrap_server_that_refuses_connections() {
+    let capture = fs::read("captures/ok/problem-no-controller.pcap").expect("the bundled capture should be readable");
+    let [kafka_port, other_port] = [9092, 8080].map(|port| {
         let moved = with_ports_mapped(&capture, |old| if old == 39093 { port } else { old });
-        report_from(&moved[..]).expect("it is a capture")
+        report_from(&moved[..]).expect("the capture should be valid")
     });
     assert!(
-        of_kafka
+        kafka_port
             .to_string()
             .contains("is the broker down, or bootstrap.servers wrong?"),
-        "{of_kafka}"
+        "{kafka_port}"
     );
     assert!(
-        other.verdict == Verdict::NoKafka && other.to_string().contains("No Kafka messages found"),
-        "{other}"
+        other_port.verdict == Verdict::NoKafka && other_port.to_string().contains("No Kafka messages found"),
+        "{other_port}"
     );
 }
 
@@ -114,9 +114,9 @@ fn all_clients_of_a_host_are_named_if_their_connections_fail() {
         .iter()
         .map(|row| serde_json::json!(row))
         .collect();
-    let in_trouble = rows.iter().filter(|row| !row["problem"].is_null());
+    let with_problem = rows.iter().filter(|row| !row["problem"].is_null());
     assert!(
-        in_trouble.map(|row| &row["client"]).eq(["orders-app", "rdk-plain"]),
+        with_problem.map(|row| &row["client"]).eq(["orders-app", "rdk-plain"]),
         "{rows:?}"
     );
 }

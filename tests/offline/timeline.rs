@@ -1,4 +1,4 @@
-//! Tests what the report has for pictures: lanes, intervals, and the messages that show a trouble.
+//! Tests the report's data for charts: lanes, intervals, and the messages that are evidence of a problem.
 
 use kraft::{Entry, LaneState, Report, report_from};
 
@@ -7,7 +7,7 @@ use crate::support::corpus::{all_captures, in_parallel, regression_captures};
 use crate::support::produce_v3::{request, response};
 
 fn report(name: &str) -> Report {
-    kraft::report(format!("captures/{name}.pcap")).expect("it is bundled")
+    kraft::report(format!("captures/{name}.pcap")).expect("the bundled capture should be readable")
 }
 
 fn lanes(report: &Report) -> Vec<(&str, Vec<LaneState>)> {
@@ -15,26 +15,18 @@ fn lanes(report: &Report) -> Vec<(&str, Vec<LaneState>)> {
         .timeline
         .lanes
         .iter()
-        .map(|lane| (&*lane.name, lane.phases.iter().map(|it| it.state).collect()))
+        .map(|lane| (&*lane.name, lane.phases.iter().map(|period| period.state).collect()))
         .collect()
 }
 
+/// Formats the evidence of an entry, one message per line.
 fn proof(entry: &Entry) -> String {
-    let arrow = |is_from_client| if is_from_client == Some(true) { "->" } else { "<-" };
-    entry
-        .proof
-        .iter()
-        .map(|it| {
-            format!(
-                "{} {} {} {} {}\n",
-                it.frame,
-                it.client,
-                arrow(it.is_from_client),
-                it.server,
-                it.text
-            )
-        })
-        .collect()
+    let mut lines = String::new();
+    for item in &entry.proof {
+        let arrow = if item.is_from_client == Some(true) { "->" } else { "<-" };
+        lines += &format!("{} {} {arrow} {} {}\n", item.frame, item.client, item.server, item.text);
+    }
+    lines
 }
 
 #[test]
@@ -67,7 +59,7 @@ fn a_leader_without_a_majority_resigns() {
 }
 
 #[test]
-fn a_trouble_that_names_the_address_of_a_controller_is_in_its_lane() {
+fn a_problem_that_names_the_address_of_a_controller_is_in_its_lane() {
     let lane = &report("ok/problem-controller-down").timeline.lanes[0];
     assert!(lane.name == "Controller 3000" && lane.resolved == [0], "{lane:?}");
 }
@@ -99,7 +91,7 @@ fn two_brokers_with_one_id_have_a_lane_each_and_both_are_in_the_proof() {
 }
 
 #[test]
-fn a_stuck_group_has_its_trouble_its_lag_and_the_records_that_wait() {
+fn a_stuck_group_has_its_problem_its_lag_and_the_waiting_records() {
     let report = report("cases/report-poison-pill");
     let lane = report.timeline.lanes.last().expect("groups come last");
     assert_eq!(
@@ -124,7 +116,7 @@ fn a_stuck_group_has_its_trouble_its_lag_and_the_records_that_wait() {
 }
 
 #[test]
-fn a_refused_address_is_shown_with_the_response_that_has_told_it() {
+fn a_refused_address_is_shown_with_the_response_that_advertised_it() {
     expect_test::expect![[r#"
         8 orders-app (127.0.0.1) -> 127.0.0.1:9192 Metadata v13 request
         12 orders-app (127.0.0.1) <- 127.0.0.1:9192 Metadata v13 response
@@ -136,11 +128,11 @@ fn a_refused_address_is_shown_with_the_response_that_has_told_it() {
 #[test]
 fn each_entry_has_a_proof_and_the_intervals_add_up() {
     in_parallel(&[all_captures(), regression_captures()].concat(), |path| {
-        let report = kraft::report(path).expect("it is bundled");
+        let report = kraft::report(path).expect("the bundled capture should be readable");
         let name = path.display();
         for entry in [&report.problems, &report.resolved, &report.notes]
             .into_iter()
-            .flat_map(|all| all.iter().take(50))
+            .flat_map(|entries| entries.iter().take(50))
         {
             assert!(
                 (1..=12).contains(&entry.proof.len()),
@@ -148,11 +140,12 @@ fn each_entry_has_a_proof_and_the_intervals_add_up() {
                 proof(entry)
             );
         }
-        let sums = report.timeline.intervals.iter().fold((0, 0), |sum, it| {
-            (sum.0 + it.records_produced, sum.1 + it.records_consumed)
-        });
+
+        let intervals = &report.timeline.intervals;
+        let produced: u64 = intervals.iter().map(|interval| interval.records_produced).sum();
+        let consumed: u64 = intervals.iter().map(|interval| interval.records_consumed).sum();
         assert_eq!(
-            sums,
+            (produced, consumed),
             (report.capture.records_produced, report.capture.records_consumed),
             "{name}"
         );
@@ -160,7 +153,7 @@ fn each_entry_has_a_proof_and_the_intervals_add_up() {
             let row = report.tables["groups"]
                 .iter()
                 .find(|row| row["group"] == &*lags.group)
-                .expect("it has a row");
+                .expect("the group should have a row");
             assert!(
                 lags.lag
                     .iter()
@@ -174,7 +167,7 @@ fn each_entry_has_a_proof_and_the_intervals_add_up() {
 }
 
 #[test]
-fn the_proof_of_an_early_trouble_outlasts_many_messages() {
+fn the_proof_of_an_early_problem_outlasts_many_messages() {
     const DENIED: u8 = 29;
     let mut writer = CaptureWriter::new();
     let mut connection = Connection::midstream(40_000, 9092);
@@ -186,9 +179,13 @@ fn the_proof_of_an_early_trouble_outlasts_many_messages() {
             &response(id, if (100..110).contains(&id) { DENIED } else { 0 }),
         );
     }
-    let report = report_from(&writer.finish()[..]).expect("it is a capture");
+    let report = report_from(&writer.finish()[..]).expect("the capture should be valid");
     assert_eq!(
-        report.resolved[0].proof.iter().map(|it| it.frame).collect::<Vec<_>>(),
+        report.resolved[0]
+            .proof
+            .iter()
+            .map(|item| item.frame)
+            .collect::<Vec<_>>(),
         [201, 202, 219, 220, 221, 222]
     );
 }

@@ -1,4 +1,4 @@
-//! Tests what is told of a capture while it is read.
+//! Tests the problem updates that are emitted while a capture is read.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,30 +7,39 @@ use kraft::{ProblemUpdate, ReadStep, Reader, Report};
 
 use crate::support::corpus::{captures, name};
 
-/// The news if somebody asks after each `frames` frames, and the report.
-fn followed(path: &Path, frames: usize) -> (Vec<ProblemUpdate>, Report) {
-    let mut reading = Reader::new().file(path).start().expect("it is bundled");
-    let mut news = Vec::new();
+/// Reads a capture and polls for problem updates every `frames` frames. Returns the updates and the final report.
+fn follow(path: &Path, frames: usize) -> (Vec<ProblemUpdate>, Report) {
+    let mut reading = Reader::new()
+        .file(path)
+        .start()
+        .expect("the bundled capture should be readable");
+    let mut updates = Vec::new();
     loop {
-        let goes_on = (0..frames).all(|_| reading.step() != ReadStep::End);
-        news.extend(reading.problem_updates());
-        if !goes_on {
-            return (news, reading.report());
+        let mut is_at_end = false;
+        for _ in 0..frames {
+            if reading.step() == ReadStep::End {
+                is_at_end = true;
+                break;
+            }
+        }
+        updates.extend(reading.problem_updates());
+        if is_at_end {
+            return (updates, reading.report());
         }
     }
 }
 
 #[test]
-fn a_trouble_is_told_each_time_it_begins_and_ends() {
+fn a_problem_has_an_update_each_time_it_begins_or_is_resolved() {
     for frames in [1, 20, usize::MAX] {
-        let (news, report) = followed(Path::new("captures/cases/down-twice.pcap"), frames);
-        let told: Vec<_> = news
+        let (updates, report) = follow(Path::new("captures/cases/down-twice.pcap"), frames);
+        let updated_rules: Vec<_> = updates
             .iter()
-            .map(|it| (&*it.problem.rule, it.resolved_at.is_some()))
+            .map(|update| (&*update.problem.rule, update.resolved_at.is_some()))
             .collect();
         let rule = &*report.problems[0].rule;
         assert_eq!(
-            told,
+            updated_rules,
             [(rule, false), (rule, true), (rule, false)],
             "after {frames} frames"
         );
@@ -38,28 +47,29 @@ fn a_trouble_is_told_each_time_it_begins_and_ends() {
 }
 
 #[test]
-fn the_news_lead_to_the_report_however_seldom_they_are_asked_for() {
+fn updates_agree_with_the_report_however_rarely_they_are_polled() {
     for (path, frames) in captures().iter().flat_map(|path| [(path, 50), (path, usize::MAX)]) {
-        let (news, report) = followed(path, frames);
-        let told = |has_ended| -> BTreeSet<&str> {
-            news.iter()
-                .filter(|it| it.resolved_at.is_some() == has_ended)
-                .map(|it| &*it.problem.rule)
+        let (updates, report) = follow(path, frames);
+        let updated_rules = |is_resolved| -> BTreeSet<&str> {
+            updates
+                .iter()
+                .filter(|update| update.resolved_at.is_some() == is_resolved)
+                .map(|update| &*update.problem.rule)
                 .collect()
         };
-        let begun = told(false);
-        let ended = told(true);
+        let begun = updated_rules(false);
+        let resolved = updated_rules(true);
         assert!(
-            report.problems.iter().all(|it| begun.contains(&*it.rule)),
+            report.problems.iter().all(|entry| begun.contains(&*entry.rule)),
             "{}",
             name(path)
         );
-        // What a worse trouble of the same node has hidden was not told, so its end is not told either.
-        let is_all_told = report.resolved.iter().all(|it| ended.contains(&*it.rule));
-        assert!(is_all_told || frames < usize::MAX, "{}", name(path));
-        let open = news
+        // A problem that was hidden by a worse one of the same node has no update, so its resolution has none either.
+        let has_all_resolutions = report.resolved.iter().all(|entry| resolved.contains(&*entry.rule));
+        assert!(has_all_resolutions || frames < usize::MAX, "{}", name(path));
+        let open = updates
             .iter()
-            .map(|it| if it.resolved_at.is_some() { -1 } else { 1 })
+            .map(|update| if update.resolved_at.is_some() { -1 } else { 1 })
             .sum::<i32>();
         assert!(
             open >= report.problems.len() as i32 && (open == 0) == report.problems.is_empty(),

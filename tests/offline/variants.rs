@@ -1,6 +1,5 @@
-//! Tests that the verdict survives the way in which a capture was made: begun late, ended early, with gaps, cut, twice, or in one direction.
-
-use std::path::Path;
+//! Tests that the verdict does not depend on how a capture was made: started late, stopped early, with packet loss,
+//! truncated, duplicated, or in one direction only.
 
 use kraft::{NotReadReason, Report, Verdict, report_from};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
@@ -10,82 +9,84 @@ use crate::support::corpus::{name, recordings};
 use crate::support::frames::{ETHERNET_HEADER_LEN, Frame, frames};
 use crate::support::random::Random;
 
-/// The report of these frames, if no more than `most` bytes of each are captured.
-fn report_of(frames: impl IntoIterator<Item = Frame>, most: usize) -> Report {
+/// The report of `frames` if at most `snap_length` bytes of each are captured.
+fn report_of(frames: impl IntoIterator<Item = Frame>, snap_length: usize) -> Report {
     let header = PcapHeader {
         snaplen: 1 << 18,
         ..PcapHeader::default()
     };
-    let mut file = PcapWriter::with_header(Vec::new(), header).expect("a vector takes all");
+    let mut file = PcapWriter::with_header(Vec::new(), header).expect("writing to a Vec should not fail");
     for (time, bytes) in frames {
-        let packet = PcapPacket::new(time, bytes.len() as u32, &bytes[..bytes.len().min(most)]);
-        file.write_packet(&packet).expect("a vector takes all");
+        let packet = PcapPacket::new(time, bytes.len() as u32, &bytes[..bytes.len().min(snap_length)]);
+        file.write_packet(&packet).expect("writing to a Vec should not fail");
     }
-    report_from(&file.into_writer()[..]).expect("it is a capture")
+    report_from(&file.into_writer()[..]).expect("the capture should be valid")
 }
 
-/// Whether a frame of TCP goes to the lower port.
+/// Whether a TCP frame is sent to the lower of its two ports.
 fn goes_to_server((_, bytes): &Frame) -> bool {
     let tcp = ETHERNET_HEADER_LEN + if bytes[ETHERNET_HEADER_LEN] >> 4 == 4 { 20 } else { 40 };
     bytes.get(tcp + 2..tcp + 4) < bytes.get(tcp..tcp + 2)
 }
 
-/// The variants that keep the time of a trouble, each with what the report has to say of it.
-fn damaged(whole: &[Frame]) -> [(Option<NotReadReason>, Report); 4] {
-    let all = || whole.iter().cloned();
+/// The reports of damaged variants that span the same time as `whole`, each with the reason that it must give for
+/// being incomplete.
+fn damaged_variants(whole: &[Frame]) -> [(Option<NotReadReason>, Report); 4] {
     let mut random = Random::new();
+    let mut lossy = Vec::new();
+    for frame in whole {
+        if random.below(50) > 0 {
+            lossy.push(frame.clone());
+        }
+    }
+    let one_direction = whole.iter().filter(|frame| goes_to_server(frame)).cloned();
+    let duplicated = whole.iter().flat_map(|frame| [frame.clone(), frame.clone()]);
     [
-        (
-            Some(NotReadReason::PacketsMissing),
-            report_of(all().filter(|_| random.below(50) > 0), usize::MAX),
-        ),
-        (Some(NotReadReason::PacketsCut), report_of(all(), 128)),
-        (
-            Some(NotReadReason::OneDirection),
-            report_of(all().filter(goes_to_server), usize::MAX),
-        ),
-        (
-            None,
-            report_of(all().flat_map(|frame| [frame.clone(), frame]), usize::MAX),
-        ),
+        (Some(NotReadReason::PacketsMissing), report_of(lossy, usize::MAX)),
+        (Some(NotReadReason::PacketsCut), report_of(whole.iter().cloned(), 128)),
+        (Some(NotReadReason::OneDirection), report_of(one_direction, usize::MAX)),
+        (None, report_of(duplicated, usize::MAX)),
     ]
 }
 
-fn whole(path: &Path) -> (Vec<Frame>, Report) {
-    (frames(path), kraft::report(path).expect("it is bundled"))
-}
-
 #[test]
-fn no_variant_of_a_recording_invents_a_trouble_or_calls_one_fine() {
-    let mut wrong = Vec::new();
+fn no_variant_of_a_recording_invents_or_hides_a_problem() {
+    let mut failures = Vec::new();
     for path in recordings() {
-        let (frames, whole) = whole(&path);
+        let frames = frames(&path);
+        let whole = kraft::report(&path).expect("the bundled capture should be readable");
         let is_quiet = whole.problems.is_empty() && whole.resolved.is_empty();
         let third = frames.len() / 3;
-        for (reason, report) in damaged(&frames) {
+        for (reason, report) in damaged_variants(&frames) {
             let is_invented = is_quiet && !report.problems.is_empty();
             let is_missed = !whole.problems.is_empty() && report.verdict == Verdict::Ok;
-            wrong.extend((is_invented || is_missed).then(|| format!("{} with {reason:?}: {report}", name(&path))));
+            if is_invented || is_missed {
+                failures.push(format!("{} with {reason:?}: {report}", name(&path)));
+            }
         }
-        for part in [&frames[third..], &frames[..2 * third]]
-            .into_iter()
-            .filter(|_| is_quiet)
-        {
-            // A node that is down at the cut is a trouble, and so is a topic that is missing if nothing shows that it was deleted.
+
+        if !is_quiet {
+            continue;
+        }
+        for part in [&frames[third..], &frames[..2 * third]] {
+            // A node that is down at the cut is a problem, and so is a missing topic if nothing shows that it was
+            // deleted.
             let report = report_of(part.to_vec(), usize::MAX);
             let is_invented = report
                 .problems
                 .iter()
                 .any(|entry| !["heartbeats_stopped", "topic_missing"].contains(&&*entry.rule));
-            wrong.extend(is_invented.then(|| format!("a part of {}: {report}", name(&path))));
+            if is_invented {
+                failures.push(format!("a part of {}: {report}", name(&path)));
+            }
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]
 fn the_report_says_what_a_busy_capture_lacks_and_nothing_else() {
-    for (reason, report) in damaged(&frames("captures/cases/busy-client.pcap")) {
+    for (reason, report) in damaged_variants(&frames("captures/cases/busy-client.pcap")) {
         let reasons: Vec<NotReadReason> = report.not_read.iter().map(|entry| entry.reason).collect();
         assert_eq!(
             (reasons, &report.problems),
@@ -96,7 +97,7 @@ fn the_report_says_what_a_busy_capture_lacks_and_nothing_else() {
 }
 
 #[test]
-fn a_last_answer_that_is_only_acknowledged_is_missing() {
+fn a_last_response_that_is_only_acknowledged_is_missing() {
     for is_reset in [false, true] {
         let mut writer = CaptureWriter::new();
         let mut connection = writer.open(40_000, 9092);
@@ -111,7 +112,7 @@ fn a_last_answer_that_is_only_acknowledged_is_missing() {
         if is_reset {
             writer.reset(&connection, End::Server);
         }
-        let report = report_from(&writer.finish()[..]).expect("it is a capture");
+        let report = report_from(&writer.finish()[..]).expect("the capture should be valid");
         let unread: Vec<_> = report
             .not_read
             .iter()
@@ -127,7 +128,7 @@ fn a_last_answer_that_is_only_acknowledged_is_missing() {
 
 #[test]
 fn topics_that_are_only_known_by_their_ids_count() {
-    let report = kraft::report("captures/cases/busy-client.pcap").expect("it is bundled");
+    let report = kraft::report("captures/cases/busy-client.pcap").expect("the bundled capture should be readable");
     let sum = |key: &str| -> i64 {
         report.tables["topics"]
             .iter()

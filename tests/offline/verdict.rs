@@ -1,4 +1,5 @@
-//! Tests the verdict on recordings, as other people might have made them: ended too early, with the trouble twice, or with a healthy twin.
+//! Tests the verdict on recordings and on variants of them: stopped too early, with the problem twice, or with a
+//! healthy copy on other hosts.
 
 use std::time::Duration;
 
@@ -6,8 +7,8 @@ use kraft::{Certainty, Entry, Report, Verdict, report_from};
 
 use crate::support::frames::{Frame, frames, pcap};
 
-/// Recordings in which a trouble goes away, and its rule.
-const RECOVER: [(&str, &str); 6] = [
+/// Recordings in which a problem is resolved, each with the rule of that problem.
+const RECOVERING: [(&str, &str); 6] = [
     ("problem-controller-down.pcap", "controller_refuses_connections"),
     ("problem-silent-controller.pcap", "controller_unresponsive"),
     ("problem-controller-down-3.3.pcap", "controller_refuses_connections"),
@@ -15,35 +16,35 @@ const RECOVER: [(&str, &str); 6] = [
     ("problem-stopped-process.pcap", "heartbeat_gap"),
     ("problem-no-commit-3.3.pcap", "majority_not_fetching"),
 ];
-/// Those that are about the way from one machine to another.
-const OF_PATHS: &[(&str, &str)] = RECOVER.split_at(3).0;
+/// The recordings of [`RECOVERING`] that are about the network path between two machines.
+const CONNECTIVITY: &[(&str, &str)] = RECOVERING.split_at(3).0;
 
 #[test]
-fn a_trouble_is_not_over_before_the_recovery() {
-    for (name, rule) in RECOVER {
-        let (whole, until) = recovering(name, rule);
+fn a_problem_is_not_resolved_before_the_recovery() {
+    for (name, rule) in RECOVERING {
+        let (whole, until) = frames_until_recovery(name, rule);
         let report = report_of(whole[..until].to_vec());
-        assert!(rules(&report).contains(&rule), "{name}: {report}");
+        assert!(problem_rules(&report).contains(&rule), "{name}: {report}");
     }
 }
 
 #[test]
-fn a_trouble_that_comes_back_is_not_over() {
-    for (name, rule) in OF_PATHS {
-        let (whole, until) = recovering(name, rule);
-        let later = whole[whole.len() - 1].0 - whole[0].0 + Duration::from_secs(1);
-        let again = whole[..until].iter().map(|packet| copy(packet, later, 0));
+fn a_problem_that_returns_is_not_resolved() {
+    for (name, rule) in CONNECTIVITY {
+        let (whole, until) = frames_until_recovery(name, rule);
+        let delay = whole[whole.len() - 1].0 - whole[0].0 + Duration::from_secs(1);
+        let again = whole[..until].iter().map(|packet| shifted_copy(packet, delay, 0));
         let report = report_of(whole.iter().cloned().chain(again).collect());
-        assert!(rules(&report).contains(rule), "{name}: {report}");
+        assert!(problem_rules(&report).contains(rule), "{name}: {report}");
     }
 }
 
 #[test]
-fn the_recovery_of_a_twin_ends_no_trouble() {
-    for (name, rule) in OF_PATHS {
-        let (whole, until) = recovering(name, rule);
-        let twin = whole.iter().map(|packet| copy(packet, Duration::ZERO, 1));
-        let report = report_of(whole[..until].iter().cloned().chain(twin).collect());
+fn a_recovery_on_other_hosts_resolves_no_problem() {
+    for (name, rule) in CONNECTIVITY {
+        let (whole, until) = frames_until_recovery(name, rule);
+        let other_hosts = whole.iter().map(|packet| shifted_copy(packet, Duration::ZERO, 1));
+        let report = report_of(whole[..until].iter().cloned().chain(other_hosts).collect());
         let open = report.problems.iter().filter(|entry| entry.rule == *rule);
         let servers: Vec<String> = open.map(|entry| entry.values["server"].to_string()).collect();
         assert_eq!(servers, ["127.0.0.1:9093"], "{name}: {report}");
@@ -51,128 +52,135 @@ fn the_recovery_of_a_twin_ends_no_trouble() {
 }
 
 #[test]
-fn a_broker_that_hangs_until_the_end_is_a_trouble() {
+fn a_broker_that_hangs_until_the_end_is_a_problem() {
     let fenced = frames("captures/ok/problem-stopped-process.pcap")[..329].to_vec();
     let report = report_of(fenced);
-    assert_eq!(rules(&report), ["heartbeats_stopped"]);
+    assert_eq!(problem_rules(&report), ["heartbeats_stopped"]);
     assert_eq!(report.problems[0].certainty, Certainty::Symptom);
 }
 
+/// Captures in which a problem lasts although something else succeeds: file, rule, and part of the text.
+const UNRESOLVED: [(&str, &str, &str); 14] = [
+    ("down-twice.pcap", "broker_unreachable", "is broker 1 down?"),
+    (
+        "never-answered.pcap",
+        "no_response",
+        "has not responded to a Produce request of client rdkafka for 119 s",
+    ),
+    (
+        "one-cut-off.pcap",
+        "controller_unreachable",
+        "10.9.0.12:9093 does not respond",
+    ),
+    (
+        "same-client-id.pcap",
+        "access_denied",
+        "User alice is not authorized for WRITE on topic orders",
+    ),
+    ("seventeenth.pcap", "records_rejected", "is too large for topic orders"),
+    (
+        "tls-on-9092.pcap",
+        "plaintext_to_tls_listener",
+        "speaks TLS, but the client speaks plaintext",
+    ),
+    ("voters-swapped.pcap", "quorum_voter_key", "is not voter 3000"),
+    (
+        "two-topic-ids.pcap",
+        "not_enough_replicas",
+        "cannot produce to topic AQIDBAUGBwgJCgsMDQ4PEA",
+    ),
+    ("twin-logs-in.pcap", "sasl_required", "likely requires SASL"),
+    (
+        "hangs-on-produce.pcap",
+        "broker_hangs",
+        "receives Produce requests but does not respond",
+    ),
+    (
+        "other-user-logs-in.pcap",
+        "sasl_failed",
+        "SASL user alice failed to authenticate",
+    ),
+    (
+        "other-group-joined.pcap",
+        "access_denied",
+        "is not authorized for READ on group g",
+    ),
+    (
+        "other-transaction.pcap",
+        "access_denied",
+        "is not authorized for WRITE on transactional.id x",
+    ),
+    (
+        "down-without-metadata.pcap",
+        "broker_unreachable",
+        "refuses connections from clients: is a broker down?",
+    ),
+];
+
 #[test]
-fn other_successes_end_no_trouble() {
-    for (name, rule, says) in [
-        ("down-twice.pcap", "broker_unreachable", "is broker 1 down?"),
-        (
-            "never-answered.pcap",
-            "no_response",
-            "has not responded to a Produce request of client rdkafka for 119 s",
-        ),
-        (
-            "one-cut-off.pcap",
-            "controller_unreachable",
-            "10.9.0.12:9093 does not respond",
-        ),
-        (
-            "same-client-id.pcap",
-            "access_denied",
-            "User alice is not authorized for WRITE on topic orders",
-        ),
-        ("seventeenth.pcap", "records_rejected", "is too large for topic orders"),
-        (
-            "tls-on-9092.pcap",
-            "plaintext_to_tls_listener",
-            "speaks TLS, but the client speaks plaintext",
-        ),
-        ("voters-swapped.pcap", "quorum_voter_key", "is not voter 3000"),
-        (
-            "two-topic-ids.pcap",
-            "not_enough_replicas",
-            "cannot produce to topic AQIDBAUGBwgJCgsMDQ4PEA",
-        ),
-        ("twin-logs-in.pcap", "sasl_required", "likely requires SASL"),
-        (
-            "hangs-on-produce.pcap",
-            "broker_hangs",
-            "receives Produce requests but does not respond",
-        ),
-        (
-            "other-user-logs-in.pcap",
-            "sasl_failed",
-            "SASL user alice failed to authenticate",
-        ),
-        (
-            "other-group-joined.pcap",
-            "access_denied",
-            "is not authorized for READ on group g",
-        ),
-        (
-            "other-transaction.pcap",
-            "access_denied",
-            "is not authorized for WRITE on transactional.id x",
-        ),
-        (
-            "down-without-metadata.pcap",
-            "broker_unreachable",
-            "refuses connections from clients: is a broker down?",
-        ),
-    ] {
-        let report = of_file(&format!("cases/{name}"));
-        let is_it = |entry: &Entry| entry.rule == rule && entry.text.contains(says);
-        assert!(report.problems.iter().any(is_it), "{name}: {report}");
+fn unrelated_successes_resolve_no_problem() {
+    for (name, rule, expected_text) in UNRESOLVED {
+        let report = report_of_file(&format!("cases/{name}"));
+        let is_expected = |entry: &Entry| entry.rule == rule && entry.text.contains(expected_text);
+        assert!(report.problems.iter().any(is_expected), "{name}: {report}");
     }
 }
 
 #[test]
-fn a_lost_request_is_no_trouble_if_it_succeeds_on_a_new_connection() {
-    assert_eq!(of_file("cases/lost-then-written.pcap").verdict, Verdict::Ok);
+fn a_lost_request_is_not_a_problem_if_it_succeeds_on_a_new_connection() {
+    assert_eq!(report_of_file("cases/lost-then-written.pcap").verdict, Verdict::Ok);
 }
 
 #[test]
 fn a_symptom_is_not_named_beside_its_cause() {
-    let report = of_file("ok/clients-idle-for-ever.pcap");
-    assert_eq!(rules(&report), ["request_lost"]);
+    let report = report_of_file("ok/clients-idle-for-ever.pcap");
+    assert_eq!(problem_rules(&report), ["request_lost"]);
 }
 
-/// The packets of a recording in which a trouble is over at the end, and the number of those up to the last one that shows it.
-fn recovering(name: &str, rule: &str) -> (Vec<Frame>, usize) {
+/// The frames of a recording whose problem is resolved at the end, and the number of frames up to the last one that
+/// shows the problem.
+fn frames_until_recovery(name: &str, rule: &str) -> (Vec<Frame>, usize) {
     let name = format!("ok/{name}");
-    let report = of_file(&name);
-    assert!(!rules(&report).contains(&rule), "{name}");
-    let over = report
+    let report = report_of_file(&name);
+    assert!(!problem_rules(&report).contains(&rule), "{name}");
+    let resolved = report
         .resolved
         .iter()
         .find(|entry| entry.rule == rule)
-        .expect("it was a trouble");
-    (frames(format!("captures/{name}")), over.last_frame as usize)
+        .expect("the problem should be resolved");
+    (frames(format!("captures/{name}")), resolved.last_frame as usize)
 }
 
-/// A packet as it would be later, from another port of the client, and between hosts whose addresses are higher by `host`.
-fn copy((time, bytes): &Frame, later: Duration, host: u8) -> Frame {
+/// A copy of a packet that is delayed by `delay`, has another client port, and has `host_offset` added to both
+/// addresses.
+fn shifted_copy((time, bytes): &Frame, delay: Duration, host_offset: u8) -> Frame {
     const IP: usize = 14;
     const TCP: usize = IP + 20;
     let mut bytes = bytes.clone();
     assert_eq!(bytes[IP], 0x45, "IPv4 without options");
-    (bytes[IP + 15], bytes[IP + 19]) = (bytes[IP + 15] + host, bytes[IP + 19] + host);
+    bytes[IP + 15] += host_offset;
+    bytes[IP + 19] += host_offset;
     let client = if bytes[TCP] > bytes[TCP + 2] { TCP } else { TCP + 2 };
     bytes[client] ^= 0x10;
-    (*time + later, bytes)
+    (*time + delay, bytes)
 }
 
 fn report_of(mut packets: Vec<Frame>) -> Report {
     packets.sort_by_key(|(time, _)| *time);
-    report_from(&pcap(&packets)[..]).expect("it is a capture")
+    report_from(&pcap(&packets)[..]).expect("the capture should be valid")
 }
 
-fn of_file(name: &str) -> Report {
-    kraft::report(format!("captures/{name}")).expect("it is bundled")
+fn report_of_file(name: &str) -> Report {
+    kraft::report(format!("captures/{name}")).expect("the bundled capture should be readable")
 }
 
-/// The rules of the troubles that are not over.
-fn rules(report: &Report) -> Vec<&str> {
+/// The rules of the unresolved problems.
+fn problem_rules(report: &Report) -> Vec<&str> {
     report.problems.iter().map(|entry| &*entry.rule).collect()
 }
 
-/// Troubles from public reports, recorded with real Kafka: the rule of the first trouble or note, and some of its words.
+/// Problems from public bug reports, recorded with real Kafka: the capture, the rule of the first problem or note, and
+/// part of its text.
 const REPORTED: [(&str, &str, &str); 22] = [
     (
         "controller-port",
@@ -255,9 +263,9 @@ const REPORTED: [(&str, &str, &str); 22] = [
 ];
 
 #[test]
-fn troubles_from_public_reports_are_named_and_nothing_beside_them() {
-    for (name, rule, says) in REPORTED {
-        let report = of_file(&format!("cases/report-{name}.pcap"));
+fn problems_from_public_bug_reports_are_named_and_nothing_else() {
+    for (name, rule, expected_text) in REPORTED {
+        let report = report_of_file(&format!("cases/report-{name}.pcap"));
         let first = report
             .problems
             .iter()
@@ -265,16 +273,19 @@ fn troubles_from_public_reports_are_named_and_nothing_beside_them() {
             .next()
             .filter(|entry| entry.rule == rule);
         assert!(
-            first.is_some_and(|entry| entry.to_string().contains(says)),
+            first.is_some_and(|entry| entry.to_string().contains(expected_text)),
             "{name}: {report}"
         );
-        assert!(rules(&report).iter().all(|other| *other == rule), "{name}: {report}");
+        assert!(
+            problem_rules(&report).iter().all(|other| *other == rule),
+            "{name}: {report}"
+        );
     }
 }
 
 #[test]
-fn a_request_that_is_given_up_and_then_succeeds_was_a_trouble() {
-    let report = of_file("cases/report-short-hang.pcap");
+fn an_abandoned_request_that_later_succeeds_is_a_resolved_problem() {
+    let report = report_of_file("cases/report-short-hang.pcap");
     assert_eq!(
         (report.verdict, &*report.resolved[0].rule),
         (Verdict::Ok, "request_abandoned")
@@ -282,7 +293,7 @@ fn a_request_that_is_given_up_and_then_succeeds_was_a_trouble() {
 }
 
 #[test]
-fn healthy_scenes_have_no_trouble_wherever_they_are_cut() {
+fn healthy_captures_have_no_problem_wherever_they_are_cut() {
     for name in [
         "cli-loop",
         "first-use",
@@ -291,10 +302,11 @@ fn healthy_scenes_have_no_trouble_wherever_they_are_cut() {
         "streams-restore",
         "topic-retired",
     ] {
-        let file = std::fs::read(format!("captures/cases/healthy-{name}.pcap")).expect("it is bundled");
-        // What is before the place at which a file is cut is read.
+        let file = std::fs::read(format!("captures/cases/healthy-{name}.pcap"))
+            .expect("the bundled capture should be readable");
+        // A truncated file is read up to the cut.
         for end in (1000..=file.len()).rev().step_by(file.len() / 40) {
-            let report = report_from(&file[..end]).expect("it is a capture");
+            let report = report_from(&file[..end]).expect("the capture should be valid");
             assert!(report.problems.is_empty(), "{name} up to byte {end}: {report}");
         }
     }
@@ -302,7 +314,7 @@ fn healthy_scenes_have_no_trouble_wherever_they_are_cut() {
 
 #[test]
 fn a_batch_that_the_producer_splits_and_sends_again_is_not_lost() {
-    let report = of_file("cases/healthy-batches-split.pcap");
+    let report = report_of_file("cases/healthy-batches-split.pcap");
     assert_eq!(
         (report.verdict, &*report.resolved[0].rule),
         (Verdict::Ok, "request_failed")
@@ -310,6 +322,9 @@ fn a_batch_that_the_producer_splits_and_sends_again_is_not_lost() {
 }
 
 #[test]
-fn a_request_whose_segments_are_all_repeated_is_lost_and_the_broker_does_not_hang() {
-    assert_eq!(rules(&of_file("cases/lost-in-two-segments.pcap")), ["request_lost"]);
+fn a_request_whose_segments_are_all_retransmitted_is_lost_and_the_broker_does_not_hang() {
+    assert_eq!(
+        problem_rules(&report_of_file("cases/lost-in-two-segments.pcap")),
+        ["request_lost"]
+    );
 }

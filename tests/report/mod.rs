@@ -1,4 +1,4 @@
-//! Tests of the verdict and the tables, on synthetic conversations and on captures.
+//! Tests the verdict and the tables, on synthetic scenarios and on captures.
 
 mod quorum;
 pub mod tables;

@@ -1,82 +1,112 @@
-//! Compares the state of the quorum at the end of a recording with its messages.
+//! Tests the state of the quorum at the end of a recording.
 
 use kraft::internals::state::quorum::QuorumRole;
 
 use crate::support::corpus::{captures, name};
 use crate::support::dissection::{DissectedCapture, dissect_capture};
 
-/// A node: its id, what it does, the end of its log, its lag.
-type Node = (i32, QuorumRole, Option<i64>, Option<i64>);
+#[derive(Debug, PartialEq)]
+struct Node {
+    id: i32,
+    role: QuorumRole,
+    log_end_offset: Option<i64>,
+    lag: Option<i64>,
+}
 
-/// What is known of the only cluster of a capture: leaders by epoch, voters, nodes.
-fn known(capture: &str) -> (Vec<(i32, i32)>, Vec<i32>, Vec<Node>) {
+/// The state of a quorum at the end of a capture.
+struct FinalQuorum {
+    /// Each epoch with the node that led it.
+    leaders: Vec<(i32, i32)>,
+    voters: Vec<i32>,
+    nodes: Vec<Node>,
+}
+
+/// The final state of the only quorum in a capture.
+fn final_quorum(capture: &str) -> FinalQuorum {
     let path = captures()
         .into_iter()
         .find(|path| name(path) == capture)
-        .expect("the capture is there");
+        .expect("the capture should exist");
     let DissectedCapture { analysis, .. } = dissect_capture(&path);
     let quorums = &analysis.state.quorums;
-    let cluster = quorums.only_cluster().expect("there is one cluster");
+    let cluster = quorums.only_cluster().expect("there should be exactly one cluster");
     assert_eq!(
         analysis.state.names.bytes(cluster).len(),
         22,
         "{capture} names its cluster"
     );
-    let quorum = quorums.get(cluster).expect("it is known");
-    let node = |(id, node): (i32, &kraft::internals::state::quorum::NodeState)| {
-        (id, quorums.role(cluster, id), node.log_end_offset, node.lag())
-    };
-    let nodes = (0..4000)
-        .filter_map(|id| Some((id, quorums.node(cluster, id)?)))
-        .map(node)
-        .collect();
-    let leaders = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();
-    (leaders, quorum.voters().0.to_vec(), nodes)
+    let quorum = quorums.get(cluster).expect("the quorum should be known");
+
+    let mut nodes = Vec::new();
+    for id in 0..4000 {
+        if let Some(node) = quorums.node(cluster, id) {
+            nodes.push(Node {
+                id,
+                role: quorums.role(cluster, id),
+                log_end_offset: node.log_end_offset,
+                lag: node.lag(),
+            });
+        }
+    }
+    FinalQuorum {
+        leaders: quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect(),
+        voters: quorum.voters().0.to_vec(),
+        nodes,
+    }
 }
 
 #[test]
 fn leaders_change_in_a_failover() {
-    let (leaders, voters, nodes) = known("failover-kafka-3.3.pcap");
+    let FinalQuorum { leaders, voters, nodes } = final_quorum("failover-kafka-3.3.pcap");
     assert_eq!((leaders, voters), (vec![(1, 3000), (3, 3001)], vec![3000, 3001, 3002]));
-    let end = Some(6);
+    let caught_up = |id, role| Node {
+        id,
+        role,
+        log_end_offset: Some(6),
+        lag: Some(0),
+    };
     assert_eq!(
         nodes,
         [
-            (1, QuorumRole::Observer, end, Some(0)),
-            (3000, QuorumRole::Voter, end, Some(0)),
-            // It has lost the election of epoch 2, has won the next one, and was shut down at the end.
-            (3001, QuorumRole::Resigned, end, Some(0)),
-            (3002, QuorumRole::Voter, end, Some(0)),
+            caught_up(1, QuorumRole::Observer),
+            caught_up(3000, QuorumRole::Voter),
+            // Node 3001 lost the election of epoch 2, won the next one, and was shut down at the end.
+            caught_up(3001, QuorumRole::Resigned),
+            caught_up(3002, QuorumRole::Voter),
         ]
     );
 }
 
 #[test]
 fn nobody_leads_without_a_majority() {
-    for (capture, of_leader) in [
+    for (capture, old_leader_role) in [
         ("problem-no-majority.pcap", QuorumRole::Resigned),
         ("problem-no-majority-3.9.pcap", QuorumRole::Resigned),
         ("problem-no-majority-3.3.pcap", QuorumRole::Voter),
     ] {
-        let (.., nodes) = known(capture);
+        let nodes = final_quorum(capture).nodes;
         let voters: Vec<(i32, QuorumRole)> = nodes
             .iter()
-            .map(|node| (node.0, node.1))
+            .map(|node| (node.id, node.role))
             .filter(|(id, _)| *id >= 3000)
             .collect();
         assert_eq!(
             voters,
-            [(3000, of_leader), (3001, QuorumRole::Voter), (3002, QuorumRole::Voter)],
+            [
+                (3000, old_leader_role),
+                (3001, QuorumRole::Voter),
+                (3002, QuorumRole::Voter)
+            ],
             "{capture}"
         );
     }
 }
 
 #[test]
-fn a_removed_voter_is_no_voter() {
-    let (leaders, voters, nodes) = known("controllers-kafka-4.4.pcap");
+fn a_removed_voter_becomes_an_observer() {
+    let FinalQuorum { leaders, voters, nodes } = final_quorum("controllers-kafka-4.4.pcap");
     assert_eq!((leaders, voters), (vec![(1, 3000)], vec![3000]));
-    let roles: Vec<(i32, QuorumRole)> = nodes.iter().map(|node| (node.0, node.1)).collect();
+    let roles: Vec<(i32, QuorumRole)> = nodes.iter().map(|node| (node.id, node.role)).collect();
     assert_eq!(
         roles,
         [
@@ -89,8 +119,8 @@ fn a_removed_voter_is_no_voter() {
 
 #[test]
 fn nodes_that_cannot_fetch_lag_behind() {
-    let (_, _, nodes) = known("problem-no-majority.pcap");
-    let lags: Vec<(i32, Option<i64>)> = nodes.iter().map(|node| (node.0, node.3)).collect();
+    let nodes = final_quorum("problem-no-majority.pcap").nodes;
+    let lags: Vec<(i32, Option<i64>)> = nodes.iter().map(|node| (node.id, node.lag)).collect();
     let zero = Some(0);
     // The leader does not fetch.
     assert_eq!(

@@ -1,4 +1,4 @@
-//! Tests what the tables count, without a capture. What they show of each recording is in its golden text.
+//! Tests the contents of the tables on synthetic scenarios. The golden files cover the tables of the recordings.
 
 use std::collections::BTreeMap;
 
@@ -15,21 +15,24 @@ use kraft::internals::state::changes::Change;
 
 use crate::rules::group::consume_with_lag;
 use crate::rules::messages::{accepted, heartbeat, incarnation, registration, rejected, unfenced};
-use crate::rules::quorum::{log_fetch_request, log_fetch_response as fetched_log, vote_request, vote_response};
+use crate::rules::quorum::{log_fetch_request, log_fetch_response, vote_request, vote_response};
 use crate::support::batches::{METADATA_TOPIC, batch, fetch_response, record, register};
 use crate::support::scenario::{HOST_1, HOST_2, Scenario};
 
-/// A row of the first section, by column.
+/// The cells of a table row, by column name.
 type Row = BTreeMap<&'static str, String>;
 
-/// The rows of a table for which `passes` chooses the messages, by their frames.
-fn rows(scenario: &Scenario, name: &str, passes: impl Fn(u32) -> bool) -> Vec<Row> {
-    rows_of_section(scenario, name, if name == "report" { 4 } else { 0 }, passes)
+/// The rows of the table `name`, counting only the frames that `filter` accepts. For `report`, these are the rows of
+/// the timeline.
+fn rows(scenario: &Scenario, name: &str, filter: impl Fn(u32) -> bool) -> Vec<Row> {
+    const TIMELINE_SECTION: usize = 4;
+    let section = if name == "report" { TIMELINE_SECTION } else { 0 };
+    rows_of_section(scenario, name, section, filter)
 }
 
 /// The report of all messages, without tables.
 pub fn report(scenario: &Scenario) -> Report {
-    listener(scenario, REPORT_TAP, |_| true).report(&scenario.analysis)
+    run_tap(scenario, REPORT_TAP, |_| true).report(&scenario.analysis)
 }
 
 /// A cell in the first row of a table.
@@ -37,8 +40,8 @@ pub fn first_cell(scenario: &Scenario, table: &str, column: &str) -> String {
     rows(scenario, table, |_| true)[0][column].clone()
 }
 
-/// The rules of what is wrong at the end.
-pub fn troubles(scenario: &Scenario) -> Vec<String> {
+/// The rules of the problems that are unresolved at the end of the scenario.
+pub fn problem_rules(scenario: &Scenario) -> Vec<String> {
     report(scenario)
         .problems
         .iter()
@@ -46,40 +49,40 @@ pub fn troubles(scenario: &Scenario) -> Vec<String> {
         .collect()
 }
 
-/// What happened.
-pub fn story(scenario: &Scenario) -> Vec<String> {
+/// The descriptions in the report's timeline.
+pub fn timeline(scenario: &Scenario) -> Vec<String> {
     cells(&rows(scenario, "report", |_| true), &["Description"])
 }
 
-/// A listener that has counted the messages that `passes` chooses.
-fn listener(scenario: &Scenario, number: usize, passes: impl Fn(u32) -> bool) -> Tap {
-    let mut listeners = Taps::default();
-    for said in &scenario.messages {
-        let seen = scenario.tapped(said);
-        let frame = seen.frame_ref.frame;
-        listeners.begin_packet();
-        listeners.add_pdu(seen, &scenario.analysis);
-        if passes(frame) {
-            listeners.on_filter_match(number, frame, &scenario.analysis);
+/// Feeds the tap `number` with the messages whose frames `filter` accepts.
+fn run_tap(scenario: &Scenario, number: usize, filter: impl Fn(u32) -> bool) -> Tap {
+    let mut taps = Taps::default();
+    for message in &scenario.messages {
+        let tapped = scenario.tapped(message);
+        let frame = tapped.frame_ref.frame;
+        taps.begin_packet();
+        taps.add_pdu(tapped, &scenario.analysis);
+        if filter(frame) {
+            taps.on_filter_match(number, frame, &scenario.analysis);
         }
     }
-    let mut listener = Tap::new(number);
-    if let Some(counted) = listeners.get_mut(number) {
-        std::mem::swap(counted, &mut listener);
+    let mut tap = Tap::new(number);
+    if let Some(counted) = taps.get_mut(number) {
+        std::mem::swap(counted, &mut tap);
     }
-    listener
+    tap
 }
 
-fn rows_of_section(scenario: &Scenario, name: &str, section: usize, passes: impl Fn(u32) -> bool) -> Vec<Row> {
+fn rows_of_section(scenario: &Scenario, name: &str, section: usize, filter: impl Fn(u32) -> bool) -> Vec<Row> {
     let number = (0..=REPORT_TAP)
         .find(|number| Tap::new(*number).names().0 == name)
-        .expect("there is such a table");
-    let section = listener(scenario, number, passes)
+        .expect("the table should exist");
+    let section = run_tap(scenario, number, filter)
         .sections(&scenario.analysis)
         .swap_remove(section);
-    let shown = |cell: Cell| match cell {
+    let cell_text = |cell: Cell| match cell {
         Cell::Unknown => String::new(),
-        Cell::Text(prose) => prose.text,
+        Cell::Text(text) => text.text,
         Cell::Number(number) => number.to_string(),
         Cell::Seconds(seconds) => seconds.to_string(),
     };
@@ -88,36 +91,37 @@ fn rows_of_section(scenario: &Scenario, name: &str, section: usize, passes: impl
             .columns
             .iter()
             .map(|(name, _)| *name)
-            .zip(cells.into_iter().map(shown))
+            .zip(cells.into_iter().map(cell_text))
             .collect()
     };
     section.rows.into_iter().map(row).collect()
 }
 
-/// Some cells of all rows.
+/// For each row, the cells of `columns` joined with ` | `.
 fn cells(rows: &[Row], columns: &[&str]) -> Vec<String> {
-    rows.iter()
-        .map(|row| {
-            columns
-                .iter()
-                .map(|column| &*row[column])
-                .collect::<Vec<_>>()
-                .join(" | ")
-        })
-        .collect()
+    let mut joined = Vec::new();
+    for row in rows {
+        let cells: Vec<&str> = columns.iter().map(|column| &*row[column]).collect();
+        joined.push(cells.join(" | "));
+    }
+    joined
 }
 
 #[test]
 fn two_processes_with_one_id_have_a_row_each() {
     let mut scenario = Scenario::new();
-    for (host, process, answer) in [
+    for (host, process, response) in [
         (HOST_1, 1, accepted(7)),
         (HOST_2, 2, rejected(101)),
         (HOST_2, 2, rejected(101)),
     ] {
-        let line = scenario.connect(host);
-        scenario.request(line, 4, &registration(1).with_incarnation_id(incarnation(process)));
-        scenario.respond(line, &answer);
+        let connection = scenario.connect(host);
+        scenario.request(
+            connection,
+            4,
+            &registration(1).with_incarnation_id(incarnation(process)),
+        );
+        scenario.respond(connection, &response);
     }
     let rows = rows(&scenario, "brokers", |_| true);
     assert_eq!(
@@ -127,71 +131,75 @@ fn two_processes_with_one_id_have_a_row_each() {
 }
 
 #[test]
-fn a_refusal_takes_the_place_of_the_warning_that_foretold_it() {
+fn an_error_response_replaces_the_warning_that_predicted_it() {
     let about_directory = |error: i16| {
         let mut scenario = Scenario::new();
-        let line = scenario.connect(HOST_1);
+        let connection = scenario.connect(HOST_1);
         for _ in 0..3 {
-            scenario.request(line, 4, &registration(1).with_log_dirs(vec![uuid::Uuid::nil()]));
-            scenario.respond(line, &rejected(error));
+            scenario.request(connection, 4, &registration(1).with_log_dirs(vec![uuid::Uuid::nil()]));
+            scenario.respond(connection, &rejected(error));
         }
-        let all = cells(&rows(&scenario, "report", |_| true), &["Count", "Description"]);
-        all.into_iter()
+        let events = cells(&rows(&scenario, "report", |_| true), &["Count", "Description"]);
+        events
+            .into_iter()
             .filter(|sentence| sentence.contains("is reserved"))
             .collect::<Vec<_>>()
     };
     for (error, beginning) in [(119, "3 | Broker 1 (process "), (104, "3 | Warning, broker 1: ")] {
-        let told = about_directory(error);
-        assert!(matches!(&told[..], [only] if only.starts_with(beginning)), "{told:?}");
+        let events = about_directory(error);
+        assert!(
+            matches!(&events[..], [only] if only.starts_with(beginning)),
+            "{events:?}"
+        );
     }
 }
 
 #[test]
-fn a_refusal_does_not_hide_a_second_fault() {
+fn an_error_response_does_not_hide_a_second_fault() {
     let mut scenario = Scenario::new();
-    let line = scenario.connect(HOST_1);
+    let connection = scenario.connect(HOST_1);
     scenario.request(
-        line,
+        connection,
         4,
         &registration(1).with_log_dirs([0, 1].map(uuid::Uuid::from_u128).into()),
     );
-    scenario.respond(line, &rejected(119));
-    let told = story(&scenario).concat();
+    scenario.respond(connection, &rejected(119));
+    let events = timeline(&scenario).concat();
     assert_eq!(
-        ["AAA is reserved", "AAQ is reserved"].map(|fault| told.matches(fault).count()),
+        ["AAA is reserved", "AAQ is reserved"].map(|fault| events.matches(fault).count()),
         [1, 1],
-        "{told}"
+        "{events}"
     );
 }
 
 #[test]
-fn a_new_refusal_does_not_bring_back_an_old_trouble() {
+fn a_new_error_does_not_reopen_a_resolved_problem() {
     let mut scenario = Scenario::new();
-    let line = scenario.connect(HOST_1);
-    for answer in [rejected(31), accepted(7), rejected(119)] {
+    let connection = scenario.connect(HOST_1);
+    for response in [rejected(31), accepted(7), rejected(119)] {
         scenario.pause(1000);
-        scenario.request(line, 4, &registration(1));
-        scenario.respond(line, &answer);
+        scenario.request(connection, 4, &registration(1));
+        scenario.respond(connection, &response);
     }
-    assert_eq!(troubles(&scenario), ["invalid_registration"]);
+    assert_eq!(problem_rules(&scenario), ["invalid_registration"]);
 }
 
-/// A broker tries to register with pauses of so many milliseconds, and gets these error codes, or no answer.
-fn attempts(pause: i64, answers: &[Option<i16>]) -> Scenario {
+/// A broker tries to register every `pause_ms`, and gets these error codes, or no response for `None`.
+fn registration_attempts(pause_ms: i64, responses: &[Option<i16>]) -> Scenario {
     let mut scenario = Scenario::new();
-    for answer in answers {
-        scenario.pause(pause);
-        let line = scenario.connect(HOST_1);
-        scenario.request(line, 4, &registration(1));
-        answer
-            .iter()
-            .for_each(|code| scenario.respond(line, &accepted(7).with_error_code(*code)));
+    for response in responses {
+        scenario.pause(pause_ms);
+        let connection = scenario.connect(HOST_1);
+        scenario.request(connection, 4, &registration(1));
+        if let Some(code) = response {
+            scenario.respond(connection, &accepted(7).with_error_code(*code));
+        }
     }
     scenario
 }
 
 #[test]
-fn a_broker_that_keeps_trying_to_register_is_a_trouble() {
+fn a_broker_that_keeps_trying_to_register_is_a_problem() {
     const NOT_CONTROLLER: Option<i16> = Some(41);
     let cases: [(&[Option<i16>], &[&str]); 10] = [
         (&[NOT_CONTROLLER, NOT_CONTROLLER, None], &["cannot_register"]),
@@ -205,58 +213,71 @@ fn a_broker_that_keeps_trying_to_register_is_a_trouble() {
         (&[None, NOT_CONTROLLER, Some(0)], &[]),
         (&[Some(0), NOT_CONTROLLER, NOT_CONTROLLER], &[]),
     ];
-    for (answers, expected) in cases {
-        assert_eq!(troubles(&attempts(1000, answers)), expected, "{answers:?}");
+    for (responses, expected) in cases {
+        assert_eq!(
+            problem_rules(&registration_attempts(1000, responses)),
+            expected,
+            "{responses:?}"
+        );
     }
-    let why = |answers| report(&attempts(1000, answers)).problems.swap_remove(0).text.text;
-    assert!(why(&[NOT_CONTROLLER; 3]).contains("active controller"));
-    assert!(why(&[None; 3]).contains("tries to register again"));
+    let problem_text = |responses| {
+        report(&registration_attempts(1000, responses))
+            .problems
+            .swap_remove(0)
+            .text
+            .text
+    };
+    assert!(problem_text(&[NOT_CONTROLLER; 3]).contains("active controller"));
+    assert!(problem_text(&[None; 3]).contains("tries to register again"));
 }
 
 #[test]
-fn a_short_search_for_the_active_controller_is_no_trouble() {
-    assert!(troubles(&attempts(50, &[Some(41), Some(41), None])).is_empty());
-    assert_eq!(troubles(&attempts(50, &[Some(41); 6])), ["cannot_register"]);
+fn a_short_search_for_the_active_controller_is_not_a_problem() {
+    assert!(problem_rules(&registration_attempts(50, &[Some(41), Some(41), None])).is_empty());
+    assert_eq!(
+        problem_rules(&registration_attempts(50, &[Some(41); 6])),
+        ["cannot_register"]
+    );
 }
 
 #[test]
 fn a_broker_that_stops_trying_may_have_been_accepted_elsewhere() {
-    // Its own heartbeat proves it. That of another broker only shows that time has passed.
-    for (broker, pause, is_trouble) in [(1, 100, false), (2, 100, true), (2, 10_000, false)] {
-        let mut scenario = attempts(1000, &[Some(41), Some(41)]);
+    // The broker's own heartbeat proves that it was accepted. Another broker's only shows that time has passed.
+    for (broker, pause, is_problem) in [(1, 100, false), (2, 100, true), (2, 10_000, false)] {
+        let mut scenario = registration_attempts(1000, &[Some(41), Some(41)]);
         scenario.pause(pause);
-        let line = scenario.connect(HOST_1);
-        scenario.request(line, 1, &heartbeat(broker, 7));
+        let connection = scenario.connect(HOST_1);
+        scenario.request(connection, 1, &heartbeat(broker, 7));
         assert_eq!(
-            !troubles(&scenario).is_empty(),
-            is_trouble,
+            !problem_rules(&scenario).is_empty(),
+            is_problem,
             "broker {broker} after {pause} ms"
         );
     }
 }
 
 #[test]
-fn brokers_of_two_clusters_have_a_trouble_each() {
+fn brokers_of_two_clusters_have_a_problem_each() {
     let mut scenario = Scenario::new();
     for (cluster, error) in [("blue", 31), ("green", 119)] {
-        let line = scenario.connect(HOST_1);
+        let connection = scenario.connect(HOST_1);
         scenario.request(
-            line,
+            connection,
             4,
             &registration(1).with_cluster_id(StrBytes::from_static_str(cluster)),
         );
-        scenario.respond(line, &rejected(error));
+        scenario.respond(connection, &rejected(error));
     }
-    assert_eq!(troubles(&scenario), ["not_authorized", "invalid_registration"]);
+    assert_eq!(problem_rules(&scenario), ["not_authorized", "invalid_registration"]);
 }
 
 #[test]
 fn the_cluster_is_only_named_if_there_are_several() {
     let mut scenario = Scenario::new();
     for (cluster, expected) in [("blue", &[""][..]), ("green", &["blue", "green"])] {
-        let line = scenario.connect(HOST_1);
+        let connection = scenario.connect(HOST_1);
         scenario.request(
-            line,
+            connection,
             4,
             &registration(1).with_cluster_id(StrBytes::from_static_str(cluster)),
         );
@@ -266,32 +287,35 @@ fn the_cluster_is_only_named_if_there_are_several() {
 
 #[test]
 fn two_nodes_with_one_id_have_a_row_each() {
-    let read = |closes: bool| {
+    let node_states = |closes: bool| {
         let mut scenario = Scenario::new();
-        let lines = [HOST_1, HOST_2].map(|host| scenario.connect(host));
-        for place in [0, 0, 0, 1, 1] {
-            scenario.request(lines[place], 12, &log_fetch_request(9, 40));
-            scenario.respond(lines[place], &fetched_log(0, (2, 7), 40, Vec::new()));
-            if closes && place == 0 {
+        let connections = [HOST_1, HOST_2].map(|host| scenario.connect(host));
+        for index in [0, 0, 0, 1, 1] {
+            scenario.request(connections[index], 12, &log_fetch_request(9, 40));
+            scenario.respond(connections[index], &log_fetch_response(0, (2, 7), 40, Vec::new()));
+            if closes && index == 0 {
                 scenario.pause(500);
-                scenario.close(lines[0], Side::A);
+                scenario.close(connections[0], Side::A);
             }
         }
         cells(&rows(&scenario, "quorum", |_| true), &["Node", "State"])
     };
-    assert_eq!(read(false), ["9 | replica", "2 | leader", "9 | duplicate node.id"]);
-    assert_eq!(read(true), ["9 | replica", "2 | leader"], "it was restarted");
+    assert_eq!(
+        node_states(false),
+        ["9 | replica", "2 | leader", "9 | duplicate node.id"]
+    );
+    assert_eq!(node_states(true), ["9 | replica", "2 | leader"], "it was restarted");
 }
 
 #[test]
 fn a_filter_does_not_change_the_state_of_a_broker() {
     let mut scenario = Scenario::new();
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 4, &registration(1));
-    scenario.respond(line, &rejected(101));
-    for passes in [|_| true, |frame| frame == 1, |frame| frame == 2] {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 4, &registration(1));
+    scenario.respond(connection, &rejected(101));
+    for filter in [|_| true, |frame| frame == 1, |frame| frame == 2] {
         assert_eq!(
-            cells(&rows(&scenario, "brokers", passes), &["Broker", "State"]),
+            cells(&rows(&scenario, "brokers", filter), &["Broker", "State"]),
             ["1 | rejected"]
         );
     }
@@ -300,14 +324,14 @@ fn a_filter_does_not_change_the_state_of_a_broker() {
 #[test]
 fn heartbeats_are_counted_and_the_longest_gap_is_measured() {
     let mut scenario = Scenario::new();
-    let line = scenario.connect(HOST_1);
+    let connection = scenario.connect(HOST_1);
     for pause in [0, 2000, 6000, 2000] {
         scenario.pause(pause);
-        scenario.request(line, 1, &heartbeat(1, 7));
-        scenario.respond(line, &unfenced());
+        scenario.request(connection, 1, &heartbeat(1, 7));
+        scenario.respond(connection, &unfenced());
     }
-    let counted = |passes: fn(u32) -> bool| {
-        let rows = rows(&scenario, "brokers", passes);
+    let counted = |filter: fn(u32) -> bool| {
+        let rows = rows(&scenario, "brokers", filter);
         cells(&rows, &["Broker", "Heartbeats", "Longest gap", "Last seen"])
     };
     assert_eq!(counted(|_| true), ["1 | 4 | 6 | 10"]);
@@ -318,11 +342,11 @@ fn heartbeats_are_counted_and_the_longest_gap_is_measured() {
 fn a_response_counts_if_its_request_does() {
     let mut scenario = Scenario::new();
     for id in [1, 2] {
-        let line = scenario.connect(HOST_1);
-        scenario.request(line, 4, &registration(id));
-        scenario.respond(line, &accepted(7));
+        let connection = scenario.connect(HOST_1);
+        scenario.request(connection, 4, &registration(id));
+        scenario.respond(connection, &accepted(7));
     }
-    let registered = |passes: fn(u32) -> bool| cells(&rows(&scenario, "brokers", passes), &["Broker", "Registered"]);
+    let registered = |filter: fn(u32) -> bool| cells(&rows(&scenario, "brokers", filter), &["Broker", "Registered"]);
     assert_eq!(registered(|frame| frame == 1), ["1 | 0.000 s, frame 2, epoch 7"]);
     assert_eq!(registered(|frame| frame == 4), ["2 | 0.000 s, frame 4, epoch 7"]);
 }
@@ -331,9 +355,9 @@ fn a_response_counts_if_its_request_does() {
 fn votes_are_counted_for_their_candidate() {
     let mut scenario = Scenario::new();
     for (pre_vote, granted) in [(true, true), (true, false), (false, true)] {
-        let line = scenario.connect(HOST_1);
-        scenario.request(line, 2, &vote_request(1, 5, pre_vote));
-        scenario.respond(line, &vote_response(granted, (-1, 5)));
+        let connection = scenario.connect(HOST_1);
+        scenario.request(connection, 2, &vote_request(1, 5, pre_vote));
+        scenario.respond(connection, &vote_response(granted, (-1, 5)));
     }
     let rows = rows(&scenario, "quorum", |_| true);
     let counts = cells(
@@ -344,27 +368,31 @@ fn votes_are_counted_for_their_candidate() {
 }
 
 #[test]
-fn the_attempts_of_a_process_are_told_once_with_their_number() {
+fn the_attempts_of_a_process_are_listed_once_with_their_count() {
     let mut scenario = Scenario::new();
-    for (process, answer) in [(1, rejected(101)), (1, rejected(101)), (2, accepted(7))] {
-        let line = scenario.connect(HOST_1);
-        scenario.request(line, 4, &registration(1).with_incarnation_id(incarnation(process)));
-        scenario.respond(line, &answer);
+    for (process, response) in [(1, rejected(101)), (1, rejected(101)), (2, accepted(7))] {
+        let connection = scenario.connect(HOST_1);
+        scenario.request(
+            connection,
+            4,
+            &registration(1).with_incarnation_id(incarnation(process)),
+        );
+        scenario.respond(connection, &response);
     }
-    let told = cells(
+    let events = cells(
         &rows(&scenario, "report", |_| true),
         &["Frame", "Count", "Last frame", "Description"],
     );
-    // Not the findings.
-    let is_change = |line: &&String| {
+    // Keep the state changes, and leave out the findings.
+    let is_change = |event: &&String| {
         ["requested", "was rejected", "was accepted"]
             .iter()
-            .any(|word| line.contains(word))
+            .any(|word| event.contains(word))
     };
-    let told: Vec<&String> = told.iter().filter(is_change).collect();
+    let events: Vec<&String> = events.iter().filter(is_change).collect();
     let cluster = "cluster 3iGUV1m1HTdSD1vw6s_3qA";
     assert_eq!(
-        told,
+        events,
         [
             &format!("1 | 2 | 3 | Broker 1 requested registration, host broker-1:9092, process AQEBAQ, {cluster}"),
             "2 | 2 | 4 | Broker 1 (process AQEBAQ) was rejected: DUPLICATE_BROKER_REGISTRATION (101). node.id 1 is taken. \
@@ -378,10 +406,10 @@ fn the_attempts_of_a_process_are_told_once_with_their_number() {
 #[test]
 fn a_broker_may_be_known_from_the_metadata_log_alone() {
     let mut scenario = Scenario::new();
-    let line = scenario.connect(HOST_1);
-    scenario.request(line, 12, &FetchRequest::default());
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 12, &FetchRequest::default());
     scenario.respond(
-        line,
+        connection,
         &fetch_response(METADATA_TOPIC, batch(0, 0, &[record(0, &register(5, [1; 16], 7))])),
     );
     let rows = rows(&scenario, "brokers", |_| true);
@@ -409,7 +437,7 @@ fn the_report_says_how_many_changes_are_missing() {
 }
 
 #[test]
-fn a_group_has_its_members_and_how_far_it_is_behind() {
+fn a_group_has_its_members_and_its_lag() {
     let mut scenario = Scenario::new();
     consume_with_lag(&mut scenario, 10, [183, 399]);
     let columns = [
@@ -432,33 +460,37 @@ fn a_group_has_its_members_and_how_far_it_is_behind() {
 }
 
 #[test]
-fn a_group_that_is_behind_at_the_end_is_a_trouble() {
+fn a_group_that_is_behind_at_the_end_is_a_problem() {
     let mut scenario = Scenario::new();
     consume_with_lag(&mut scenario, 2000, [183, 399]);
-    assert_eq!(troubles(&scenario), ["backlog_growing"]);
+    assert_eq!(problem_rules(&scenario), ["backlog_growing"]);
     consume_with_lag(&mut scenario, 10, [36, 40]);
-    assert!(troubles(&scenario).is_empty());
+    assert!(problem_rules(&scenario).is_empty());
 }
 
 #[test]
-fn topics_and_clients_have_what_was_written_and_read() {
+fn topics_and_clients_count_produced_and_consumed_records() {
     let mut scenario = Scenario::new();
     let records = batch(0, 0, &[record(0, b"a"), record(1, b"b")]);
-    let written = PartitionProduceData::default().with_records(Some(records.clone().into()));
+    let partition = PartitionProduceData::default().with_records(Some(records.clone().into()));
     let name = TopicName(StrBytes::from_static_str("orders"));
     let topic = TopicProduceData::default()
         .with_name(name)
-        .with_partition_data(vec![written]);
-    let line = scenario.connect(HOST_1);
+        .with_partition_data(vec![partition]);
+    let connection = scenario.connect(HOST_1);
     scenario.client_id = "shop";
     for pause in [2000, 250] {
-        scenario.request(line, 9, &ProduceRequest::default().with_topic_data(vec![topic.clone()]));
+        scenario.request(
+            connection,
+            9,
+            &ProduceRequest::default().with_topic_data(vec![topic.clone()]),
+        );
         scenario.pause(pause);
     }
-    let line = scenario.connect(HOST_2);
+    let connection = scenario.connect(HOST_2);
     scenario.client_id = "worker-2";
-    scenario.request(line, 12, &FetchRequest::default());
-    scenario.respond(line, &fetch_response("orders", records).with_error_code(3));
+    scenario.request(connection, 12, &FetchRequest::default());
+    scenario.respond(connection, &fetch_response("orders", records).with_error_code(3));
     let columns = [
         "Topic",
         "Producers",
@@ -473,8 +505,8 @@ fn topics_and_clients_have_what_was_written_and_read() {
         cells(&topics, &columns),
         ["orders | shop | 4 | worker-2 | 2 | 0 | kraft.topic.name == \"orders\""]
     );
-    let speeds = cells(&topics, &["Produced/s", "Consumed/s", "End-to-end latency"]);
-    assert_eq!(speeds, ["2.0 records, 0.1 kB |  | mean 2.250 s, max 2.250 s"]);
+    let throughput = cells(&topics, &["Produced/s", "Consumed/s", "End-to-end latency"]);
+    assert_eq!(throughput, ["2.0 records, 0.1 kB |  | mean 2.250 s, max 2.250 s"]);
     let clients = rows(&scenario, "clients", |_| true);
     let expected = ["shop | ::1 | 2 | 0", "worker-2 | ::2 | 1 | 1"];
     assert_eq!(cells(&clients, &["Client", "Address", "Requests", "Errors"]), expected);

@@ -1,4 +1,4 @@
-//! Tests how troubles begin and end, and how the report tells them.
+//! Tests how problems begin and are resolved, and how the report lists them.
 
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
@@ -11,14 +11,14 @@ use super::tables::report;
 use crate::rules::messages::{accepted, registration};
 use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 
-const MOVED: i16 = 6;
-const TOO_FEW_REPLICAS: i16 = 19;
-const DENIED: i16 = 29;
+const NOT_LEADER_OR_FOLLOWER: i16 = 6;
+const NOT_ENOUGH_REPLICAS: i16 = 19;
+const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
-/// A producer writes to partitions of a topic, and gets the same error for each.
-pub fn writes(
+/// Produces to `partitions` of `topic`, and responds with the same error code for each.
+pub fn produce(
     scenario: &mut Scenario,
-    line: ConnectionHandle,
+    connection: ConnectionHandle,
     topic: &str,
     partitions: impl IntoIterator<Item = i32>,
     error: i16,
@@ -31,45 +31,45 @@ pub fn writes(
     let topic = TopicProduceResponse::default()
         .with_name(TopicName(topic.to_owned().into()))
         .with_partition_responses(partitions.into_iter().map(partition).collect());
-    scenario.request(line, 9, &ProduceRequest::default().with_acks(-1));
-    scenario.respond(line, &ProduceResponse::default().with_responses(vec![topic]));
+    scenario.request(connection, 9, &ProduceRequest::default().with_acks(-1));
+    scenario.respond(connection, &ProduceResponse::default().with_responses(vec![topic]));
 }
 
-/// The report after producers with one id have each written to a topic.
-fn after(writings: &[(u64, &str, i16)]) -> Report {
+/// The report after one Produce request for each host, topic and error code. All producers have the same client id.
+fn report_after(requests: &[(u64, &str, i16)]) -> Report {
     let mut scenario = Scenario::new();
-    for (host, topic, error) in writings {
-        let line = scenario.connect(*host);
-        writes(&mut scenario, line, topic, [0], *error);
+    for (host, topic, error) in requests {
+        let connection = scenario.connect(*host);
+        produce(&mut scenario, connection, topic, [0], *error);
     }
     report(&scenario)
 }
 
 #[test]
-fn a_trouble_is_over_when_the_same_party_reaches_its_purpose() {
-    let refused = (HOST_1, "orders", DENIED);
-    let counts = |writings: &[_]| {
-        let report = after(writings);
+fn a_problem_is_resolved_when_the_same_client_succeeds_with_the_same_topic() {
+    let denied = (HOST_1, "orders", TOPIC_AUTHORIZATION_FAILED);
+    let counts = |requests: &[_]| {
+        let report = report_after(requests);
         (report.verdict, report.problems.len(), report.resolved.len())
     };
-    assert_eq!(counts(&[refused, (HOST_1, "orders", 0)]), (Verdict::Ok, 0, 1));
+    assert_eq!(counts(&[denied, (HOST_1, "orders", 0)]), (Verdict::Ok, 0, 1));
     assert_eq!(
-        counts(&[refused, (HOST_2, "orders", 0)]),
+        counts(&[denied, (HOST_2, "orders", 0)]),
         (Verdict::Problems, 1, 0),
         "another host"
     );
     assert_eq!(
-        counts(&[refused, (HOST_1, "images", 0)]),
+        counts(&[denied, (HOST_1, "images", 0)]),
         (Verdict::Problems, 1, 0),
         "another topic"
     );
     assert_eq!(
-        counts(&[refused, (HOST_1, "orders", MOVED)]),
+        counts(&[denied, (HOST_1, "orders", NOT_LEADER_OR_FOLLOWER)]),
         (Verdict::Problems, 1, 0),
         "another error"
     );
     assert_eq!(
-        counts(&[refused, (HOST_1, "orders", 0), refused]),
+        counts(&[denied, (HOST_1, "orders", 0), denied]),
         (Verdict::Problems, 1, 0),
         "it is back"
     );
@@ -77,9 +77,9 @@ fn a_trouble_is_over_when_the_same_party_reaches_its_purpose() {
 
 #[test]
 fn one_cause_that_hits_many_producers_is_one_entry() {
-    let report = after(
+    let report = report_after(
         &(1..=2000)
-            .map(|host| (host, "orders", TOO_FEW_REPLICAS))
+            .map(|host| (host, "orders", NOT_ENOUGH_REPLICAS))
             .collect::<Vec<_>>(),
     );
     let [entry] = &report.problems[..] else {
@@ -90,36 +90,44 @@ fn one_cause_that_hits_many_producers_is_one_entry() {
 }
 
 #[test]
-fn a_trouble_that_is_over_waits_for_no_other_purpose() {
-    // A connection that a controller refuses waits for this one, or for the leader at any address.
+fn a_resolved_problem_awaits_no_other_success() {
+    // A refused connection is resolved by a connection to the same controller, or to the leader at any address.
     let mut scenario = Scenario::new();
-    let line = scenario.connect(HOST_2);
-    scenario.request(line, 4, &registration(1));
-    scenario.respond(line, &accepted(7));
-    let awaits = [seen::RST, seen::SYN_ACK].map(|answer| {
-        let line = scenario.connect(HOST_1);
-        scenario.tcp_frame(line, seen::SYN, Side::A, 0);
-        scenario.tcp_frame(line, seen::SYN | answer, Side::B, 0);
+    let connection = scenario.connect(HOST_2);
+    scenario.request(connection, 4, &registration(1));
+    scenario.respond(connection, &accepted(7));
+    let awaits = [seen::RST, seen::SYN_ACK].map(|server_flag| {
+        let connection = scenario.connect(HOST_1);
+        scenario.tcp_frame(connection, seen::SYN, Side::A, 0);
+        scenario.tcp_frame(connection, seen::SYN | server_flag, Side::B, 0);
         scenario.analysis.journal.awaits_any()
     });
     assert_eq!(awaits, [true, false]);
 }
 
 #[test]
-fn a_name_does_not_change_how_sure_a_finding_is() {
+fn a_name_does_not_change_the_certainty_of_a_finding() {
     assert_eq!(
-        after(&[(HOST_1, "most likely", DENIED)]).problems[0].certainty,
+        report_after(&[(HOST_1, "most likely", TOPIC_AUTHORIZATION_FAILED)]).problems[0].certainty,
         Certainty::Proven
     );
 }
 
 #[test]
-fn harmless_events_do_not_use_the_room_of_troubles() {
+fn harmless_events_do_not_evict_problems() {
     let mut scenario = Scenario::new();
-    let line = scenario.connect(HOST_1);
-    writes(&mut scenario, line, "first", [0], DENIED);
-    (0..50).for_each(|topic| writes(&mut scenario, line, &topic.to_string(), 0..1000, MOVED));
-    writes(&mut scenario, line, "last", [0], DENIED);
+    let connection = scenario.connect(HOST_1);
+    produce(&mut scenario, connection, "first", [0], TOPIC_AUTHORIZATION_FAILED);
+    for topic in 0..50 {
+        produce(
+            &mut scenario,
+            connection,
+            &topic.to_string(),
+            0..1000,
+            NOT_LEADER_OR_FOLLOWER,
+        );
+    }
+    produce(&mut scenario, connection, "last", [0], TOPIC_AUTHORIZATION_FAILED);
     let report = report(&scenario);
     let texts: Vec<&str> = report.problems.iter().map(|entry| &*entry.text.text).collect();
     assert_eq!(
@@ -132,10 +140,18 @@ fn harmless_events_do_not_use_the_room_of_troubles() {
 }
 
 #[test]
-fn the_newest_troubles_are_kept_and_the_report_says_that_others_are_missing() {
+fn the_newest_problems_are_kept_and_the_report_says_that_others_are_missing() {
     let mut scenario = Scenario::new();
-    let line = scenario.connect(HOST_1);
-    (0..11_010).for_each(|topic| writes(&mut scenario, line, &topic.to_string(), [0], DENIED));
+    let connection = scenario.connect(HOST_1);
+    for topic in 0..11_010 {
+        produce(
+            &mut scenario,
+            connection,
+            &topic.to_string(),
+            [0],
+            TOPIC_AUTHORIZATION_FAILED,
+        );
+    }
     let report = report(&scenario);
     assert!(
         report
@@ -146,7 +162,7 @@ fn the_newest_troubles_are_kept_and_the_report_says_that_others_are_missing() {
     let limit = report
         .not_read
         .iter()
-        .find(|it| it.text.text.contains("more problems"))
-        .expect("it is said");
+        .find(|entry| entry.text.text.contains("more problems"))
+        .expect("the report should mention the limit");
     assert_eq!((limit.reason, limit.count), (NotReadReason::Limit, 10));
 }

@@ -13,7 +13,7 @@ use super::pair::Pair;
 use crate::decoder::nested::{create_topics, encoded, principal};
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
-/// All pairs.
+/// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[CHANGES];
 
 const CHANGES: &[Pair] = &[
@@ -52,7 +52,7 @@ const CHANGES: &[Pair] = &[
                 scenario,
                 "orders",
                 "Invalid value hunter2 for configuration segment.bytes: Not a number of type INT",
-            )
+            );
         },
         does_not_trigger: |scenario| alter_topic_config(scenario, "orders", ""),
         field: "Responses[0].ErrorCode",

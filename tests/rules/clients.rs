@@ -19,11 +19,11 @@ use kafka_protocol::messages::{
 
 use super::connections::connect_to_kafka_4;
 use super::pair::Pair;
-use crate::report::tables::{story, troubles};
+use crate::report::tables::{problem_rules, timeline};
 use crate::support::batches::fetch_response;
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
-/// All pairs.
+/// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[AUTHORIZATION, TOPICS, DISCOVERY, RECORDS, PRODUCERS, CONSUMERS];
 
 const AUTHORIZATION: &[Pair] = &[
@@ -304,10 +304,10 @@ fn a_topic_is_missing_until_that_topic_is_found() {
     let connection = connect_client(&mut scenario, "shop");
     scenario.request(connection, 9, &MetadataRequest::default());
     scenario.respond(connection, &MetadataResponse::default());
-    assert_eq!(troubles(&scenario), ["topic_missing"]);
+    assert_eq!(problem_rules(&scenario), ["topic_missing"]);
     let connection = connect_client(&mut scenario, "admin");
     exchange_metadata(&mut scenario, connection, 0);
-    assert!(troubles(&scenario).is_empty());
+    assert!(problem_rules(&scenario).is_empty());
 }
 
 #[test]
@@ -316,9 +316,9 @@ fn a_successful_produce_resolves_missing_replicas_but_not_rejected_records() {
     for error in [10, 19] {
         produce(&mut scenario, error, None);
     }
-    assert_eq!(troubles(&scenario), ["records_rejected", "not_enough_replicas"]);
+    assert_eq!(problem_rules(&scenario), ["records_rejected", "not_enough_replicas"]);
     produce(&mut scenario, 0, None);
-    assert_eq!(troubles(&scenario), ["records_rejected"]);
+    assert_eq!(problem_rules(&scenario), ["records_rejected"]);
 }
 
 #[test]
@@ -329,7 +329,7 @@ fn the_timeline_shows_how_long_a_moved_partition_was_unavailable() {
         scenario.pause(60);
     }
     assert_eq!(
-        story(&scenario)[1..],
+        timeline(&scenario)[1..],
         ["shop can use partition orders-0, 0.12 s after the first error"]
     );
 }
@@ -374,7 +374,7 @@ fn a_consumer_may_have_fetched_in_a_request_that_was_not_captured() {
     scenario.lose_request(leader);
     scenario.pause(5000);
     scenario.request(coordinator, 0, &HeartbeatRequest::default());
-    assert!(!troubles(&scenario).iter().any(|rule| *rule == "no_common_version"));
+    assert!(!problem_rules(&scenario).iter().any(|rule| *rule == "no_common_version"));
 }
 
 /// Connects a client and exchanges ApiVersions (two frames).

@@ -14,7 +14,7 @@ use super::quorum::{
 use crate::support::batches::{METADATA_TOPIC, batch, feature_level, metadata_record, record};
 use crate::support::scenario::{CONTROLLER_2, ConnectionHandle, HOST_1, HOST_2, Scenario};
 
-/// All pairs.
+/// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[CLUSTER];
 
 const CLUSTER: &[Pair] = &[

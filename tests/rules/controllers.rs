@@ -9,7 +9,7 @@ use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tcp::{TcpFrame, seen};
 use kraft::internals::state::connection::SaslTurn;
 
-use super::SHOWN;
+use super::MAX_TEXT_LEN;
 use crate::support::expert_items::{ExpertItem, connection_expert_items};
 
 const SERVER: Side = Side::A;
@@ -398,6 +398,6 @@ fn no_text_about_a_connection_is_longer_than_wireshark_shows() {
         ]
     );
     for item in client.expert_items() {
-        assert!(item.text.len() <= SHOWN, "{item}");
+        assert!(item.text.len() <= MAX_TEXT_LEN, "{item}");
     }
 }

@@ -12,8 +12,8 @@ use kraft::internals::schema::errors::client_reaction;
 use kraft::internals::schema::values::ValueNames;
 use kraft::internals::schema::{self, Api, FieldSpec, FieldType, header};
 
-use crate::report::tables::{report, troubles};
-use crate::report::verdict::writes;
+use crate::report::tables::{problem_rules, report};
+use crate::report::verdict::produce;
 use crate::support::consumer::orders;
 use crate::support::encoder::encode_message;
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
@@ -154,7 +154,7 @@ fn produce_with_errors(errors: &[i16], seconds: i64) -> (Scenario, ConnectionHan
     let connection = scenario.connect(HOST_1);
     for error in errors {
         scenario.pause(seconds * 1000);
-        writes(&mut scenario, connection, "orders", 0..1000, *error);
+        produce(&mut scenario, connection, "orders", 0..1000, *error);
     }
     (scenario, connection)
 }
@@ -182,7 +182,7 @@ fn a_retriable_error_is_a_problem_if_the_client_gives_up() {
     for (closed_by, rules) in [(Side::A, &["retriable_error"][..]), (Side::B, &[])] {
         let (mut scenario, connection) = produce_with_errors(&[6, 6, 6], 3);
         scenario.close(connection, closed_by);
-        assert_eq!(troubles(&scenario), rules);
+        assert_eq!(problem_rules(&scenario), rules);
     }
 }
 

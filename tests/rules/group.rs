@@ -17,7 +17,7 @@ use super::pair::Pair;
 use crate::support::consumer::{Consumer, offset_commit};
 use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 
-/// All pairs.
+/// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[LEAVING, COMMITTING, JOINING, CONSUMING];
 
 const LEAVING: &[Pair] = &[
@@ -81,11 +81,11 @@ const COMMITTING: &[Pair] = &[
         rule: "commit_by_non_member",
         triggers: |scenario| {
             let connection = scenario.connect(HOST_1);
-            commit_as_unknown_member(scenario, connection, "")
+            commit_as_unknown_member(scenario, connection, "");
         },
         does_not_trigger: |scenario| {
             let connection = join_group(scenario, "a", 0);
-            commit_as_unknown_member(scenario, connection, "")
+            commit_as_unknown_member(scenario, connection, "");
         },
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: Some(1),
@@ -271,7 +271,7 @@ fn close_and_replace_member(scenario: &mut Scenario, closed_by: Side) {
 }
 
 fn start_at_end(scenario: &mut Scenario, committed: Option<i64>) {
-    let mut consumer = Consumer::join_request(scenario, 1);
+    let mut consumer = Consumer::join(scenario, 1);
     consumer
         .fetch_committed_offset(committed)
         .seek_to_end()

@@ -11,7 +11,7 @@ use crate::support::scenario::{Address, CONTROLLER, CONTROLLER_2, ConnectionHand
 
 use kraft::internals::bytes::time::TimeDelta;
 
-/// All pairs.
+/// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[REQUEST, RESPONSE, API_VERSIONS];
 
 const REQUEST: &[Pair] = &[
@@ -174,7 +174,7 @@ const RESPONSE: &[Pair] = &[
         rule: "heartbeat_not_controller",
         triggers: |scenario| heartbeat_to_each(scenario, &[(CONTROLLER, 41), (CONTROLLER_2, 41), (CONTROLLER, 41)]),
         does_not_trigger: |scenario| {
-            heartbeat_to_each(scenario, &[(CONTROLLER, 0), (CONTROLLER_2, 0), (CONTROLLER, 0)])
+            heartbeat_to_each(scenario, &[(CONTROLLER, 0), (CONTROLLER_2, 0), (CONTROLLER, 0)]);
         },
         field: "ErrorCode",
         evidence_frame: Some(4),
@@ -196,7 +196,7 @@ const RESPONSE: &[Pair] = &[
                 [heartbeat_at(5, true), heartbeat_at(6, true)],
                 &fenced(false),
                 30_000,
-            )
+            );
         },
         does_not_trigger: |scenario| {
             heartbeat_twice(
@@ -204,7 +204,7 @@ const RESPONSE: &[Pair] = &[
                 [heartbeat_at(5, true), heartbeat_at(6, true)],
                 &fenced(false),
                 29_999,
-            )
+            );
         },
         field: "IsFenced",
         evidence_frame: Some(4),
@@ -218,7 +218,7 @@ const RESPONSE: &[Pair] = &[
                 [heartbeat_at(7, true), heartbeat_at(50, true)],
                 &fenced(false),
                 30_000,
-            )
+            );
         },
         does_not_trigger: |scenario| {
             heartbeat_twice(
@@ -226,7 +226,7 @@ const RESPONSE: &[Pair] = &[
                 [heartbeat_at(7, true), heartbeat_at(50, true)],
                 &unfenced().with_is_caught_up(false),
                 30_000,
-            )
+            );
         },
         field: "IsFenced",
         evidence_frame: Some(4),
@@ -264,7 +264,7 @@ const RESPONSE: &[Pair] = &[
                 [heartbeat_at(5, true), heartbeat_at(5, true)],
                 &fenced(false),
                 31_000,
-            )
+            );
         },
         // IsFenced is meaningless in a response with an error.
         does_not_trigger: |scenario| {
@@ -273,7 +273,7 @@ const RESPONSE: &[Pair] = &[
                 [heartbeat_at(5, true), heartbeat_at(5, true)],
                 &fenced(false).with_error_code(7),
                 31_000,
-            )
+            );
         },
         field: "IsFenced",
         evidence_frame: Some(4),
@@ -337,7 +337,7 @@ const RESPONSE: &[Pair] = &[
                 [heartbeat_at(5, false), heartbeat_at(9, false)],
                 &fenced(true),
                 31_000,
-            )
+            );
         },
         // A broker that is shutting down does not wait to be unfenced.
         does_not_trigger: |scenario| {
@@ -356,7 +356,7 @@ const RESPONSE: &[Pair] = &[
                 [heartbeat_at(5, true), heartbeat_at(9, true)],
                 &fenced(true),
                 31_000,
-            )
+            );
         },
         // Another epoch is another registration, which restarts the timer.
         does_not_trigger: |scenario| {
@@ -365,7 +365,7 @@ const RESPONSE: &[Pair] = &[
                 [heartbeat_at(5, true), heartbeat_at(9, true).with_broker_epoch(8)],
                 &fenced(true),
                 31_000,
-            )
+            );
         },
         field: "IsFenced",
         evidence_frame: Some(4),
@@ -379,7 +379,7 @@ const RESPONSE: &[Pair] = &[
                 [shutdown_heartbeat(), shutdown_heartbeat()],
                 &unfenced(),
                 30_000,
-            )
+            );
         },
         does_not_trigger: |scenario| {
             heartbeat_twice(
@@ -387,7 +387,7 @@ const RESPONSE: &[Pair] = &[
                 [shutdown_heartbeat(), shutdown_heartbeat()],
                 &unfenced(),
                 29_999,
-            )
+            );
         },
         field: "ShouldShutDown",
         evidence_frame: Some(3),
@@ -402,7 +402,7 @@ const RESPONSE: &[Pair] = &[
                 [shutdown_heartbeat(), shutdown_heartbeat()],
                 &unfenced(),
                 31_000,
-            )
+            );
         },
         does_not_trigger: |scenario| {
             heartbeat_twice(

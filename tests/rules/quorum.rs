@@ -19,7 +19,7 @@ use super::pair::Pair;
 use crate::support::batches::{METADATA_TOPIC, leader_change_batch};
 use crate::support::scenario::{Address, ConnectionHandle, HOST_1, HOST_2, Scenario};
 
-/// All pairs.
+/// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[VOTES, RESIGNATIONS, LEADERS, NO_LEADER, LAG, VOTERS];
 
 fn topic() -> TopicName {
@@ -193,7 +193,7 @@ const VOTES: &[Pair] = &[
                 scenario,
                 &vote_request(2, 8, false),
                 &vote_response(true, (-1, 8)).with_error_code(104),
-            )
+            );
         },
         field: "",
         evidence_frame: None,

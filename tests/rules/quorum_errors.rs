@@ -25,7 +25,7 @@ use crate::support::batches::METADATA_TOPIC;
 use crate::support::expert_items::ExpertItem;
 use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 
-/// All pairs.
+/// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[
     CLUSTERS,
     AUTHORIZATION,
@@ -767,7 +767,7 @@ const VOTERS: &[Pair] = &[
                 false,
                 42,
                 Some("Add voter request didn't include the endpoint"),
-            )
+            );
         },
         does_not_trigger: |scenario| {
             add_voter(
@@ -775,7 +775,7 @@ const VOTERS: &[Pair] = &[
                 false,
                 7,
                 Some("Add voter request didn't include the endpoint"),
-            )
+            );
         },
         field: "ErrorCode",
         evidence_frame: None,

@@ -14,7 +14,7 @@ use crate::support::batches::{
 };
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
-/// All pairs.
+/// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[BATCHES, LOG];
 
 /// A version of Fetch that has topic names instead of ids.
@@ -73,7 +73,7 @@ const BATCHES: &[Pair] = &[
                 scenario,
                 "orders",
                 [plain_batch(), plain_batch()[..70].to_vec()].concat(),
-            )
+            );
         },
         does_not_trigger: |scenario| fetch_records(scenario, "orders", [plain_batch(), plain_batch()].concat()),
         field: "Responses[0].Partitions[0].Records.RecordBatch",
@@ -95,7 +95,7 @@ const BATCHES: &[Pair] = &[
                 scenario,
                 "orders",
                 [plain_batch(), patched_batch(8, &48i32.to_be_bytes())].concat(),
-            )
+            );
         },
         does_not_trigger: |scenario| fetch_records(scenario, "orders", plain_batch()),
         field: "ByteRange { at: 146, len: 4 }",
@@ -118,7 +118,7 @@ const BATCHES: &[Pair] = &[
                 scenario,
                 "orders",
                 batch_with_payload(5, 1, 1, &gzip(&record(0, b"value"))),
-            )
+            );
         },
         field: "Responses[0].Partitions[0].Records.RecordBatch.Records[0]",
         evidence_frame: None,
@@ -131,14 +131,14 @@ const BATCHES: &[Pair] = &[
                 scenario,
                 "orders",
                 batch_with_payload(5, 1, 1, &gzip(&record(0, &vec![0; 20 << 20]))),
-            )
+            );
         },
         does_not_trigger: |scenario| {
             fetch_records(
                 scenario,
                 "orders",
                 batch_with_payload(5, 1, 1, &gzip(&record(0, &vec![0; 1 << 19]))),
-            )
+            );
         },
         field: "Responses[0].Partitions[0].Records.RecordBatch.Records[1]",
         evidence_frame: None,
@@ -151,7 +151,7 @@ const BATCHES: &[Pair] = &[
                 scenario,
                 METADATA_TOPIC,
                 batch(5, 0, &[record(0, &metadata_record(99, 0, &[&[0]]))]),
-            )
+            );
         },
         does_not_trigger: |scenario| fetch_records(scenario, METADATA_TOPIC, batch(5, 0, &[record(0, &fence(1, 7))])),
         field: "Responses[0].Partitions[0].Records.RecordBatch.Records[0].Value.MetadataRecord.Rest",
@@ -200,7 +200,7 @@ const LOG: &[Pair] = &[
         rule: "broker_fenced",
         triggers: |scenario| fetch_records(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &fence(1, 7))])),
         does_not_trigger: |scenario| {
-            fetch_records(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &unregister(1, 7))]))
+            fetch_records(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &unregister(1, 7))]));
         },
         field: "",
         evidence_frame: None,
@@ -220,7 +220,7 @@ const LOG: &[Pair] = &[
             );
         },
         does_not_trigger: |scenario| {
-            fetch_records(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &unregister(1, 7))]))
+            fetch_records(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &unregister(1, 7))]));
         },
         field: "",
         evidence_frame: Some(1),
@@ -289,7 +289,7 @@ const LOG: &[Pair] = &[
                 scenario,
                 METADATA_TOPIC,
                 batch(40, 0, &[record(0, &feature_level("metadata.version", 25))]),
-            )
+            );
         },
         does_not_trigger: |scenario| fetch_records(scenario, METADATA_TOPIC, batch(40, 0, &[record(0, &fence(1, 7))])),
         field: "",

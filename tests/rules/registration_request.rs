@@ -15,7 +15,7 @@ use super::scenes::{
 };
 use crate::support::scenario::{CONTROLLER, ConnectionHandle, HOST_1, HOST_2, Scenario};
 
-/// All pairs.
+/// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[LOG_DIRS, FEATURES, NAMES, SEQUENCE];
 
 const LOG_DIRS: &[Pair] = &[
@@ -52,13 +52,13 @@ const LOG_DIRS: &[Pair] = &[
             send_registration(
                 scenario,
                 &registration(1).with_log_dirs(vec![directory(1), Uuid::from_u128(99)]),
-            )
+            );
         },
         does_not_trigger: |scenario| {
             send_registration(
                 scenario,
                 &registration(1).with_log_dirs(vec![directory(1), Uuid::from_u128(100)]),
-            )
+            );
         },
         field: "LogDirs[1]",
         evidence_frame: None,
@@ -69,10 +69,10 @@ const LOG_DIRS: &[Pair] = &[
         // The lower half is negative as Kafka reads it.
         rule: "reserved_log_dir",
         triggers: |scenario| {
-            send_registration(scenario, &registration(1).with_log_dirs(vec![Uuid::from_u128(1 << 63)]))
+            send_registration(scenario, &registration(1).with_log_dirs(vec![Uuid::from_u128(1 << 63)]));
         },
         does_not_trigger: |scenario| {
-            send_registration(scenario, &registration(1).with_log_dirs(vec![Uuid::from_u128(1 << 64)]))
+            send_registration(scenario, &registration(1).with_log_dirs(vec![Uuid::from_u128(1 << 64)]));
         },
         field: "LogDirs[0]",
         evidence_frame: None,
@@ -85,13 +85,13 @@ const LOG_DIRS: &[Pair] = &[
             send_registration(
                 scenario,
                 &registration(1).with_log_dirs([1, 2, 1].map(directory).to_vec()),
-            )
+            );
         },
         does_not_trigger: |scenario| {
             send_registration(
                 scenario,
                 &registration(1).with_log_dirs([1, 2, 3].map(directory).to_vec()),
-            )
+            );
         },
         field: "LogDirs[2]",
         evidence_frame: None,
@@ -180,7 +180,7 @@ const FEATURES: &[Pair] = &[
             send_registration(
                 scenario,
                 &registration(1).with_features(vec![feature("kraft.version", 0, 1)]),
-            )
+            );
         },
         does_not_trigger: |scenario| send_registration(scenario, &registration(1)),
         field: "Features",
@@ -202,7 +202,7 @@ const FEATURES: &[Pair] = &[
         rule: "level_not_supported",
         triggers: |scenario| register_feature_with_finalized(scenario, ("kraft.version", 0, 1), ("kraft.version", 2)),
         does_not_trigger: |scenario| {
-            register_feature_with_finalized(scenario, ("kraft.version", 0, 1), ("kraft.version", 1))
+            register_feature_with_finalized(scenario, ("kraft.version", 0, 1), ("kraft.version", 1));
         },
         field: "Features[1]",
         evidence_frame: Some(2),
@@ -212,10 +212,10 @@ const FEATURES: &[Pair] = &[
     Pair {
         rule: "level_not_supported",
         triggers: |scenario| {
-            register_feature_with_finalized(scenario, ("kraft.version", 0, 1), ("metadata.version", 26))
+            register_feature_with_finalized(scenario, ("kraft.version", 0, 1), ("metadata.version", 26));
         },
         does_not_trigger: |scenario| {
-            register_feature_with_finalized(scenario, ("kraft.version", 0, 1), ("metadata.version", 25))
+            register_feature_with_finalized(scenario, ("kraft.version", 0, 1), ("metadata.version", 25));
         },
         field: "Features[0]",
         evidence_frame: Some(2),
@@ -226,7 +226,7 @@ const FEATURES: &[Pair] = &[
         rule: "level_not_supported",
         triggers: |scenario| register_feature_with_finalized(scenario, ("kraft.version", 0, 1), ("group.version", 1)),
         does_not_trigger: |scenario| {
-            register_feature_with_finalized(scenario, ("kraft.version", 0, 1), ("group.version", 0))
+            register_feature_with_finalized(scenario, ("kraft.version", 0, 1), ("group.version", 0));
         },
         field: "Features",
         evidence_frame: Some(2),
@@ -266,10 +266,10 @@ const FEATURES: &[Pair] = &[
         // Features of minimum 0 are left out up to v3, and counted as 0-0 all the same (ClusterControlManager).
         rule: "level_not_supported",
         triggers: |scenario| {
-            send_registration_after_api_versions(scenario, &finalized(&[("group.version", 1)]), 3, &registration(1))
+            send_registration_after_api_versions(scenario, &finalized(&[("group.version", 1)]), 3, &registration(1));
         },
         does_not_trigger: |scenario| {
-            send_registration_after_api_versions(scenario, &finalized(&[("group.version", 0)]), 3, &registration(1))
+            send_registration_after_api_versions(scenario, &finalized(&[("group.version", 0)]), 3, &registration(1));
         },
         field: "Features",
         evidence_frame: Some(2),
@@ -314,13 +314,13 @@ const NAMES: &[Pair] = &[
             send_registration(
                 scenario,
                 &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s_3qB".into()),
-            )
+            );
         },
         does_not_trigger: |scenario| {
             send_registration(
                 scenario,
                 &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s_3qA".into()),
-            )
+            );
         },
         field: "ClusterId",
         evidence_frame: None,
@@ -333,13 +333,13 @@ const NAMES: &[Pair] = &[
             send_registration(
                 scenario,
                 &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s+3qA".into()),
-            )
+            );
         },
         does_not_trigger: |scenario| {
             send_registration(
                 scenario,
                 &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s-3qA".into()),
-            )
+            );
         },
         field: "ClusterId",
         evidence_frame: None,
@@ -511,10 +511,10 @@ const SEQUENCE: &[Pair] = &[
     Pair {
         rule: "retry",
         triggers: |scenario| {
-            retry_on_new_connection(scenario, 1, |scenario, connection| scenario.close(connection, Side::B))
+            retry_on_new_connection(scenario, 1, |scenario, connection| scenario.close(connection, Side::B));
         },
         does_not_trigger: |scenario| {
-            retry_on_new_connection(scenario, 2, |scenario, connection| scenario.close(connection, Side::B))
+            retry_on_new_connection(scenario, 2, |scenario, connection| scenario.close(connection, Side::B));
         },
         field: "",
         evidence_frame: Some(3),
@@ -523,10 +523,10 @@ const SEQUENCE: &[Pair] = &[
     Pair {
         rule: "retry",
         triggers: |scenario| {
-            retry_on_new_connection(scenario, 1, |scenario, connection| scenario.close(connection, Side::A))
+            retry_on_new_connection(scenario, 1, |scenario, connection| scenario.close(connection, Side::A));
         },
         does_not_trigger: |scenario| {
-            retry_on_new_connection(scenario, 2, |scenario, connection| scenario.close(connection, Side::A))
+            retry_on_new_connection(scenario, 2, |scenario, connection| scenario.close(connection, Side::A));
         },
         field: "",
         evidence_frame: Some(3),

@@ -18,7 +18,7 @@ use super::scenes::{
 use crate::support::batches::{batch, record, register_at, unfence};
 use crate::support::scenario::{Address, CONTROLLER, CONTROLLER_2, ConnectionHandle, HOST_1, Scenario};
 
-/// All pairs.
+/// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[
     PLAIN,
     UNSUPPORTED,
@@ -384,14 +384,14 @@ const MIGRATION: &[Pair] = &[
                 scenario,
                 &registration(1).with_is_migrating_zk_broker(true),
                 &rejected(102),
-            )
+            );
         },
         does_not_trigger: |scenario| {
             exchange_registration(
                 scenario,
                 &registration(1).with_is_migrating_zk_broker(true),
                 &accepted(102),
-            )
+            );
         },
         field: "ErrorCode",
         evidence_frame: Some(1),
@@ -495,7 +495,7 @@ const INVALID: &[Pair] = &[
         rule: "invalid_registration",
         triggers: |scenario| register_directories(scenario, &[directory(1), directory(1), Uuid::from_u128(2)], 119),
         does_not_trigger: |scenario| {
-            register_directories(scenario, &[directory(1), directory(1), Uuid::from_u128(2)], 0)
+            register_directories(scenario, &[directory(1), directory(1), Uuid::from_u128(2)], 0);
         },
         field: "ErrorCode",
         evidence_frame: Some(1),
@@ -539,7 +539,7 @@ const INVALID: &[Pair] = &[
         rule: "invalid_registration",
         triggers: |scenario| exchange_registration(scenario, &registration(1).with_features(vec![]), &rejected(119)),
         does_not_trigger: |scenario| {
-            exchange_registration(scenario, &registration(1).with_features(vec![]), &accepted(7))
+            exchange_registration(scenario, &registration(1).with_features(vec![]), &accepted(7));
         },
         field: "ErrorCode",
         evidence_frame: Some(1),
@@ -552,14 +552,14 @@ const INVALID: &[Pair] = &[
                 scenario,
                 &registration(1).with_is_migrating_zk_broker(true),
                 &rejected(119),
-            )
+            );
         },
         does_not_trigger: |scenario| {
             exchange_registration(
                 scenario,
                 &registration(1).with_is_migrating_zk_broker(true),
                 &accepted(7),
-            )
+            );
         },
         field: "ErrorCode",
         evidence_frame: Some(1),
@@ -615,7 +615,7 @@ const ACCEPTED: &[Pair] = &[
         rule: "throttled",
         triggers: |scenario| exchange_registration(scenario, &registration(1), &accepted(7).with_throttle_time_ms(1)),
         does_not_trigger: |scenario| {
-            exchange_registration(scenario, &registration(1), &accepted(7).with_throttle_time_ms(0))
+            exchange_registration(scenario, &registration(1), &accepted(7).with_throttle_time_ms(0));
         },
         field: "ThrottleTimeMs",
         evidence_frame: None,

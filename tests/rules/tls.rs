@@ -17,7 +17,7 @@ use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
 use kraft::internals::rules::EVENT_RULES;
 
-use super::SHOWN;
+use super::MAX_TEXT_LEN;
 use crate::support::expert_items::{ExpertItem, connection_expert_items};
 
 const DAY_S: i64 = 86_400;
@@ -78,7 +78,7 @@ fn warning_text(failure: &TlsFailure) -> String {
         [Severity::Note, Severity::Warn]
     );
     for item in &items {
-        assert!(item.text.len() <= SHOWN, "{item}");
+        assert!(item.text.len() <= MAX_TEXT_LEN, "{item}");
     }
     items.remove(1).text
 }

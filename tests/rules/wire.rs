@@ -6,7 +6,7 @@ use super::pair::Pair;
 use super::scenes::{REGISTRATION_VERSION, send_registration, start_registration};
 use crate::support::scenario::{Address, CONTROLLER, HOST_1, Scenario};
 
-/// All pairs.
+/// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[REJECTED, TOLERATED, UNDECODED];
 
 /// Encodings that Kafka's decoder rejects.
@@ -32,12 +32,12 @@ const REJECTED: &[Pair] = &[
         triggers: |scenario| {
             send_edited(scenario, |bytes| {
                 replace_field(bytes, "Rack", &[0x80, 0x80, 0x80, 0x80, 0x80, 0x00])
-            })
+            });
         },
         does_not_trigger: |scenario| {
             send_edited(scenario, |bytes| {
                 replace_field(bytes, "Rack", &[0x80, 0x80, 0x80, 0x80, 0x00])
-            })
+            });
         },
         field: "Undecoded",
         evidence_frame: None,
@@ -76,12 +76,12 @@ const TOLERATED: &[Pair] = &[
         triggers: |scenario| {
             send_edited(scenario, |bytes| {
                 replace_field(bytes, "RequestHeader.ClientId", &[0xff, 0xfe])
-            })
+            });
         },
         does_not_trigger: |scenario| {
             send_edited(scenario, |bytes| {
                 replace_field(bytes, "RequestHeader.ClientId", &[0xff, 0xff])
-            })
+            });
         },
         field: "RequestHeader.ClientId",
         evidence_frame: None,
@@ -116,12 +116,12 @@ const TOLERATED: &[Pair] = &[
         triggers: |scenario| {
             send_edited(scenario, |bytes| {
                 replace_field(bytes, "Rack", &[0x80, 0x80, 0x80, 0x80, 0x10])
-            })
+            });
         },
         does_not_trigger: |scenario| {
             send_edited(scenario, |bytes| {
                 replace_field(bytes, "Rack", &[0x80, 0x80, 0x80, 0x80, 0x00])
-            })
+            });
         },
         field: "Rack",
         evidence_frame: None,
@@ -131,7 +131,7 @@ const TOLERATED: &[Pair] = &[
         rule: "tag_order",
         triggers: |scenario| send_edited(scenario, |bytes| replace_field(bytes, "TaggedFields", &[2, 9, 0, 8, 0])),
         does_not_trigger: |scenario| {
-            send_edited(scenario, |bytes| replace_field(bytes, "TaggedFields", &[2, 8, 0, 9, 0]))
+            send_edited(scenario, |bytes| replace_field(bytes, "TaggedFields", &[2, 8, 0, 9, 0]));
         },
         field: "TaggedFields[1].Tag",
         evidence_frame: None,
@@ -149,7 +149,7 @@ const TOLERATED: &[Pair] = &[
         rule: "trailing_bytes",
         triggers: |scenario| send_edited(scenario, |bytes| replace_field(bytes, "TaggedFields", &[0, 1, 2, 3])),
         does_not_trigger: |scenario| {
-            send_edited(scenario, |bytes| replace_field(bytes, "TaggedFields", &[1, 1, 2, 3, 4]))
+            send_edited(scenario, |bytes| replace_field(bytes, "TaggedFields", &[1, 1, 2, 3, 4]));
         },
         field: "Undecoded",
         evidence_frame: None,
@@ -172,12 +172,12 @@ const UNDECODED: &[Pair] = &[
         triggers: |scenario| {
             send_edited(scenario, |bytes| {
                 replace_field(bytes, "RequestHeader.RequestApiVersion", &[0, 5])
-            })
+            });
         },
         does_not_trigger: |scenario| {
             send_edited(scenario, |bytes| {
                 replace_field(bytes, "RequestHeader.RequestApiVersion", &[0, 4])
-            })
+            });
         },
         field: "RequestHeader.RequestApiVersion",
         evidence_frame: None,
