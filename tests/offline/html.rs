@@ -220,12 +220,10 @@ fn in_a_browser_no_request_leaves_and_no_script_from_a_name_runs() {
     let no_policy = |page: String| page.replace("Content-Security-Policy", "None");
     let no_escapes = |page: String| page.replace("&lt;", "<").replace("&gt;", ">");
     // Whether a script ran, and whether the page made a request.
-    let harm = |PageLoad {
-                    dom: page,
-                    other_requests,
-                }: PageLoad| {
+    let harm = |load: PageLoad| {
+        let page = load.dom;
         assert!(page.contains("<h2>Trouble"), "{page}");
-        (page.contains("<title>42"), !other_requests.is_empty())
+        (page.contains("<title>42"), !load.other_requests.is_empty())
     };
     assert_eq!(
         harm(load_in_browser(|server| no_policy(no_escapes(hostile(server))))),

@@ -57,25 +57,27 @@ pub fn connect_to_kafka_4(scenario: &mut Scenario) -> ConnectionHandle {
     connection
 }
 
-/// After being idle for `seconds`, a client sends a request. Then `by` ends the connection with the TCP flag `last`.
+/// After being idle for `seconds`, a client sends a request. Then `closed_by` ends the connection with the TCP flag
+/// `close_flag`.
 fn request_then_close(
     scenario: &mut Scenario,
     seconds: i64,
     request: &impl Request,
     version: i16,
-    (last, by): (u8, Side),
+    close_flag: u8,
+    closed_by: Side,
 ) {
     let connection = connect_to_kafka_4(scenario);
     scenario.pause(seconds * 1000);
     scenario.request(connection, version, request);
     scenario.pause(10);
-    scenario.tcp_frame(connection, OPEN | last, by, 0);
+    scenario.tcp_frame(connection, OPEN | close_flag, closed_by, 0);
 }
 
 #[test]
 fn a_reset_of_an_idle_connection_is_attributed_to_a_middlebox() {
-    let idle = |seconds, last| {
-        rules(|scenario| request_then_close(scenario, seconds, &MetadataRequest::default(), 9, (last, SERVER)))
+    let idle = |seconds, close_flag| {
+        rules(|scenario| request_then_close(scenario, seconds, &MetadataRequest::default(), 9, close_flag, SERVER))
     };
     assert_eq!(idle(5, seen::RST), ["idle_connection_dropped"]);
     assert_eq!(idle(1, seen::RST), ["closed_after_api_versions"], "it was not idle");
@@ -86,7 +88,7 @@ fn a_reset_of_an_idle_connection_is_attributed_to_a_middlebox() {
     );
     let repeated = findings(|scenario| {
         for _ in 0..3 {
-            request_then_close(scenario, 5, &MetadataRequest::default(), 9, (seen::RST, SERVER));
+            request_then_close(scenario, 5, &MetadataRequest::default(), 9, seen::RST, SERVER);
         }
     });
     assert_eq!((repeated.len(), repeated[1].rule), (2, "idle_connection_dropped_again"));
@@ -373,37 +375,35 @@ fn a_broker_may_be_down_if_other_brokers_work() {
     );
 }
 
-/// Repeats `times` times: after `pause_ms`, a client connects, gets metadata and sends a Fetch request. After
-/// `waits_ms`, `by` closes the connection.
-fn close_during_fetch(scenario: &mut Scenario, times: usize, (pause_ms, waits_ms): (i64, i64), by: Side) {
+/// Repeats `times` times: a client connects, gets metadata and sends a Fetch request. After `waits_ms`, `closed_by`
+/// closes the connection.
+fn close_during_fetch(scenario: &mut Scenario, times: usize, waits_ms: i64, closed_by: Side) {
     for _ in 0..times {
-        scenario.pause(pause_ms);
+        scenario.pause(100);
         let connection = connect_to_kafka_4(scenario);
         scenario.request(connection, 9, &MetadataRequest::default());
         scenario.respond(connection, &MetadataResponse::default());
         scenario.request(connection, 12, &FetchRequest::default().with_max_wait_ms(6000));
         scenario.pause(waits_ms);
-        scenario.tcp_frame(connection, OPEN | seen::FIN, by, 0);
+        scenario.tcp_frame(connection, OPEN | seen::FIN, closed_by, 0);
     }
 }
 
 #[test]
 fn working_connections_that_are_closed_repeatedly_are_reported() {
     assert_eq!(
-        rules(|scenario| close_during_fetch(scenario, 3, (100, 3000), SERVER)).last(),
+        rules(|scenario| close_during_fetch(scenario, 3, 3000, SERVER)).last(),
         Some(&"connections_closed_repeatedly")
     );
     assert!(
-        !rules(|scenario| close_during_fetch(scenario, 9, (100, 100), SERVER))
-            .contains(&"connections_closed_repeatedly"),
+        !rules(|scenario| close_during_fetch(scenario, 9, 100, SERVER)).contains(&"connections_closed_repeatedly"),
         "the server stops"
     );
 }
 
 #[test]
 fn a_request_timeout_below_the_long_poll_is_reported() {
-    let findings_for =
-        |times, waits_ms| findings(|scenario| close_during_fetch(scenario, times, (100, waits_ms), CLIENT));
+    let findings_for = |times, waits_ms| findings(|scenario| close_during_fetch(scenario, times, waits_ms, CLIENT));
     let [
         ConnectionFinding {
             rule: "request_timeout_too_short",

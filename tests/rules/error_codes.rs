@@ -20,38 +20,57 @@ use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 const UNKNOWN: i64 = 999;
 
-/// Sends a request of `api`, and responds with the error `code` in `field`.
-fn exchange_with_error(
-    scenario: &mut Scenario,
-    connection: ConnectionHandle,
-    (api, version): (&'static Api, i16),
+/// An error code field in the response of an API.
+#[derive(Clone, Copy)]
+struct ErrorField {
+    api: &'static Api,
+    /// The newest version of the response that has the field.
+    version: i16,
     field: &'static FieldSpec,
-    code: i64,
-) {
-    let framed = |parts: &[&[u8]]| [&(parts.concat().len() as u32).to_be_bytes()[..], &parts.concat()].concat();
-    let choose = |other: &'static FieldSpec| match other.kind {
+}
+
+/// Concatenates `parts` behind a size prefix.
+fn framed(parts: &[&[u8]]) -> Vec<u8> {
+    let message = parts.concat();
+    let size = message.len() as u32;
+    [&size.to_be_bytes()[..], &message].concat()
+}
+
+/// Sends a request, and responds with the error `code` in `target`.
+fn exchange_with_error(scenario: &mut Scenario, connection: ConnectionHandle, target: ErrorField, code: i64) {
+    let ErrorField { api, version, field } = target;
+    let choose_value = |other: &'static FieldSpec| match other.kind {
         _ if std::ptr::eq(other, field) => Some((code as i16).to_be_bytes().to_vec()),
         FieldType::String if !other.name.ends_with("Message") => Some(b"name".to_vec()),
         FieldType::Int16 if other.name == "Acks" => Some(vec![0, 1]),
         _ => None,
     };
     let key = api.request.key;
-    let id = (scenario.messages.len() as i32).to_be_bytes();
-    let client: &[u8] = [&b""[..], b"\0\x04shop", b"\0\x04shop\0"][header::request_version(key, version) as usize];
-    let request = encode_message(api.request, version, &choose, &[]);
+    let correlation_id = (scenario.messages.len() as i32).to_be_bytes();
+
+    // Request header v1 adds the client id, and v2 the tagged fields.
+    let header_tails: [&[u8]; 3] = [b"", b"\0\x04shop", b"\0\x04shop\0"];
+    let header_tail = header_tails[header::request_version(key, version) as usize];
+    let request = encode_message(api.request, version, &choose_value, &[]);
     scenario.client_bytes(
         connection,
-        framed(&[&key.to_be_bytes(), &version.to_be_bytes(), &id, client, &request]),
+        framed(&[
+            &key.to_be_bytes(),
+            &version.to_be_bytes(),
+            &correlation_id,
+            header_tail,
+            &request,
+        ]),
     );
+
+    // Response header v1 adds the tagged fields.
     let tags = vec![0; header::response_version(key, version) as usize];
-    scenario.server_bytes(
-        connection,
-        framed(&[&id, &tags, &encode_message(api.response, version, &choose, &[])]),
-    );
+    let response = encode_message(api.response, version, &choose_value, &[]);
+    scenario.server_bytes(connection, framed(&[&correlation_id, &tags, &response]));
 }
 
-/// The error code fields of all responses, each with the newest version that has it.
-fn error_fields() -> impl Iterator<Item = (&'static Api, i16, &'static FieldSpec)> {
+/// The error code fields of all responses.
+fn error_fields() -> impl Iterator<Item = ErrorField> {
     fn collect_error_fields(field: &'static FieldSpec, version: i16, found: &mut Vec<(i16, &'static FieldSpec)>) {
         if field.names == ValueNames::ErrorCodes && !found.iter().any(|(_, known)| std::ptr::eq(*known, field)) {
             found.push((version, field));
@@ -68,7 +87,9 @@ fn error_fields() -> impl Iterator<Item = (&'static Api, i16, &'static FieldSpec
         {
             collect_error_fields(&api.response.root, version, &mut found);
         }
-        found.into_iter().map(move |(version, field)| (api, version, field))
+        found
+            .into_iter()
+            .map(move |(version, field)| ErrorField { api, version, field })
     })
 }
 
@@ -84,7 +105,8 @@ fn is_part_of_protocol(api: &Api, code: i64) -> bool {
 fn every_lasting_error_in_every_field_of_every_api_is_a_problem() {
     let mut missed = Vec::new();
     let mut tried = 0;
-    for (api, version, field) in error_fields().filter(|(.., field)| field.name != "TopicConfigErrorCode") {
+    for target in error_fields().filter(|target| target.field.name != "TopicConfigErrorCode") {
+        let ErrorField { api, version, field } = target;
         let mut missed_codes = Vec::new();
         for code in ValueNames::ErrorCodes.all().map(|(code, _)| code).chain([UNKNOWN]) {
             if is_part_of_protocol(api, code) {
@@ -94,7 +116,7 @@ fn every_lasting_error_in_every_field_of_every_api_is_a_problem() {
             let connection = scenario.connect(HOST_1);
             for attempt in 0..8 {
                 scenario.pause(if attempt == 0 { 0 } else { 5000 });
-                exchange_with_error(&mut scenario, connection, (api, version), field, code);
+                exchange_with_error(&mut scenario, connection, target, code);
             }
             tried += 1;
             if report(&scenario).verdict != Verdict::Problems {
