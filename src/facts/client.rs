@@ -1,4 +1,4 @@
-//! Who sends a request.
+//! Identifies the client that sends a request.
 
 use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::tape::StructView;
@@ -6,58 +6,62 @@ use crate::bytes::text::is_plausible_name;
 use crate::schema::header;
 use crate::schema::messages::{DEFAULT_PRINCIPAL_DATA as PRINCIPAL, REQUEST_HEADER};
 
-/// A client: its machine and its client id. Many programs share a default id, so the id alone is not enough.
+/// Identifies a client by its host and its client id. Many programs share a default id, so the id alone is not enough.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClientKey {
-    /// The host that its connections come from.
+    /// The host that the connections come from.
     pub host: Name,
-    /// Its client id, if it has said one.
+    /// The `client.id`; `None` if the client has not sent one.
     pub id: Option<Name>,
 }
 
-/// A client id. A damaged one names nobody.
+/// Interns a client id. Returns `None` if the id looks corrupt, or if the name table is full.
 pub(crate) fn intern_client_id(bytes: &[u8], names: &NameTable) -> Option<Name> {
-    is_plausible_name(bytes)
-        .then(|| names.intern(NameKind::Client, bytes))
-        .filter(|name| name.is_known())
+    if !is_plausible_name(bytes) {
+        return None;
+    }
+    let name = names.intern(NameKind::Client, bytes);
+    if name.is_known() { Some(name) } else { None }
 }
 
-/// Whether a client id is that of a broker that copies partitions: `broker-2-fetcher-0` (`ReplicaFetcherManager`).
+/// Whether a client id is that of a replica fetcher, such as `broker-2-fetcher-0` (`ReplicaFetcherManager`).
 pub(crate) fn is_replica_fetcher(name: &[u8]) -> bool {
     name.starts_with(b"broker-") && name.rsplit(|byte| *byte == b'-').nth(1) == Some(b"fetcher")
 }
 
-/// The node with this client id. Kafka's nodes call themselves after their id when they ask the controllers.
-pub(crate) fn raft_node_id(name: &[u8]) -> Option<i32> {
-    std::str::from_utf8(name.strip_prefix(b"raft-client-")?)
-        .ok()?
-        .parse()
-        .ok()
+/// The `node.id` in a client id such as `raft-client-2`, which nodes use for requests to the quorum. Returns `None` for
+/// any other client id.
+pub(crate) fn raft_node_id(client_id: &[u8]) -> Option<i32> {
+    let digits = client_id.strip_prefix(b"raft-client-")?;
+    std::str::from_utf8(digits).ok()?.parse().ok()
 }
 
-/// The sender of a request that a broker forwards to the controller, in an Envelope.
+/// Whether a client id is one that brokers and controllers use. Towards controllers, a broker uses its bare `node.id`.
+pub(crate) fn is_node_client_id(name: &[u8]) -> bool {
+    is_replica_fetcher(name) || raft_node_id(name).is_some() || name.iter().all(u8::is_ascii_digit)
+}
+
+/// The original sender of a request that a broker forwards to the controller in an Envelope (KIP-590).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ForwardedClient {
-    /// Its client id.
+    /// The client id in the header of the forwarded request.
     pub(crate) client_id: Option<Name>,
-    /// Its user.
+    /// The name of the principal; `None` if it is anonymous.
     pub(crate) user: Option<Name>,
 }
 
 impl ForwardedClient {
     /// Reads an Envelope request.
     pub(crate) fn read(envelope: &StructView, names: &NameTable) -> ForwardedClient {
-        let text = |message, ord| StructView::nested(envelope.events(), envelope.pdu(), message)?.text(ord);
-        let user = text(PRINCIPAL.id, const { PRINCIPAL.ord("Name") })
-            .filter(|user| is_plausible_name(user) && *user != b"ANONYMOUS");
+        const PRINCIPAL_NAME: u16 = PRINCIPAL.ord("Name");
+        let nested_text = |message, ord| StructView::nested(envelope.events(), envelope.pdu(), message)?.text(ord);
+
+        let client_id = nested_text(REQUEST_HEADER.id, header::CLIENT_ID.ord);
+        let user =
+            nested_text(PRINCIPAL.id, PRINCIPAL_NAME).filter(|user| is_plausible_name(user) && *user != b"ANONYMOUS");
         ForwardedClient {
-            client_id: text(REQUEST_HEADER.id, header::CLIENT_ID.ord).and_then(|id| intern_client_id(id, names)),
+            client_id: client_id.and_then(|id| intern_client_id(id, names)),
             user: user.map(|user| names.intern(NameKind::User, user)),
         }
     }
-}
-
-/// Whether a client id is one that brokers and controllers use. Towards controllers, a broker calls itself by its `node.id`.
-pub(crate) fn is_node_client_id(name: &[u8]) -> bool {
-    is_replica_fetcher(name) || raft_node_id(name).is_some() || name.iter().all(u8::is_ascii_digit)
 }

@@ -1,5 +1,4 @@
-//! Reads what a response refuses to a client: its errors at any depth with the topic, partition or group of each, and the time for
-//! which the client is throttled.
+//! Reads the errors of a response at any depth, each with its topic, partition or group, and the throttle time.
 
 use foldhash::HashSet;
 
@@ -12,24 +11,46 @@ use crate::schema::subject::{FieldSubject, subject_of};
 use crate::schema::values::ValueNames;
 use crate::schema::{self, MessageSpec};
 
-/// An error in a response.
+/// An error code that fails nothing: the topic was created, but its creator is not authorized to see its configs.
+const TOPIC_CONFIG_ERROR_CODE: FieldId = CREATE_TOPICS_RESPONSE.id_of("Topics.Topic.TopicConfigErrorCode");
+
+/// A topic, or one of its partitions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TopicPartition {
+    /// The name of the topic.
+    pub(crate) topic: Name,
+    /// The partition index; `None` for the topic as a whole.
+    pub(crate) partition: Option<i32>,
+}
+
+impl TopicPartition {
+    /// The smallest value, for the start of a range.
+    pub(crate) const FIRST: TopicPartition = TopicPartition::topic(Name::MIN);
+
+    /// A topic as a whole.
+    pub(crate) const fn topic(topic: Name) -> TopicPartition {
+        TopicPartition { topic, partition: None }
+    }
+}
+
+/// One error in a response, with the resource that it is about.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ResponseError<'a> {
     /// The error code.
     pub(crate) code: i64,
-    /// The place of the error code.
+    /// The bytes of the error code in the PDU.
     pub(crate) place: ByteRange,
-    /// The topic that it is about: its name, or its id if the capture does not have the name.
+    /// The name of the topic, or its id if the capture does not have the name.
     pub(crate) topic: Option<Name>,
-    /// The number of the partition.
+    /// The partition index.
     pub(crate) partition: Option<i32>,
-    /// The group.
+    /// The group id.
     pub(crate) group: Option<&'a [u8]>,
-    /// The name of what it is about, whatever that is.
+    /// The name of the resource, of whatever type: the nearest string field that is not an error message.
     pub(crate) name: Option<&'a [u8]>,
-    /// What kind of config resource it is about: `TOPIC`.
+    /// The type of a config resource, such as `TOPIC`.
     pub(crate) resource: Option<&'static str>,
-    /// What the server says about it.
+    /// The error message of the server.
     pub(crate) message: Option<&'a [u8]>,
 }
 
@@ -45,8 +66,8 @@ impl<'a> ResponseError<'a> {
         message: None,
     };
 
-    /// Takes what it does not know yet from a struct around it.
-    fn complete(&mut self, outer: &ResponseError<'a>) {
+    /// Fills in the fields that are still missing from the context of an enclosing struct.
+    fn fill_from(&mut self, outer: &ResponseError<'a>) {
         self.topic = self.topic.or(outer.topic);
         self.partition = self.partition.or(outer.partition);
         self.group = self.group.or(outer.group);
@@ -55,7 +76,7 @@ impl<'a> ResponseError<'a> {
         self.message = self.message.or(outer.message);
     }
 
-    /// The partition that it is about, or else the topic.
+    /// The partition that the error is about, or else the topic. Returns `None` if it is about neither.
     pub(crate) fn target(&self) -> Option<TopicPartition> {
         Some(TopicPartition {
             topic: self.topic?,
@@ -64,40 +85,13 @@ impl<'a> ResponseError<'a> {
     }
 }
 
-/// What a response refuses. Usually nothing.
+/// The errors and the throttle time of a response. Usually there are none.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ResponseErrors<'a> {
-    /// Its errors.
+    /// The errors, in the order of the message. Routine error codes are left out.
     pub(crate) errors: Vec<ResponseError<'a>>,
-    /// For how many milliseconds the client must be silent, and the place of this number.
+    /// The throttle time in milliseconds and its bytes in the PDU; `None` if it is zero.
     pub(crate) throttle: Option<(i64, ByteRange)>,
-}
-
-fn partition_number(value: FieldValue) -> Option<i32> {
-    if let FieldValue::Int(number) = value {
-        number.try_into().ok()
-    } else {
-        None
-    }
-}
-
-/// A topic, or one of its partitions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct TopicPartition {
-    /// The name of the topic.
-    pub(crate) topic: Name,
-    /// The number of the partition.
-    pub(crate) partition: Option<i32>,
-}
-
-impl TopicPartition {
-    /// The lowest in the order of targets.
-    pub(crate) const FIRST: TopicPartition = TopicPartition::topic(Name::MIN);
-
-    /// A topic as a whole.
-    pub(crate) const fn topic(topic: Name) -> TopicPartition {
-        TopicPartition { topic, partition: None }
-    }
 }
 
 impl<'a> ResponseErrors<'a> {
@@ -107,195 +101,236 @@ impl<'a> ResponseErrors<'a> {
             return ResponseErrors::default();
         }
         let mut errors = Vec::new();
-        collect(message, view.events(), view.pdu(), names, &mut errors);
-        let throttled = schema::throttle_time_ord(message).and_then(|ord| view.find(ord));
-        let throttled = throttled
-            .and_then(|time| Some((time.int()?, time.range())))
-            .filter(|(ms, _)| *ms != 0);
+        collect_errors(message, view.events(), view.pdu(), names, &mut errors);
         ResponseErrors {
             errors,
-            throttle: throttled,
+            throttle: read_throttle(message, view),
         }
     }
 
-    /// Whether the response refuses nothing.
+    /// Whether the response has neither an error nor a throttle time.
     pub(crate) fn is_empty(&self) -> bool {
         self.errors.is_empty() && self.throttle.is_none()
     }
 
-    /// The errors with one of these codes.
+    /// The errors that have one of `codes`.
     pub(crate) fn with_code(&self, codes: &'static [i64]) -> impl Iterator<Item = &ResponseError<'a>> {
-        self.errors.iter().filter(|refusal| codes.contains(&refusal.code))
+        self.errors.iter().filter(|error| codes.contains(&error.code))
     }
 
-    /// The topics and partitions that the response names without an error. A topic is served if all its partitions are.
+    /// The topics and partitions that the response names without an error. A topic counts if none of its partitions has
+    /// an error. The result is empty if an error is not about a topic, because such an error may affect all of them.
     pub(crate) fn successful_targets(
         &self,
         message: &MessageSpec,
         response: &StructView,
         names: &NameTable,
     ) -> Vec<TopicPartition> {
-        let Some(refused) = self
-            .errors
-            .iter()
-            .map(ResponseError::target)
-            .collect::<Option<HashSet<TopicPartition>>>()
-        else {
-            return Vec::new();
-        };
-        let failing: HashSet<Name> = refused.iter().map(|target| target.topic).collect();
-        // A topic may have been refused before its name was known.
-        let mut topic = None;
-        let mut id = None;
-        let mut served = Vec::new();
-        for (field, value, bytes) in response
-            .events()
-            .iter()
-            .filter_map(|event| leaf(message, event, response.pdu()))
-        {
-            let partition = match subject_of(field) {
+        let mut failed = HashSet::default();
+        let mut topics_with_errors = HashSet::default();
+        for error in &self.errors {
+            let Some(target) = error.target() else {
+                return Vec::new();
+            };
+            failed.insert(target);
+            topics_with_errors.insert(target.topic);
+        }
+
+        let mut successful = Vec::new();
+        let mut current_topic = None;
+        let mut current_topic_id = None;
+        for event in response.events() {
+            let Some(leaf) = LeafValue::read(message, event, response.pdu()) else {
+                continue;
+            };
+            let partition = match subject_of(leaf.field) {
                 Some(FieldSubject::Topic) => {
-                    (topic, id) = (topic_name(value, bytes, names), topic_id(value, bytes, names));
+                    current_topic = leaf.topic_name(names);
+                    current_topic_id = leaf.topic_id(names);
                     None
                 }
-                Some(FieldSubject::Partition) => partition_number(value),
+                Some(FieldSubject::Partition) => leaf.partition_index(),
                 _ => continue,
             };
-            let is_refused = |topic| match partition {
-                None => failing.contains(&topic),
-                Some(_) => {
-                    refused.contains(&TopicPartition { topic, partition })
-                        || refused.contains(&TopicPartition::topic(topic))
-                }
+            let Some(topic) = current_topic else { continue };
+
+            let target = TopicPartition { topic, partition };
+            let has_failed = match partition {
+                None => topics_with_errors.contains(&topic),
+                Some(_) => failed.contains(&target) || failed.contains(&TopicPartition::topic(topic)),
             };
-            if topic.is_some_and(|topic| !is_refused(topic)) {
-                served.extend(
-                    [topic, id]
-                        .into_iter()
-                        .flatten()
-                        .map(|topic| TopicPartition { topic, partition }),
-                );
+            if has_failed {
+                continue;
+            }
+            successful.push(target);
+            // The topic may have failed earlier under its id, before its name was known.
+            if let Some(id) = current_topic_id {
+                successful.push(TopicPartition { topic: id, partition });
             }
         }
-        served
+        successful
     }
 }
 
-/// It refuses nothing: the topic was created, but its creator may not see its configuration.
-const NO_CONFIGS: FieldId = CREATE_TOPICS_RESPONSE.id_of("Topics.Topic.TopicConfigErrorCode");
+fn read_throttle(message: &'static MessageSpec, view: &StructView) -> Option<(i64, ByteRange)> {
+    let found = view.find(schema::throttle_time_ord(message)?)?;
+    let millis = found.int().filter(|millis| *millis != 0)?;
+    Some((millis, found.range()))
+}
 
-/// Adds the errors in the struct or array at the start of `events`. Each learns from the structs around it what it is about, from the
-/// inside to the outside.
-fn collect<'a>(
+/// Adds the errors in the struct or array at the start of `events`. Each error takes its context from the structs around
+/// it, innermost first.
+fn collect_errors<'a>(
     message: &'static MessageSpec,
     events: &[TapeEvent],
     pdu: &'a [u8],
     names: &NameTable,
     errors: &mut Vec<ResponseError<'a>>,
 ) {
-    let first = errors.len();
-    for (at, event) in children(events) {
+    let first_new = errors.len();
+    for (index, event) in children(events) {
         match *event {
             TapeEvent::Open { field, .. } if field.message == message.id => {
-                collect(message, &events[at..], pdu, names, errors)
+                collect_errors(message, &events[index..], pdu, names, errors);
             }
             TapeEvent::Leaf {
                 field,
                 at,
                 len,
                 value: FieldValue::Int(code),
-            } if code != 0 && field.message == message.id => {
-                let is_code = field != NO_CONFIGS
-                    && schema::field(field).is_some_and(|field| field.names == ValueNames::ErrorCodes);
-                if is_code && !is_routine(message.key, code) {
-                    errors.push(ResponseError {
-                        code,
-                        place: ByteRange { at, len },
-                        ..ResponseError::NONE
-                    });
-                }
+            } if is_error(message, field, code) => {
+                errors.push(ResponseError {
+                    code,
+                    place: ByteRange { at, len },
+                    ..ResponseError::NONE
+                });
             }
             _ => {}
         }
     }
-    // An array has a count before it. Only structs have values of their own.
-    if errors.len() > first && matches!(events.first(), Some(TapeEvent::Open { prefix: 0, .. })) {
-        let about = about(message, events, pdu, names);
-        errors[first..].iter_mut().for_each(|error| error.complete(&about));
+
+    // Only structs have fields of their own. An array is recognized by its length prefix.
+    let is_struct = matches!(events.first(), Some(TapeEvent::Open { prefix: 0, .. }));
+    if is_struct && errors.len() > first_new {
+        let context = read_context(message, events, pdu, names);
+        for error in &mut errors[first_new..] {
+            error.fill_from(&context);
+        }
     }
 }
 
-/// What the values of the struct at the start of `events` say about its errors.
-fn about<'a>(message: &MessageSpec, events: &[TapeEvent], pdu: &'a [u8], names: &NameTable) -> ResponseError<'a> {
-    let mut about = ResponseError::NONE;
-    for (field, value, bytes) in children(events).filter_map(|(_, event)| leaf(message, event, pdu)) {
-        let text = matches!(value, FieldValue::Text { .. }).then_some(bytes);
-        if text.is_some() && field.name.ends_with("ErrorMessage") {
-            about.message = about.message.or(text);
+/// Whether an integer field of `message` with this value reports a failure.
+fn is_error(message: &MessageSpec, field: FieldId, value: i64) -> bool {
+    value != 0
+        && field.message == message.id
+        && field != TOPIC_CONFIG_ERROR_CODE
+        && schema::field(field).is_some_and(|field| field.names == ValueNames::ErrorCodes)
+        && !is_routine(message.key, value)
+}
+
+/// Reads the fields of the struct at the start of `events` that say what its errors are about.
+fn read_context<'a>(
+    message: &MessageSpec,
+    events: &[TapeEvent],
+    pdu: &'a [u8],
+    names: &NameTable,
+) -> ResponseError<'a> {
+    let mut context = ResponseError::NONE;
+    for (_, event) in children(events) {
+        let Some(leaf) = LeafValue::read(message, event, pdu) else {
+            continue;
+        };
+        let text = leaf.text();
+        if text.is_some() && leaf.field.name.ends_with("ErrorMessage") {
+            context.message = context.message.or(text);
             continue;
         }
-        about.name = about.name.or(text);
-        match (subject_of(field), value) {
-            (Some(FieldSubject::Topic), _) => about.topic = about.topic.or_else(|| topic_name(value, bytes, names)),
-            (Some(FieldSubject::Partition), _) => about.partition = about.partition.or(partition_number(value)),
-            (Some(FieldSubject::Group), _) => about.group = about.group.or(text),
-            (None, FieldValue::Int(kind)) if field.name == "ResourceType" => about.resource = field.names.name_of(kind),
+
+        context.name = context.name.or(text);
+        match (subject_of(leaf.field), leaf.value) {
+            (Some(FieldSubject::Topic), _) => context.topic = context.topic.or_else(|| leaf.topic_name(names)),
+            (Some(FieldSubject::Partition), _) => context.partition = context.partition.or(leaf.partition_index()),
+            (Some(FieldSubject::Group), _) => context.group = context.group.or(text),
+            (None, FieldValue::Int(resource_type)) if leaf.field.name == "ResourceType" => {
+                context.resource = leaf.field.names.name_of(resource_type);
+            }
             _ => {}
         }
     }
-    about
+    context
 }
 
-/// The events directly inside the node at the start of `events`, each with its position.
+/// The events directly inside the node at the start of `events`, each with its index.
 fn children(events: &[TapeEvent]) -> impl Iterator<Item = (usize, &TapeEvent)> {
     let mut next = 1;
     std::iter::from_fn(move || {
-        let at = next;
-        let event = events.get(next).filter(|event| !matches!(event, TapeEvent::Close))?;
-        next += if let TapeEvent::Open { events: count, .. } = event {
-            *count as usize
-        } else {
-            1
-        };
-        Some((at, event))
+        let index = next;
+        let event = events.get(index)?;
+        match event {
+            TapeEvent::Close => return None,
+            TapeEvent::Open { events: count, .. } => next += *count as usize,
+            _ => next += 1,
+        }
+        Some((index, event))
     })
 }
 
-/// The topic that a name or an id stands for.
-fn topic_name(value: FieldValue, bytes: &[u8], names: &NameTable) -> Option<Name> {
-    match value {
-        FieldValue::Text { .. } => Some(names.intern(NameKind::Topic, bytes)),
-        FieldValue::Uuid => names
-            .topic_name(bytes.try_into().ok()?)
-            .map(|(name, _)| name)
-            .or_else(|| topic_id(value, bytes, names)),
-        _ => None,
+/// A primitive field of a message, with its value.
+struct LeafValue<'a> {
+    field: &'static schema::FieldSpec,
+    value: FieldValue,
+    /// The bytes of the value, without a length prefix.
+    bytes: &'a [u8],
+}
+
+impl<'a> LeafValue<'a> {
+    /// Returns `None` unless `event` is a value of `message` itself. Records are only decoded on demand, so their fields
+    /// must not affect the result.
+    fn read(message: &MessageSpec, event: &TapeEvent, pdu: &'a [u8]) -> Option<LeafValue<'a>> {
+        let TapeEvent::Leaf { field, at, len, value } = *event else {
+            return None;
+        };
+        if field.message != message.id {
+            return None;
+        }
+        let field = schema::field(field)?;
+        let start = at + u32::from(value.prefix());
+        let bytes = pdu.get(start as usize..(at + len) as usize)?;
+        Some(LeafValue { field, value, bytes })
     }
-}
 
-/// What stands for the name of a topic as long as only its id is known.
-fn topic_id(value: FieldValue, bytes: &[u8], names: &NameTable) -> Option<Name> {
-    let id = bytes
-        .try_into()
-        .ok()
-        .filter(|id| value == FieldValue::Uuid && *id != [0; 16])?;
-    Some(names.intern(NameKind::Id, kafka_uuid(id).as_bytes()))
-}
+    fn text(&self) -> Option<&'a [u8]> {
+        match self.value {
+            FieldValue::Text { .. } => Some(self.bytes),
+            _ => None,
+        }
+    }
 
-/// The field, the value and the bytes of an event, if it is a value of the message itself. Records are only decoded if somebody looks at
-/// them, and must not change the result.
-fn leaf<'a>(
-    message: &MessageSpec,
-    event: &TapeEvent,
-    pdu: &'a [u8],
-) -> Option<(&'static schema::FieldSpec, FieldValue, &'a [u8])> {
-    let TapeEvent::Leaf { field, at, len, value } = *event else {
-        return None;
-    };
-    let field = (field.message == message.id).then(|| schema::field(field))??;
-    Some((
-        field,
-        value,
-        pdu.get((at + u32::from(value.prefix())) as usize..(at + len) as usize)?,
-    ))
+    fn partition_index(&self) -> Option<i32> {
+        match self.value {
+            FieldValue::Int(index) => index.try_into().ok(),
+            _ => None,
+        }
+    }
+
+    /// The topic that the value names, by name or by id. An id whose name is unknown stands in for the name.
+    fn topic_name(&self, names: &NameTable) -> Option<Name> {
+        match self.value {
+            FieldValue::Text { .. } => Some(names.intern(NameKind::Topic, self.bytes)),
+            FieldValue::Uuid => match names.topic_name(self.bytes.try_into().ok()?) {
+                Some((name, _)) => Some(name),
+                None => self.topic_id(names),
+            },
+            _ => None,
+        }
+    }
+
+    /// The name that stands in for a topic while only its id is known. Returns `None` unless the value is a nonzero id.
+    fn topic_id(&self, names: &NameTable) -> Option<Name> {
+        let id: [u8; 16] = self.bytes.try_into().ok()?;
+        if self.value != FieldValue::Uuid || id == [0; 16] {
+            return None;
+        }
+        Some(names.intern(NameKind::Id, kafka_uuid(id).as_bytes()))
+    }
 }

@@ -1,4 +1,4 @@
-//! Reads Fetch messages: how a client fetches, which offsets it asks for, and what it gets.
+//! Reads Fetch messages: the settings of a client, the offsets that it fetches from, and the records that it gets.
 
 use std::hash::BuildHasher;
 
@@ -12,237 +12,289 @@ use crate::bytes::time::TimeDelta;
 use crate::decode::records;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, SHARE_FETCH_REQUEST};
 
-/// Where a Fetch response has the high watermark of a partition.
+/// The field with the high watermark of a partition in a Fetch response.
 pub(crate) const HIGH_WATERMARK: FieldId =
     FETCH_RESPONSE.id_of("Responses.Response.Partitions.Partition.HighWatermark");
 
-/// The `ord`s of the fields that name a partition, and of the offset that matters.
+/// The ordinals of the fields that identify a partition in a Fetch message, and of its relevant offset.
 struct FetchFields {
     topics: u16,
-    name: u16,
-    id: u16,
+    topic_name: u16,
+    topic_id: u16,
     partitions: u16,
-    number: u16,
+    partition_index: u16,
     offset: u16,
 }
 
-const ASKED: FetchFields = FetchFields {
+const REQUEST_FIELDS: FetchFields = FetchFields {
     topics: FETCH_REQUEST.ord("Topics"),
-    name: FETCH_REQUEST.ord("Topics.Topic.Topic"),
-    id: FETCH_REQUEST.ord("Topics.Topic.TopicId"),
+    topic_name: FETCH_REQUEST.ord("Topics.Topic.Topic"),
+    topic_id: FETCH_REQUEST.ord("Topics.Topic.TopicId"),
     partitions: FETCH_REQUEST.ord("Topics.Topic.Partitions"),
-    number: FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.Partition"),
+    partition_index: FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.Partition"),
     offset: FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.FetchOffset"),
 };
-const ANSWERED: FetchFields = FetchFields {
+const RESPONSE_FIELDS: FetchFields = FetchFields {
     topics: FETCH_RESPONSE.ord("Responses"),
-    name: FETCH_RESPONSE.ord("Responses.Response.Topic"),
-    id: FETCH_RESPONSE.ord("Responses.Response.TopicId"),
+    topic_name: FETCH_RESPONSE.ord("Responses.Response.Topic"),
+    topic_id: FETCH_RESPONSE.ord("Responses.Response.TopicId"),
     partitions: FETCH_RESPONSE.ord("Responses.Response.Partitions"),
-    number: FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.PartitionIndex"),
+    partition_index: FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.PartitionIndex"),
     offset: HIGH_WATERMARK.ord,
 };
 
-/// A partition in a Fetch message.
+/// Identifies a partition on one connection: a hash of the topic's id or name, and the partition index.
+pub(crate) type PartitionKey = (u64, i64);
+
+fn partition_key(topic: &FoundValue, index: i64) -> PartitionKey {
+    (FixedState::default().hash_one(topic.payload()), index)
+}
+
+/// A partition in a Fetch request or response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FetchPartition<'a> {
-    /// The id of its topic, or in old versions the name.
+    /// The topic id, or in old versions the topic name.
     pub(crate) topic: FoundValue<'a>,
-    /// Its number.
+    /// The partition index.
     pub(crate) index: i64,
-    /// In a request, the offset that is asked for. In a response, the high watermark.
+    /// In a request, the fetch offset. In a response, the high watermark.
     pub(crate) offset: i64,
-    /// The place of that.
+    /// The bytes of `offset` in the PDU.
     pub(crate) place: ByteRange,
-    /// All its fields.
+    /// All fields of the partition.
     pub(crate) view: StructView<'a>,
 }
 
-/// The partitions in a Fetch request or response.
+impl<'a> FetchPartition<'a> {
+    fn read(topic: FoundValue<'a>, view: StructView<'a>, fields: &FetchFields) -> Option<FetchPartition<'a>> {
+        let index = view.int(fields.partition_index)?;
+        let offset = view.find(fields.offset)?;
+        Some(FetchPartition {
+            topic,
+            index,
+            offset: offset.int()?,
+            place: offset.range(),
+            view,
+        })
+    }
+
+    /// The key of the partition on its connection.
+    pub(crate) fn key(&self) -> PartitionKey {
+        partition_key(&self.topic, self.index)
+    }
+
+    /// The captured bytes of the record batches in a response.
+    pub(crate) fn batches(&self) -> &'a [u8] {
+        const RECORDS: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.Records");
+        self.view.content(RECORDS)
+    }
+
+    /// Interprets a partition in a response to a consumer that has fetched from `fetch_offset`.
+    ///
+    /// Returns `None` if the partition has an error.
+    pub(crate) fn to_fetched(
+        &self,
+        fetch_offset: i64,
+        is_read_committed: bool,
+        names: &NameTable,
+    ) -> Option<FetchedPartition<'a>> {
+        const ERROR: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode");
+        const LAST_STABLE: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LastStableOffset");
+        const LOG_START: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LogStartOffset");
+        const ABORTED: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.AbortedTransactions");
+
+        if self.view.int(ERROR) != Some(0) {
+            return None;
+        }
+        let high_watermark = self.offset;
+        let open_transaction_offset = self
+            .view
+            .int(LAST_STABLE)
+            .filter(|offset| (0..high_watermark).contains(offset));
+        let end_offset = match open_transaction_offset {
+            Some(last_stable_offset) if is_read_committed => last_stable_offset,
+            _ => high_watermark,
+        };
+
+        let batches = self.batches();
+        let skips_aborted = is_read_committed && self.view.structs(ABORTED).next().is_some();
+        let mut next_offset = fetch_offset;
+        let mut data_end = None;
+        for batch in records::batch_headers(batches).filter(|batch| batch.next_offset > fetch_offset) {
+            next_offset = batch.next_offset;
+            let may_be_skipped = batch.is_control || (skips_aborted && batch.is_transactional);
+            if !may_be_skipped {
+                data_end = Some(next_offset);
+            }
+        }
+
+        let topic = resolve_topic(&self.topic, names)?;
+        let index = self.index.try_into().ok()?;
+        Some(FetchedPartition {
+            target: TopicPartition {
+                topic,
+                partition: Some(index),
+            },
+            key: self.key(),
+            fetch_offset,
+            next_offset,
+            data_end,
+            log_start_offset: self.view.int(LOG_START).filter(|offset| *offset >= 0),
+            end_offset,
+            open_transaction_offset,
+            batches,
+            place: self.place,
+        })
+    }
+}
+
+/// The partitions in a Fetch request or response. `message` is the id of the message type.
 pub(crate) fn partitions<'a>(
     message: u16,
     view: &StructView<'a>,
 ) -> impl Iterator<Item = FetchPartition<'a>> + use<'a> {
-    let fields = if message == FETCH_REQUEST.id { &ASKED } else { &ANSWERED };
-    let topics = view
-        .structs(fields.topics)
-        .filter_map(|of| Some((of.find(fields.id).or_else(|| of.find(fields.name))?, of)));
-    topics.flat_map(move |(topic, of)| {
-        of.structs(fields.partitions).filter_map(move |view| {
-            let number = view.int(fields.number)?;
-            let found = view.find(fields.offset)?;
-            Some(FetchPartition {
-                topic,
-                index: number,
-                offset: found.int()?,
-                place: found.range(),
-                view,
-            })
-        })
+    let fields = if message == FETCH_REQUEST.id {
+        &REQUEST_FIELDS
+    } else {
+        &RESPONSE_FIELDS
+    };
+    view.structs(fields.topics).flat_map(move |topic| {
+        let id_or_name = topic.find(fields.topic_id).or_else(|| topic.find(fields.topic_name));
+        topic
+            .structs(fields.partitions)
+            .filter_map(move |partition| FetchPartition::read(id_or_name?, partition, fields))
     })
 }
 
-/// A partition on a connection: a hash of the id or the name of its topic, and its number.
-pub(crate) type PartitionKey = (u64, i64);
-
-fn key(topic: &FoundValue, number: i64) -> PartitionKey {
-    (FixedState::default().hash_one(topic.payload()), number)
-}
-
-/// The partitions that a request removes from its session (KIP-227).
+/// The partitions that a request removes from its fetch session (KIP-227).
 pub(crate) fn forgotten_partitions<'a>(view: &StructView<'a>) -> impl Iterator<Item = PartitionKey> + use<'a> {
+    const TOPICS: u16 = FETCH_REQUEST.ord("ForgottenTopicsData");
     const NAME: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.Topic");
     const ID: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.TopicId");
     const PARTITIONS: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.Partitions");
-    view.structs(const { FETCH_REQUEST.ord("ForgottenTopicsData") })
-        .flat_map(|of| {
-            let topic = of.find(ID).or_else(|| of.find(NAME));
-            of.values(PARTITIONS)
-                .filter_map(move |number| Some(key(&topic?, number.int()?)))
-        })
+    view.structs(TOPICS).flat_map(|topic| {
+        let id_or_name = topic.find(ID).or_else(|| topic.find(NAME));
+        topic
+            .values(PARTITIONS)
+            .filter_map(move |index| Some(partition_key(&id_or_name?, index.int()?)))
+    })
 }
 
-/// How a client fetches on a connection.
+/// The size limits of a Fetch request, in bytes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct FetchLimits {
+    /// The limit of the first partition (`max.partition.fetch.bytes`); 0 if the request names no partition.
+    pub(crate) per_partition: u32,
+    /// The limit for all partitions together (`fetch.max.bytes`); `u32::MAX` if the request has none.
+    pub(crate) total: u32,
+}
+
+/// The settings in a Fetch request.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct FetchConfig {
-    /// How long the server may wait for new records before it answers.
+    /// The time for which the broker may wait for new records (`fetch.max.wait.ms`).
     pub(crate) max_wait: TimeDelta,
-    /// Whether it gets only the records of finished transactions (`isolation.level=read_committed`).
+    /// Whether the client only reads committed transactions (`isolation.level=read_committed`).
     pub(crate) is_read_committed: bool,
-    /// Whether it has a session. Responses then leave out the partitions in which nothing has changed.
+    /// Whether the request belongs to a fetch session. Responses then omit the partitions that have not changed.
     pub(crate) has_session: bool,
-    /// The id of the broker or node, if one copies partitions.
+    /// The id of the fetching broker or quorum node; `None` for a consumer.
     pub(crate) replica_id: Option<i32>,
-    /// The number of bytes for which the server waits.
+    /// The number of bytes for which the broker waits (`fetch.min.bytes`).
     pub(crate) min_bytes: u32,
-    /// The most bytes that it takes of a partition, and of all. The first is 0 if the request names no partition.
-    pub(crate) limits: (u32, u32),
+    /// The size limits.
+    pub(crate) limits: FetchLimits,
 }
 
 impl FetchConfig {
-    /// Reads a Fetch or ShareFetch request.
+    /// Reads a Fetch or ShareFetch request. Returns `None` for other messages, or if the maximum wait was not captured.
     pub(crate) fn read(message: u16, view: &StructView) -> Option<FetchConfig> {
-        let wait = |ord| view.int(ord).map(|ms| TimeDelta::from_millis(ms.max(0)));
+        const SHARE_MAX_WAIT: u16 = SHARE_FETCH_REQUEST.ord("MaxWaitMs");
+        const MAX_WAIT: u16 = FETCH_REQUEST.ord("MaxWaitMs");
+        const ISOLATION_LEVEL: u16 = FETCH_REQUEST.ord("IsolationLevel");
+        const SESSION_ID: u16 = FETCH_REQUEST.ord("SessionId");
+        const MIN_BYTES: u16 = FETCH_REQUEST.ord("MinBytes");
+        const MAX_BYTES: u16 = FETCH_REQUEST.ord("MaxBytes");
+        const READ_COMMITTED: i64 = 1;
+
+        let duration = |ord| view.int(ord).map(|millis| TimeDelta::from_millis(millis.max(0)));
         if message == SHARE_FETCH_REQUEST.id {
             return Some(FetchConfig {
-                max_wait: wait(const { SHARE_FETCH_REQUEST.ord("MaxWaitMs") })?,
+                max_wait: duration(SHARE_MAX_WAIT)?,
                 ..FetchConfig::default()
             });
         }
-        let view = Some(view).filter(|_| message == FETCH_REQUEST.id)?;
-        let size = |bytes: Option<i64>| u32::try_from(bytes?).ok();
-        let of_partition = || {
-            let partition = view.structs(ASKED.topics).next()?.structs(ASKED.partitions).next()?;
-            partition.int(const { FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.PartitionMaxBytes") })
-        };
-        let of_state = || {
-            view.nested_struct(const { FETCH_REQUEST.ord("ReplicaState") })?
-                .int(const { FETCH_REQUEST.ord("ReplicaState.ReplicaId") })
-        };
+        if message != FETCH_REQUEST.id {
+            return None;
+        }
+
         Some(FetchConfig {
-            max_wait: wait(const { FETCH_REQUEST.ord("MaxWaitMs") })?,
-            is_read_committed: view.int(const { FETCH_REQUEST.ord("IsolationLevel") }) == Some(1),
-            has_session: view
-                .int(const { FETCH_REQUEST.ord("SessionId") })
-                .is_some_and(|id| id != 0),
-            replica_id: view
-                .int(const { FETCH_REQUEST.ord("ReplicaId") })
-                .or_else(of_state)
-                .filter(|id| *id >= 0)
-                .map(|id| id as i32),
-            min_bytes: size(view.int(const { FETCH_REQUEST.ord("MinBytes") })).unwrap_or(0),
-            limits: (
-                size(of_partition()).unwrap_or(0),
-                size(view.int(const { FETCH_REQUEST.ord("MaxBytes") })).unwrap_or(u32::MAX),
-            ),
+            max_wait: duration(MAX_WAIT)?,
+            is_read_committed: view.int(ISOLATION_LEVEL) == Some(READ_COMMITTED),
+            has_session: view.int(SESSION_ID).is_some_and(|id| id != 0),
+            replica_id: read_replica_id(view),
+            min_bytes: read_size(view, MIN_BYTES).unwrap_or(0),
+            limits: FetchLimits {
+                per_partition: read_partition_max_bytes(view).unwrap_or(0),
+                total: read_size(view, MAX_BYTES).unwrap_or(u32::MAX),
+            },
         })
     }
 }
 
-/// What a consumer gets of a partition.
+fn read_size(view: &StructView, ord: u16) -> Option<u32> {
+    view.int(ord)?.try_into().ok()
+}
+
+fn read_partition_max_bytes(request: &StructView) -> Option<u32> {
+    const MAX_BYTES: u16 = FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.PartitionMaxBytes");
+    let topic = request.structs(REQUEST_FIELDS.topics).next()?;
+    let partition = topic.structs(REQUEST_FIELDS.partitions).next()?;
+    read_size(&partition, MAX_BYTES)
+}
+
+/// Reads the replica id, which newer versions have inside `ReplicaState`. A consumer sends a negative one.
+fn read_replica_id(request: &StructView) -> Option<i32> {
+    const REPLICA_ID: u16 = FETCH_REQUEST.ord("ReplicaId");
+    const STATE: u16 = FETCH_REQUEST.ord("ReplicaState");
+    const STATE_REPLICA_ID: u16 = FETCH_REQUEST.ord("ReplicaState.ReplicaId");
+    let id = match request.int(REPLICA_ID) {
+        Some(id) => id,
+        None => request.nested_struct(STATE)?.int(STATE_REPLICA_ID)?,
+    };
+    if id >= 0 { Some(id as i32) } else { None }
+}
+
+/// A partition without an error in a Fetch response to a consumer.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FetchedPartition<'a> {
-    /// The partition.
+    /// The topic and the partition index.
     pub(crate) target: TopicPartition,
-    /// The same on its connection.
+    /// The key of the partition on its connection.
     pub(crate) key: PartitionKey,
-    /// The offset that it has asked for.
+    /// The offset that the consumer has fetched from.
     pub(crate) fetch_offset: i64,
-    /// The offset after the batches that it gets.
+    /// The offset after the batches in the response.
     pub(crate) next_offset: i64,
-    /// The same for the last batch that the application gets to see. Markers and aborted transactions are not for that.
+    /// The offset after the last batch that reaches the application; `None` if there is none. Transaction markers and
+    /// aborted transactions do not reach it.
     pub(crate) data_end: Option<i64>,
-    /// The first offset of the partition, if the response has it.
+    /// The log start offset, if the response has it.
     pub(crate) log_start_offset: Option<i64>,
-    /// The offset up to which this consumer may read.
+    /// The offset up to which this consumer may read: the high watermark, or with `read_committed` the last stable
+    /// offset.
     pub(crate) end_offset: i64,
-    /// The first offset of a transaction that is still open: the last stable offset.
+    /// The first offset of the oldest open transaction (the last stable offset); `None` if no transaction is open.
     pub(crate) open_transaction_offset: Option<i64>,
-    /// The batches.
+    /// The captured bytes of the record batches.
     pub(crate) batches: &'a [u8],
-    /// The place of the high watermark.
+    /// The bytes of the high watermark in the PDU.
     pub(crate) place: ByteRange,
 }
 
 impl FetchedPartition<'_> {
-    /// The number of records that the consumer has still to get.
+    /// The number of records that the consumer has yet to fetch after this response.
     pub(crate) fn lag(&self) -> i64 {
         self.end_offset.saturating_sub(self.next_offset).max(0)
-    }
-}
-
-impl<'a> FetchPartition<'a> {
-    /// Its key on a connection.
-    pub(crate) fn key(&self) -> PartitionKey {
-        key(&self.topic, self.index)
-    }
-
-    /// The batches in a response.
-    pub(crate) fn batches(&self) -> &'a [u8] {
-        self.view
-            .content(const { FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.Records") })
-    }
-
-    /// What a response brings to a consumer that has asked for this offset; `None` if it is an error.
-    pub(crate) fn to_fetched(
-        &self,
-        asked: i64,
-        reads_committed: bool,
-        names: &NameTable,
-    ) -> Option<FetchedPartition<'a>> {
-        const ERROR: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode");
-        const STABLE: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LastStableOffset");
-        const START: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LogStartOffset");
-        const ABORTED: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.AbortedTransactions");
-
-        let view = Some(self.view).filter(|view| view.int(ERROR) == Some(0))?;
-        let unstable = view.int(STABLE).filter(|stable| (0..self.offset).contains(stable));
-        let batches = self.batches();
-        let has_aborted = reads_committed && view.structs(ABORTED).next().is_some();
-        let mut next = asked;
-        let mut data_end = None;
-        for batch in records::batch_headers(batches).filter(|batch| batch.next_offset > asked) {
-            next = batch.next_offset;
-            data_end = if batch.is_control || (has_aborted && batch.is_transactional) {
-                data_end
-            } else {
-                Some(next)
-            };
-        }
-        Some(FetchedPartition {
-            target: TopicPartition {
-                topic: resolve_topic(&self.topic, names)?,
-                partition: Some(self.index.try_into().ok()?),
-            },
-            key: self.key(),
-            fetch_offset: asked,
-            next_offset: next,
-            data_end,
-            log_start_offset: view.int(START).filter(|start| *start >= 0),
-            end_offset: unstable.filter(|_| reads_committed).unwrap_or(self.offset),
-            open_transaction_offset: unstable,
-            batches,
-            place: self.place,
-        })
     }
 }

@@ -1,9 +1,10 @@
-//! Reads the messages between a group and its members. Only this file knows their fields.
+//! Reads the messages between a group coordinator and the members. No other module knows their fields.
 
 use std::hash::BuildHasher;
 
 use foldhash::HashSet;
 use foldhash::quality::FixedState;
+use smallvec::SmallVec;
 
 use super::errors::TopicPartition;
 use crate::bytes::name::{Name, NameKind, NameTable};
@@ -14,7 +15,7 @@ use crate::schema::messages::*;
 use crate::schema::values::streams_status;
 use crate::schema::{self, MessageSpec};
 
-/// The requests of members.
+/// The ids of the requests that group members send.
 pub(crate) const REQUESTS: &[u16] = &[
     JOIN_GROUP_REQUEST.id,
     SYNC_GROUP_REQUEST.id,
@@ -25,7 +26,7 @@ pub(crate) const REQUESTS: &[u16] = &[
     STREAMS_GROUP_HEARTBEAT_REQUEST.id,
     SHARE_GROUP_HEARTBEAT_REQUEST.id,
 ];
-/// The responses to them.
+/// The ids of the responses to [`REQUESTS`].
 pub(crate) const RESPONSES: &[u16] = &[
     JOIN_GROUP_RESPONSE.id,
     SYNC_GROUP_RESPONSE.id,
@@ -37,334 +38,361 @@ pub(crate) const RESPONSES: &[u16] = &[
     SHARE_GROUP_HEARTBEAT_RESPONSE.id,
 ];
 
-/// Whether the requests of an API are those of members.
+/// The error that tells a member to rejoin because the group is rebalancing.
+pub(crate) const REBALANCE_IN_PROGRESS: i64 = error_codes::code("REBALANCE_IN_PROGRESS");
+/// The errors for a member that the group does not know, or no longer knows.
+pub(crate) const UNKNOWN_MEMBER_ERRORS: [i64; 2] = [
+    error_codes::code("UNKNOWN_MEMBER_ID"),
+    error_codes::code("FENCED_MEMBER_EPOCH"),
+];
+/// The errors for a member whose `group.instance.id` another member is using.
+pub(crate) const DUPLICATE_INSTANCE_ERRORS: [i64; 2] = [
+    error_codes::code("FENCED_INSTANCE_ID"),
+    error_codes::code("UNRELEASED_INSTANCE_ID"),
+];
+
+/// The maximum number of members that are read per message.
+const MAX_MEMBERS: usize = 10_000;
+
+/// The ordinal of the topics in the assignment of a consumer.
+const ASSIGNED_TOPICS: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions");
+/// The ordinal of the partitions of such a topic.
+const ASSIGNED_PARTITIONS: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions.AssignedPartition.Partitions");
+
+/// Whether an API key belongs to one of the [`REQUESTS`] of group members.
 pub(crate) fn is_member_api(key: i16) -> bool {
     schema::api(key).is_some_and(|api| REQUESTS.contains(&api.request.id))
 }
 
-/// The maximum number of members that are read per message.
-const MOST_MEMBERS: usize = 10_000;
+/// A hash of a member id. The ids are long and random, and are never shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct MemberId(u64);
 
-/// Where the assignment of a consumer has its topics, and the partitions of each.
-const ASSIGNED: [u16; 2] = [
-    CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions"),
-    CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions.AssignedPartition.Partitions"),
-];
+impl MemberId {
+    /// Hashes a member id. Returns `None` for the empty id of a client that has not joined yet.
+    pub(crate) fn of(member_id: &[u8]) -> Option<MemberId> {
+        if member_id.is_empty() {
+            return None;
+        }
+        Some(MemberId(FixedState::default().hash_one(member_id)))
+    }
+}
 
-/// What a member wants of its group.
+/// The timeouts of a member, as far as its requests contain them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct MemberTimeouts {
+    /// The longest time without a heartbeat (`session.timeout.ms`).
+    pub(crate) session: Option<TimeDelta>,
+    /// The longest time between two calls of `poll()`. Requests carry it as the rebalance timeout.
+    pub(crate) max_poll_interval: Option<TimeDelta>,
+}
+
+impl MemberTimeouts {
+    /// The session timeout, or else Kafka's default of `session.timeout.ms` and `group.consumer.session.timeout.ms`.
+    pub(crate) fn session(&self) -> TimeDelta {
+        self.session.unwrap_or(TimeDelta::from_secs(45))
+    }
+
+    /// The maximum poll interval, or else Kafka's default of `max.poll.interval.ms`.
+    pub(crate) fn max_poll_interval(&self) -> TimeDelta {
+        self.max_poll_interval.unwrap_or(TimeDelta::from_secs(300))
+    }
+}
+
+/// The effect that a request is meant to have on the sender's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MemberAction {
-    /// To join it, or to join it again because partitions are distributed anew.
+    /// Join the group, or rejoin it in a rebalance.
     Join,
-    /// To stay.
+    /// Stay in the group.
     Stay,
-    /// To leave.
+    /// Leave the group.
     Leave,
 }
 
-/// A request of a member.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct GroupRequest<'a> {
-    /// The name of the group.
-    pub(crate) group: &'a [u8],
-    /// The id of the member; empty if it has none yet.
-    pub(crate) member_id: &'a [u8],
-    /// Its `group.instance.id`.
-    pub(crate) instance_id: Option<&'a [u8]>,
-    /// What it wants.
-    pub(crate) action: MemberAction,
-    /// Its limits, if it joins.
-    pub(crate) timeouts: MemberTimeouts,
-    message: u16,
-    view: StructView<'a>,
-}
-
-/// A member that leaves.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct LeavingMember<'a> {
-    /// Its id.
-    pub(crate) member_id: &'a [u8],
-    /// Why it leaves, and the place of this text.
-    pub(crate) reason: Option<(&'a [u8], ByteRange)>,
-}
-
-impl<'a> GroupRequest<'a> {
-    /// Reads a request. A consumer without a group has none.
-    pub(crate) fn read(message: &MessageSpec, view: &StructView<'a>) -> Option<GroupRequest<'a>> {
-        let text = |name| view.text(message.top_level(name)?).filter(|text| !text.is_empty());
-        let limit = |name| {
-            view.int(message.top_level(name)?)
-                .filter(|ms| *ms >= 0)
-                .map(TimeDelta::from_millis)
-        };
-        // In the new protocol (KIP-848), the epoch says it.
-        let epoch = message.top_level("MemberEpoch").and_then(|epoch| view.int(epoch));
-        let wish = match epoch {
+impl MemberAction {
+    fn read(message: &MessageSpec, view: &StructView) -> MemberAction {
+        // In the protocol of KIP-848, the member epoch of a heartbeat determines the action.
+        match message.top_level("MemberEpoch").and_then(|ord| view.int(ord)) {
             Some(0) => MemberAction::Join,
             Some(..0) => MemberAction::Leave,
             Some(_) => MemberAction::Stay,
             None if message.id == JOIN_GROUP_REQUEST.id => MemberAction::Join,
             None if message.id == LEAVE_GROUP_REQUEST.id => MemberAction::Leave,
             None => MemberAction::Stay,
+        }
+    }
+}
+
+/// A request of a group member.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GroupRequest<'a> {
+    /// The group id.
+    pub(crate) group: &'a [u8],
+    /// The member id; empty if the client has none yet.
+    pub(crate) member_id: &'a [u8],
+    /// The `group.instance.id` of a static member.
+    pub(crate) instance_id: Option<&'a [u8]>,
+    /// The effect on the membership.
+    pub(crate) action: MemberAction,
+    /// The timeouts, which only a joining member sends.
+    pub(crate) timeouts: MemberTimeouts,
+    /// The id of the message type.
+    message: u16,
+    view: StructView<'a>,
+}
+
+impl<'a> GroupRequest<'a> {
+    /// Reads a request. Returns `None` if it has no group id, as with a consumer that uses no group.
+    pub(crate) fn read(message: &MessageSpec, view: &StructView<'a>) -> Option<GroupRequest<'a>> {
+        let text = |field| view.text(message.top_level(field)?).filter(|text| !text.is_empty());
+        let timeout = |field| {
+            let millis = view.int(message.top_level(field)?).filter(|millis| *millis >= 0)?;
+            Some(TimeDelta::from_millis(millis))
         };
         Some(GroupRequest {
             group: text("GroupId")?,
             member_id: text("MemberId").unwrap_or_default(),
             instance_id: text("GroupInstanceId").or_else(|| text("InstanceId")),
-            action: wish,
+            action: MemberAction::read(message, view),
             timeouts: MemberTimeouts {
-                session: limit("SessionTimeoutMs"),
-                max_poll_interval: limit("RebalanceTimeoutMs"),
+                session: timeout("SessionTimeoutMs"),
+                max_poll_interval: timeout("RebalanceTimeoutMs"),
             },
             message: message.id,
             view: *view,
         })
     }
 
-    /// The message, if it is of this type.
-    fn as_a(&self, message: u16) -> impl Iterator<Item = StructView<'a>> {
-        (self.message == message).then_some(self.view).into_iter()
+    /// The fields of the request, or `None` if its type is not `message`.
+    fn view_as(&self, message: u16) -> Option<StructView<'a>> {
+        if self.message == message { Some(self.view) } else { None }
     }
 
-    /// The members that leave. An administrator may remove several at once.
-    pub(crate) fn leaving_members(&self) -> impl Iterator<Item = LeavingMember<'a>> {
+    /// The members that leave the group with this request. An admin client may remove several at once.
+    pub(crate) fn leaving_members(&self) -> SmallVec<[LeavingMember<'a>; 1]> {
         const MEMBERS: u16 = LEAVE_GROUP_REQUEST.ord("Members");
         const ID: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.MemberId");
         const REASON: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.Reason");
-        let itself = (self.action == MemberAction::Leave && !self.member_id.is_empty()).then_some(self.member_id);
-        let itself = itself.map(|member| LeavingMember {
-            member_id: member,
-            reason: None,
-        });
-        let listed = self
-            .as_a(LEAVE_GROUP_REQUEST.id)
-            .flat_map(|view| view.structs(MEMBERS))
-            .take(MOST_MEMBERS);
-        itself.into_iter().chain(listed.map(|member| {
-            let reason = member
-                .find(REASON)
-                .and_then(|reason| Some((reason.text()?, reason.range())));
-            LeavingMember {
-                member_id: member.text(ID).unwrap_or_default(),
-                reason,
-            }
-        }))
-    }
 
-    /// The topics that a consumer subscribes to, if it joins.
-    pub(crate) fn subscription(&self) -> impl Iterator<Item = &'a [u8]> {
-        let inside =
-            |view: StructView<'a>| StructView::nested(view.events(), view.pdu(), CONSUMER_PROTOCOL_SUBSCRIPTION.id);
-        let topics = self
-            .as_a(JOIN_GROUP_REQUEST.id)
-            .filter_map(inside)
-            .flat_map(|view| view.values(const { CONSUMER_PROTOCOL_SUBSCRIPTION.ord("Topics") }));
-        topics.filter_map(|topic| topic.text())
-    }
-
-    /// The partitions that the leader of a group of consumers gives to all members. `None` if one assignment cannot be read.
-    pub(crate) fn assigned_partitions(&self, names: &NameTable) -> Option<HashSet<TopicPartition>> {
-        const BYTES: u16 = SYNC_GROUP_REQUEST.ord("Assignments.Assignment.Assignment");
-        const TOPIC: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions.AssignedPartition.Topic");
-        let view = self.as_a(SYNC_GROUP_REQUEST.id).next()?;
-        let members = view.structs(const { SYNC_GROUP_REQUEST.ord("Assignments") });
-        let mut all = HashSet::default();
-        members.clone().next()?;
-        for member in members.filter(|member| member.find(BYTES).is_none_or(|bytes| bytes.size() > 0)) {
-            for of in
-                StructView::nested(member.events(), member.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?.structs(ASSIGNED[0])
-            {
-                let topic = names.intern(NameKind::Topic, of.text(TOPIC)?);
-                all.extend(of.values(ASSIGNED[1]).map(|number| TopicPartition {
-                    topic,
-                    partition: number.int().map(|number| number as i32),
-                }));
+        let mut leaving = SmallVec::new();
+        if self.action == MemberAction::Leave && !self.member_id.is_empty() {
+            leaving.push(LeavingMember {
+                member_id: self.member_id,
+                reason: None,
+            });
+        }
+        if let Some(view) = self.view_as(LEAVE_GROUP_REQUEST.id) {
+            for member in view.structs(MEMBERS).take(MAX_MEMBERS) {
+                let member_id = member.text(ID).unwrap_or_default();
+                let reason = member
+                    .find(REASON)
+                    .and_then(|reason| Some((reason.text()?, reason.range())));
+                leaving.push(LeavingMember { member_id, reason });
             }
         }
-        Some(all)
+        leaving
     }
 
-    /// The assignors that the member supports, if it joins: `range, cooperative-sticky`.
+    /// The topics that a consumer subscribes to. Returns `None` unless this is the JoinGroup request of a consumer.
+    pub(crate) fn subscription(&self) -> Option<impl Iterator<Item = &'a [u8]>> {
+        const TOPICS: u16 = CONSUMER_PROTOCOL_SUBSCRIPTION.ord("Topics");
+        let view = self.view_as(JOIN_GROUP_REQUEST.id)?;
+        let subscription = StructView::nested(view.events(), view.pdu(), CONSUMER_PROTOCOL_SUBSCRIPTION.id)?;
+        Some(subscription.values(TOPICS).filter_map(|topic| topic.text()))
+    }
+
+    /// The partitions that the leader of a consumer group assigns to all members together.
+    ///
+    /// Returns `None` unless this is the leader's SyncGroup request and every assignment in it can be read.
+    pub(crate) fn assigned_partitions(&self, names: &NameTable) -> Option<HashSet<TopicPartition>> {
+        const MEMBERS: u16 = SYNC_GROUP_REQUEST.ord("Assignments");
+        const BYTES: u16 = SYNC_GROUP_REQUEST.ord("Assignments.Assignment.Assignment");
+        const TOPIC_NAME: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions.AssignedPartition.Topic");
+
+        let view = self.view_as(SYNC_GROUP_REQUEST.id)?;
+        // Only the leader sends assignments.
+        view.structs(MEMBERS).next()?;
+
+        let mut partitions = HashSet::default();
+        for member in view.structs(MEMBERS) {
+            if member.find(BYTES).is_some_and(|bytes| bytes.size() == 0) {
+                continue;
+            }
+            let assignment = StructView::nested(member.events(), member.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?;
+            for assigned in assignment.structs(ASSIGNED_TOPICS) {
+                let topic = names.intern(NameKind::Topic, assigned.text(TOPIC_NAME)?);
+                for index in assigned.values(ASSIGNED_PARTITIONS) {
+                    partitions.insert(TopicPartition {
+                        topic,
+                        partition: index.int().map(|index| index as i32),
+                    });
+                }
+            }
+        }
+        Some(partitions)
+    }
+
+    /// The first assignors in a JoinGroup request, such as `range, cooperative-sticky`. Empty for other requests.
     pub(crate) fn assignors(&self) -> Vec<u8> {
         const PROTOCOLS: u16 = JOIN_GROUP_REQUEST.ord("Protocols");
         const NAME: u16 = JOIN_GROUP_REQUEST.ord("Protocols.Protocol.Name");
-        const MOST: usize = 3;
-        let protocols = self
-            .as_a(JOIN_GROUP_REQUEST.id)
-            .flat_map(|view| view.structs(PROTOCOLS));
-        let names = protocols.take(MOST).filter_map(|protocol| protocol.text(NAME));
-        names.collect::<Vec<_>>().join(&b", "[..])
+        const MAX_ASSIGNORS: usize = 3;
+
+        let Some(view) = self.view_as(JOIN_GROUP_REQUEST.id) else {
+            return Vec::new();
+        };
+        let protocols = view.structs(PROTOCOLS).take(MAX_ASSIGNORS);
+        let names: Vec<&[u8]> = protocols.filter_map(|protocol| protocol.text(NAME)).collect();
+        names.join(&b", "[..])
     }
+}
+
+/// A member that leaves its group.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LeavingMember<'a> {
+    /// The member id.
+    pub(crate) member_id: &'a [u8],
+    /// The reason that the member gives (KIP-800), and its bytes in the PDU.
+    pub(crate) reason: Option<(&'a [u8], ByteRange)>,
 }
 
 impl LeavingMember<'_> {
-    /// Whether it leaves because `poll()` was not called in time. These are the words of Kafka's own consumer.
+    /// The bytes of the reason, if it says that `poll()` was not called in time.
     pub(crate) fn poll_timeout_reason(&self) -> Option<ByteRange> {
-        const WORDS: &[u8] = b"poll timeout";
+        /// The wording of Apache Kafka's Java consumer.
+        const PHRASE: &[u8] = b"poll timeout";
         let (reason, place) = self.reason?;
-        reason.windows(WORDS.len()).any(|words| words == WORDS).then_some(place)
+        if reason.windows(PHRASE.len()).any(|window| window == PHRASE) {
+            Some(place)
+        } else {
+            None
+        }
     }
 }
 
-/// The response to a member.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct GroupResponse<'a> {
-    /// The error code and its place.
-    pub(crate) error: (i64, ByteRange),
-    /// The id of the member, if the response says it.
-    pub(crate) member_id: &'a [u8],
-    /// The generation of the group, or the epoch of the member.
-    pub(crate) generation: Option<i64>,
-    view: StructView<'a>,
-}
-
-impl<'a> GroupResponse<'a> {
-    /// Reads a response; `None` if it has no error code.
-    pub(crate) fn read(message: &MessageSpec, view: &StructView<'a>) -> Option<GroupResponse<'a>> {
-        const TOPICS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics");
-        const PARTITIONS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions");
-        const ERROR: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
-        let error = match message.top_level("ErrorCode") {
-            Some(error) => view.find(error),
-            // If the group refuses a commit, each partition has the same error.
-            None => view
-                .structs(TOPICS)
-                .next()
-                .and_then(|topic| topic.structs(PARTITIONS).next()?.find(ERROR)),
-        };
-        let generation = message
-            .top_level("GenerationId")
-            .or_else(|| message.top_level("MemberEpoch"));
-        Some(GroupResponse {
-            error: error.and_then(|error| Some((error.int()?, error.range())))?,
-            member_id: message
-                .top_level("MemberId")
-                .and_then(|member| view.text(member))
-                .unwrap_or_default(),
-            generation: generation
-                .and_then(|generation| view.int(generation))
-                .filter(|generation| *generation > 0),
-            view: *view,
-        })
-    }
-
-    /// The ids of all members. Only the leader of a group gets this list.
-    pub(crate) fn listed_members(&self, message: &MessageSpec) -> HashSet<MemberId> {
-        const MEMBERS: u16 = JOIN_GROUP_RESPONSE.ord("Members");
-        const ID: u16 = JOIN_GROUP_RESPONSE.ord("Members.Member.MemberId");
-        let view = Some(self.view).filter(|_| message.id == JOIN_GROUP_RESPONSE.id);
-        let members = view
-            .into_iter()
-            .flat_map(|view| view.structs(MEMBERS))
-            .take(MOST_MEMBERS);
-        members.filter_map(|member| MemberId::of(member.text(ID)?)).collect()
-    }
-
-    /// The number of partitions that the member gets, if the response says so. Only those of consumers are known.
-    pub(crate) fn assigned_partition_count(&self, message: &MessageSpec) -> Option<u32> {
-        const NEW: [u16; 2] = [
-            CONSUMER_GROUP_HEARTBEAT_RESPONSE.ord("Assignment.TopicPartitions"),
-            CONSUMER_GROUP_HEARTBEAT_RESPONSE.ord("Assignment.TopicPartitions.TopicPartition.Partitions"),
-        ];
-        const BYTES: u16 = SYNC_GROUP_RESPONSE.ord("Assignment");
-        let view = self.view;
-        let (assignment, [topics, partitions]) = match message.id {
-            id if id == SYNC_GROUP_RESPONSE.id && view.find(BYTES).is_some_and(|bytes| bytes.size() == 0) => {
-                return Some(0);
-            }
-            id if id == SYNC_GROUP_RESPONSE.id => (
-                StructView::nested(view.events(), view.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?,
-                ASSIGNED,
-            ),
-            id if id == CONSUMER_GROUP_HEARTBEAT_RESPONSE.id => (
-                view.nested_struct(const { CONSUMER_GROUP_HEARTBEAT_RESPONSE.ord("Assignment") })?,
-                NEW,
-            ),
-            _ => return None,
-        };
-        Some(
-            assignment
-                .structs(topics)
-                .filter_map(|topic| topic.count(partitions))
-                .fold(0, |all, (count, _)| all.saturating_add(count)),
-        )
-    }
-
-    /// The server's words about source topics that a streams application lacks, and their place.
-    pub(crate) fn missing_topics(&self, message: &MessageSpec) -> Option<(&'a [u8], ByteRange)> {
-        const STATUS: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status");
-        const CODE: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusCode");
-        const DETAIL: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusDetail");
-        const MISSING: i64 = streams_status("MISSING_SOURCE_TOPICS");
-        let view = Some(self.view).filter(|_| message.id == STREAMS_GROUP_HEARTBEAT_RESPONSE.id)?;
-        let status = view.structs(STATUS).find(|status| status.int(CODE) == Some(MISSING))?;
-        let detail = status.find(DETAIL)?;
-        Some((detail.text()?, detail.range()))
-    }
-}
-
-/// The group distributes its partitions anew, and the member has to join again.
-pub(crate) const REBALANCE_IN_PROGRESS: i64 = error_codes::code("REBALANCE_IN_PROGRESS");
-/// The group does not know the member, or no longer.
-pub(crate) const UNKNOWN_MEMBER_ERRORS: [i64; 2] = [
-    error_codes::code("UNKNOWN_MEMBER_ID"),
-    error_codes::code("FENCED_MEMBER_EPOCH"),
-];
-/// Another member has the same `group.instance.id`.
-pub(crate) const DUPLICATE_INSTANCE_ERRORS: [i64; 2] = [
-    error_codes::code("FENCED_INSTANCE_ID"),
-    error_codes::code("UNRELEASED_INSTANCE_ID"),
-];
-
-/// The id of a member, as a hash: ids are long and random, and nobody needs to read them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct MemberId(u64);
-
-/// How long a member may be silent, as far as its messages say so.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct MemberTimeouts {
-    /// Without heartbeats.
-    pub(crate) session: Option<TimeDelta>,
-    /// Between two calls of `poll()`.
-    pub(crate) max_poll_interval: Option<TimeDelta>,
-}
-
-impl MemberId {
-    /// The id of a member; `None` if it has none yet.
-    pub(crate) fn of(member: &[u8]) -> Option<MemberId> {
-        (!member.is_empty()).then(|| MemberId(FixedState::default().hash_one(member)))
-    }
-}
-
-/// What is kept of a request of a member until its response.
+/// The data that is kept of a member's request until its response arrives.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingGroupRequest {
-    /// The group.
+    /// The group id.
     pub(crate) group: Name,
-    /// The member, if it has an id already.
+    /// The member id; `None` if the client has none yet.
     pub(crate) member: Option<MemberId>,
-    /// Its `group.instance.id`.
+    /// The `group.instance.id` of a static member.
     pub(crate) instance_id: Option<Name>,
-    /// The assignors that it supports, if it joins.
+    /// The assignors in a JoinGroup request.
     pub(crate) assignors: Option<Name>,
-    /// Its limits, if it joins.
+    /// The timeouts, which only a joining member sends.
     pub(crate) timeouts: MemberTimeouts,
-    /// Whether it joins.
+    /// Whether the request joins the group.
     pub(crate) is_join: bool,
-    /// Whether it was silent for too long before.
+    /// Whether the member had been silent for its session timeout before this request.
     pub(crate) had_session_expired: bool,
     /// The time of the request.
     pub(crate) time: Timestamp,
 }
 
-impl MemberTimeouts {
-    /// The time without heartbeats, or else Kafka's default of `session.timeout.ms` and `group.consumer.session.timeout.ms`.
-    pub(crate) fn session(&self) -> TimeDelta {
-        self.session.unwrap_or(TimeDelta::from_secs(45))
+/// A response of the coordinator to a member.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GroupResponse<'a> {
+    /// The error code, and its bytes in the PDU.
+    pub(crate) error: (i64, ByteRange),
+    /// The member id; empty if the response has none.
+    pub(crate) member_id: &'a [u8],
+    /// The generation of the group, or the member epoch; `None` unless it is positive.
+    pub(crate) generation: Option<i64>,
+    view: StructView<'a>,
+}
+
+impl<'a> GroupResponse<'a> {
+    /// Reads a response. Returns `None` if it has no error code.
+    pub(crate) fn read(message: &MessageSpec, view: &StructView<'a>) -> Option<GroupResponse<'a>> {
+        const TOPICS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics");
+        const PARTITIONS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions");
+        const PARTITION_ERROR: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
+
+        let error = match message.top_level("ErrorCode") {
+            Some(ord) => view.find(ord)?,
+            None => {
+                // If the coordinator rejects a commit, every partition has the same error.
+                let topic = view.structs(TOPICS).next()?;
+                topic.structs(PARTITIONS).next()?.find(PARTITION_ERROR)?
+            }
+        };
+        let member_id = message.top_level("MemberId").and_then(|ord| view.text(ord));
+        let generation_ord = message
+            .top_level("GenerationId")
+            .or_else(|| message.top_level("MemberEpoch"));
+        let generation = generation_ord.and_then(|ord| view.int(ord));
+
+        Some(GroupResponse {
+            error: (error.int()?, error.range()),
+            member_id: member_id.unwrap_or_default(),
+            generation: generation.filter(|generation| *generation > 0),
+            view: *view,
+        })
     }
 
-    /// The time between two calls of `poll()`, or else Kafka's default of `max.poll.interval.ms`.
-    pub(crate) fn max_poll_interval(&self) -> TimeDelta {
-        self.max_poll_interval.unwrap_or(TimeDelta::from_secs(300))
+    /// The ids of all members. Empty unless this is the JoinGroup response to the group leader.
+    pub(crate) fn listed_members(&self, message: &MessageSpec) -> HashSet<MemberId> {
+        const MEMBERS: u16 = JOIN_GROUP_RESPONSE.ord("Members");
+        const ID: u16 = JOIN_GROUP_RESPONSE.ord("Members.Member.MemberId");
+        if message.id != JOIN_GROUP_RESPONSE.id {
+            return HashSet::default();
+        }
+        let members = self.view.structs(MEMBERS).take(MAX_MEMBERS);
+        members.filter_map(|member| MemberId::of(member.text(ID)?)).collect()
     }
+
+    /// The number of partitions that are assigned to the member, or `None` if the response has no consumer assignment.
+    pub(crate) fn assigned_partition_count(&self, message: &MessageSpec) -> Option<u32> {
+        const CLASSIC_ASSIGNMENT: u16 = SYNC_GROUP_RESPONSE.ord("Assignment");
+        const ASSIGNMENT: u16 = CONSUMER_GROUP_HEARTBEAT_RESPONSE.ord("Assignment");
+        const TOPICS: u16 = CONSUMER_GROUP_HEARTBEAT_RESPONSE.ord("Assignment.TopicPartitions");
+        const PARTITIONS: u16 =
+            CONSUMER_GROUP_HEARTBEAT_RESPONSE.ord("Assignment.TopicPartitions.TopicPartition.Partitions");
+
+        let view = self.view;
+        if message.id == CONSUMER_GROUP_HEARTBEAT_RESPONSE.id {
+            return Some(count_partitions(&view.nested_struct(ASSIGNMENT)?, TOPICS, PARTITIONS));
+        }
+        if message.id != SYNC_GROUP_RESPONSE.id {
+            return None;
+        }
+        if view.find(CLASSIC_ASSIGNMENT).is_some_and(|bytes| bytes.size() == 0) {
+            return Some(0);
+        }
+        let assignment = StructView::nested(view.events(), view.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?;
+        Some(count_partitions(&assignment, ASSIGNED_TOPICS, ASSIGNED_PARTITIONS))
+    }
+
+    /// The coordinator's message about missing source topics of a streams application, and its bytes in the PDU.
+    ///
+    /// Returns `None` if the response has no such status.
+    pub(crate) fn missing_topics(&self, message: &MessageSpec) -> Option<(&'a [u8], ByteRange)> {
+        const STATUS: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status");
+        const CODE: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusCode");
+        const DETAIL: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusDetail");
+        const MISSING: i64 = streams_status("MISSING_SOURCE_TOPICS");
+        if message.id != STREAMS_GROUP_HEARTBEAT_RESPONSE.id {
+            return None;
+        }
+        let status = self
+            .view
+            .structs(STATUS)
+            .find(|status| status.int(CODE) == Some(MISSING))?;
+        let detail = status.find(DETAIL)?;
+        Some((detail.text()?, detail.range()))
+    }
+}
+
+/// Counts the partitions of all topics in an assignment. `topics` and `partitions` are the ordinals of the two arrays.
+fn count_partitions(assignment: &StructView, topics: u16, partitions: u16) -> u32 {
+    let mut total: u32 = 0;
+    for topic in assignment.structs(topics) {
+        if let Some((count, _)) = topic.count(partitions) {
+            total = total.saturating_add(count);
+        }
+    }
+    total
 }

@@ -1,6 +1,6 @@
-//! The Kafka library of a client. Each has its own names for the same settings.
+//! Detects the Kafka library of a client. Each library has its own names for the same settings.
 
-/// A library, or a family of them with the same settings.
+/// A client library, or a family of libraries with the same settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Library {
     /// librdkafka, and all that is built on it: kcat, and Confluent's clients for Python, Go, .NET and JavaScript.
@@ -15,15 +15,15 @@ pub enum Library {
     FranzGo,
     /// kafka-go.
     KafkaGo,
-    /// One that is not Kafka's own, and unknown here.
+    /// A library that is not listed here.
     Other,
-    /// Kafka's own client. Everybody knows its names, so they are also used if the library is unknown.
+    /// Apache Kafka's Java client. Its setting names are the best known, so they are also used by default.
     #[default]
     Java,
 }
 
-/// What the name of the software or the default client id contains, in the order in which it is searched.
-const MARKS: [(&str, Library); 10] = [
+/// Substrings of a software name or a default client id that identify a library. The first match counts.
+const MARKERS: [(&str, Library); 10] = [
     ("apache-kafka-java", Library::Java),
     ("rdkafka", Library::Librdkafka),
     ("confluent-kafka", Library::Librdkafka),
@@ -37,17 +37,15 @@ const MARKS: [(&str, Library); 10] = [
 ];
 
 impl Library {
-    /// The library that names itself like this in ApiVersions (KIP-511). Only if it does not, its client id is a hint.
+    /// Detects the library from the software name in ApiVersions (KIP-511). The client id is only used as a hint if
+    /// there is no software name.
     pub(crate) fn detect(software: Option<&[u8]>, client_id: &[u8]) -> Library {
-        let has = |mark: &str| {
-            software
-                .unwrap_or(client_id)
-                .windows(mark.len())
-                .any(|part| part == mark.as_bytes())
-        };
-        MARKS
-            .iter()
-            .find(|(mark, _)| has(mark))
-            .map_or(Library::Other, |(_, library)| *library)
+        let text = software.unwrap_or(client_id);
+        for (marker, library) in MARKERS {
+            if text.windows(marker.len()).any(|window| window == marker.as_bytes()) {
+                return library;
+            }
+        }
+        Library::Other
     }
 }

@@ -2,65 +2,71 @@
 
 use smallvec::SmallVec;
 
-use super::registration::{Directories, MAX_DIRECTORIES, first_listener};
-
+use super::registration::{Directories, ListenerFields, MAX_DIRECTORIES, first_listener};
 use crate::bytes::name::{Endpoint, Name, NameKind, NameTable};
 use crate::bytes::tape::{FieldId, FieldValue, StructView, Tape, TapeEvent, node_events};
 use crate::bytes::time::Timestamp;
 use crate::decode::records;
 use crate::schema::messages::{
-    BROKER_REGISTRATION_CHANGE_RECORD as CHANGE, FEATURE_LEVEL_RECORD as LEVEL, FENCE_BROKER_RECORD as FENCE,
-    FETCH_SNAPSHOT_RESPONSE, LEADER_CHANGE_MESSAGE as ELECTED, REGISTER_BROKER_RECORD as REGISTER,
-    REMOVE_TOPIC_RECORD as REMOVE, TOPIC_RECORD as TOPIC, UNFENCE_BROKER_RECORD as UNFENCE,
-    UNREGISTER_BROKER_RECORD as UNREGISTER, VOTERS_RECORD as VOTERS, ZK_MIGRATION_STATE_RECORD as MIGRATION,
+    BROKER_REGISTRATION_CHANGE_RECORD, FEATURE_LEVEL_RECORD, FENCE_BROKER_RECORD, FETCH_SNAPSHOT_RESPONSE,
+    LEADER_CHANGE_MESSAGE, REGISTER_BROKER_RECORD, REMOVE_TOPIC_RECORD, TOPIC_RECORD, UNFENCE_BROKER_RECORD,
+    UNREGISTER_BROKER_RECORD, VOTERS_RECORD, ZK_MIGRATION_STATE_RECORD,
 };
 use crate::schema::values::{self, ValueNames};
 
-/// The content of a record.
+/// The field with the end offset of a snapshot.
+const SNAPSHOT_END: FieldId = FETCH_SNAPSHOT_RESPONSE.id_of("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
+
+/// The maximum number of records that are read per PDU. A large cluster has this many topics.
+const MAX_ENTRIES: usize = 100_000;
+/// The maximum number of voters that are read per record.
+const MAX_VOTERS: usize = 64;
+
+/// The content of a metadata record or a control record.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum LogRecord {
     /// A broker was registered.
     Registered {
-        /// The broker.
+        /// The broker id.
         broker: i32,
-        /// Its incarnation id.
+        /// The incarnation id.
         incarnation: [u8; 16],
-        /// Its epoch.
+        /// The broker epoch.
         epoch: i64,
-        /// Its first listener.
+        /// The first listener.
         listener: Endpoint,
-        /// Whether it is fenced.
+        /// Whether the broker is fenced.
         fenced: bool,
-        /// Its log directories.
+        /// The log directories.
         directories: Directories,
     },
     /// A broker was fenced or unfenced.
     Fenced {
-        /// The broker.
+        /// The broker id.
         broker: i32,
-        /// Whether it is fenced now.
+        /// Whether the broker is fenced now.
         fenced: bool,
     },
     /// A broker started a controlled shutdown.
     ShuttingDown {
-        /// The broker.
+        /// The broker id.
         broker: i32,
     },
     /// A broker was unregistered.
     Unregistered {
-        /// The broker.
+        /// The broker id.
         broker: i32,
     },
     /// A feature level was finalized.
     FeatureLevel {
         /// The feature.
         feature: Name,
-        /// Its level.
+        /// The finalized level.
         level: i16,
     },
     /// A node won an election. This is the first control record that a new leader writes.
     LeaderChange {
-        /// The node.
+        /// The new leader.
         leader: i32,
         /// The voters.
         voters: VoterIds,
@@ -77,39 +83,41 @@ pub(crate) enum LogRecord {
     },
     /// A topic was created.
     Topic {
-        /// Its name.
+        /// The topic name.
         name: Name,
-        /// Its id.
+        /// The topic id.
         id: [u8; 16],
     },
     /// A topic was deleted.
     TopicRemoved {
-        /// Its id.
+        /// The topic id.
         id: [u8; 16],
     },
 }
 
-/// The ids of voters.
+/// The `node.id`s of voters.
 pub(crate) type VoterIds = SmallVec<[i32; 8]>;
 
-/// A record and its position.
+/// A record, and its position in the metadata log.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct LogEntry {
     /// The content.
     pub(crate) record: LogRecord,
-    /// Its offset in the log.
+    /// The offset of the record. For a record of a snapshot, this is the last offset that the snapshot covers.
     pub(crate) offset: i64,
-    /// The epoch of the controller that wrote it.
+    /// The epoch of the controller that wrote the record.
     pub(crate) epoch: i64,
-    /// When the controller wrote it, in milliseconds since the epoch; -1 if that is unknown.
+    /// The timestamp of the record in milliseconds since 1970; -1 if it is unknown.
     pub(crate) time_ms: i64,
-    /// Whether it is in a snapshot.
+    /// Whether the record is part of a snapshot.
     pub(crate) in_snapshot: bool,
 }
 
 impl LogEntry {
-    /// Returns when the record was written. Replicas may read it much later, at `seen_at`. The clock of the
-    /// controller is ignored if it contradicts the capture: the record was written after `after`, and before it was seen.
+    /// Returns when the record was written. A replica may fetch it much later, at `seen_at`.
+    ///
+    /// The record is known to be from between `after` and `seen_at`. If the controller's clock contradicts that, the
+    /// result is `seen_at`.
     pub(crate) fn written_at(&self, after: Timestamp, seen_at: Timestamp) -> Timestamp {
         let written = Timestamp::from_millis(self.time_ms);
         if (after..=seen_at).contains(&written) {
@@ -120,193 +128,199 @@ impl LogEntry {
     }
 }
 
-/// The end offset of a snapshot.
-const SNAPSHOT_END: FieldId = FETCH_SNAPSHOT_RESPONSE.id_of("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
+/// The values on the tape that give the position of the records that follow them.
+struct RecordPosition {
+    epoch: i64,
+    offset: i64,
+    time_ms: i64,
+    /// The end offset of the snapshot, if the records are part of one.
+    snapshot_end: Option<i64>,
+}
 
-/// The maximum number of records that are read per PDU. A large cluster has as many topics.
-const MAX_ENTRIES: usize = 100_000;
-
-/// The relevant metadata records in a PDU. Most PDUs have none, which is detected quickly.
-pub(crate) fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<LogEntry> {
-    let mut found = Vec::new();
-    if !tape
-        .body()
-        .iter()
-        .any(|event| matches!(event, TapeEvent::Open { field, .. } if may_tell(*field)))
-    {
-        return found;
+impl RecordPosition {
+    fn update(&mut self, field: FieldId, value: i64) {
+        match field {
+            SNAPSHOT_END => self.snapshot_end = Some(value),
+            records::LEADER_EPOCH => self.epoch = value,
+            records::OFFSET => self.offset = value,
+            records::WRITTEN => self.time_ms = value,
+            _ => {}
+        }
     }
+
+    fn entry(&self, record: LogRecord) -> LogEntry {
+        LogEntry {
+            record,
+            offset: self.snapshot_end.map_or(self.offset, |end| end.saturating_sub(1)),
+            epoch: self.epoch,
+            time_ms: self.time_ms,
+            in_snapshot: self.snapshot_end.is_some(),
+        }
+    }
+}
+
+/// The relevant records of the metadata log in a PDU. Most PDUs have none, which is detected quickly.
+pub(crate) fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<LogEntry> {
+    let mut entries = Vec::new();
+    let opens_record = |event: &TapeEvent| matches!(event, TapeEvent::Open { field, .. } if is_record(*field));
+    if !tape.body().iter().any(opens_record) {
+        return entries;
+    }
+
+    // The bytes that each open node refers to. Decompressed records are in a buffer of the tape, not in the PDU.
     let mut sources = vec![captured];
-    let mut epoch = -1;
-    let mut offset = -1;
-    let mut time_ms = -1;
-    let mut end = None;
-    for (i, event) in tape.events().iter().enumerate() {
+    let mut position = RecordPosition {
+        epoch: -1,
+        offset: -1,
+        time_ms: -1,
+        snapshot_end: None,
+    };
+    for (index, event) in tape.events().iter().enumerate() {
         match *event {
             TapeEvent::Open { field, .. } => {
                 let source = sources.last().copied().unwrap_or_default();
-                if found.len() < MAX_ENTRIES {
-                    let told = content(field, &tape.events()[i..], source, names);
-                    let offset = end.map_or(offset, |end: i64| end.saturating_sub(1));
-                    found.extend(told.map(|told| LogEntry {
-                        record: told,
-                        offset,
-                        epoch,
-                        time_ms,
-                        in_snapshot: end.is_some(),
-                    }));
-                }
                 sources.push(source);
+                if is_record(field) && entries.len() < MAX_ENTRIES {
+                    if let Some(record) = read_record(field, &tape.events()[index..], source, names) {
+                        entries.push(position.entry(record));
+                    }
+                }
             }
-            TapeEvent::Close => drop(sources.pop()),
+            TapeEvent::Close => {
+                sources.pop();
+            }
             TapeEvent::Buffer { number, .. } => {
                 if let Some(source) = sources.last_mut() {
                     *source = tape.buffer(number);
                 }
             }
             TapeEvent::Leaf {
-                field: SNAPSHOT_END,
-                value: FieldValue::Int(n),
+                field,
+                value: FieldValue::Int(value),
                 ..
-            } => end = Some(n),
-            TapeEvent::Leaf {
-                field: records::LEADER_EPOCH,
-                value: FieldValue::Int(n),
-                ..
-            } => epoch = n,
-            TapeEvent::Leaf {
-                field: records::OFFSET,
-                value: FieldValue::Int(n),
-                ..
-            } => offset = n,
-            TapeEvent::Leaf {
-                field: records::WRITTEN,
-                value: FieldValue::Int(n),
-                ..
-            } => time_ms = n,
+            } => position.update(field, value),
             _ => {}
         }
     }
-    found
+    entries
 }
 
-/// Whether a node is a record of the metadata log, or one about its quorum.
-fn may_tell(field: FieldId) -> bool {
-    field == records::METADATA_RECORD || (field.ord == 0 && (field.message == ELECTED.id || field.message == VOTERS.id))
+/// Whether a node on the tape is a metadata record, or a control record about the quorum.
+fn is_record(field: FieldId) -> bool {
+    let is_control_record = field.message == LEADER_CHANGE_MESSAGE.id || field.message == VOTERS_RECORD.id;
+    field == records::METADATA_RECORD || (field.ord == 0 && is_control_record)
 }
 
-/// What the node at the start of `events` tells, if it is a record.
-fn content(field: FieldId, events: &[TapeEvent], source: &[u8], names: &NameTable) -> Option<LogRecord> {
-    if field == records::METADATA_RECORD {
-        let (message, view) = record(events, source)?;
-        return log_record(message, &view, names);
+/// Reads the record whose node is at the start of `events`. Returns `None` if its type does not matter here.
+fn read_record(field: FieldId, events: &[TapeEvent], source: &[u8], names: &NameTable) -> Option<LogRecord> {
+    /// The body of a metadata record starts within this many events, after its frame version, type and version.
+    const MAX_HEADER_EVENTS: usize = 8;
+
+    let events = node_events(events);
+    if field != records::METADATA_RECORD {
+        return read_control_record(field.message, &StructView::new(events, source, field.message));
     }
-    may_tell(field).then(|| {
-        of_quorum(
-            field.message,
-            &StructView::new(node_events(events), source, field.message),
-        )
-    })?
-}
-
-/// The record at the start of `events`.
-fn record<'a>(events: &'a [TapeEvent], source: &'a [u8]) -> Option<(u16, StructView<'a>)> {
-    let within = node_events(events);
-    let root = |event: &TapeEvent| match event {
+    let message = events.iter().take(MAX_HEADER_EVENTS).find_map(|event| match event {
         TapeEvent::Open { field, .. } if field.ord == 0 => Some(field.message),
         _ => None,
-    };
-    let message = within.iter().take(8).find_map(root)?;
-    Some((message, StructView::nested(within, source, message)?))
+    })?;
+    read_metadata_record(message, &StructView::nested(events, source, message)?, names)
 }
 
-fn log_record(message: u16, view: &StructView, names: &NameTable) -> Option<LogRecord> {
-    let broker = |ord| view.int(ord)?.try_into().ok();
+fn read_metadata_record(message: u16, view: &StructView, names: &NameTable) -> Option<LogRecord> {
     match message {
-        id if id == REGISTER.id => registered(view, names),
-        id if id == FENCE.id => Some(LogRecord::Fenced {
-            broker: broker(FENCE.ord("Id"))?,
-            fenced: true,
+        id if id == REGISTER_BROKER_RECORD.id => read_registration(view, names),
+        id if id == BROKER_REGISTRATION_CHANGE_RECORD.id => read_registration_change(view),
+        id if id == FENCE_BROKER_RECORD.id => {
+            let broker = read_id(view, FENCE_BROKER_RECORD.ord("Id"))?;
+            Some(LogRecord::Fenced { broker, fenced: true })
+        }
+        id if id == UNFENCE_BROKER_RECORD.id => {
+            let broker = read_id(view, UNFENCE_BROKER_RECORD.ord("Id"))?;
+            Some(LogRecord::Fenced { broker, fenced: false })
+        }
+        id if id == UNREGISTER_BROKER_RECORD.id => {
+            let broker = read_id(view, UNREGISTER_BROKER_RECORD.ord("BrokerId"))?;
+            Some(LogRecord::Unregistered { broker })
+        }
+        id if id == FEATURE_LEVEL_RECORD.id => Some(LogRecord::FeatureLevel {
+            feature: names.intern(NameKind::Keyword, view.text(FEATURE_LEVEL_RECORD.ord("Name"))?),
+            level: view.int(FEATURE_LEVEL_RECORD.ord("FeatureLevel"))?.try_into().ok()?,
         }),
-        id if id == UNFENCE.id => Some(LogRecord::Fenced {
-            broker: broker(UNFENCE.ord("Id"))?,
-            fenced: false,
-        }),
-        id if id == CHANGE.id => fencing_change(view),
-        id if id == UNREGISTER.id => Some(LogRecord::Unregistered {
-            broker: broker(UNREGISTER.ord("BrokerId"))?,
-        }),
-        id if id == LEVEL.id => Some(LogRecord::FeatureLevel {
-            feature: names.intern(NameKind::Keyword, view.text(LEVEL.ord("Name"))?),
-            level: view.int(LEVEL.ord("FeatureLevel"))?.try_into().ok()?,
-        }),
-        id if id == MIGRATION.id => {
-            const PRE_MIGRATION: Option<&str> = Some("PRE_MIGRATION");
-            let phase = view.int(MIGRATION.ord("ZkMigrationState"))?;
+        id if id == ZK_MIGRATION_STATE_RECORD.id => {
+            let state = view.int(ZK_MIGRATION_STATE_RECORD.ord("ZkMigrationState"))?;
+            let state_name = ValueNames::Enumeration(values::MIGRATION_STATES).name_of(state);
             Some(LogRecord::Migration {
-                waits: ValueNames::Enumeration(values::MIGRATION_STATES).name_of(phase) == PRE_MIGRATION,
+                waits: state_name == Some("PRE_MIGRATION"),
             })
         }
-        id if id == TOPIC.id => Some(LogRecord::Topic {
-            name: names.intern(NameKind::Topic, view.text(TOPIC.ord("Name"))?),
-            id: view.uuid(TOPIC.ord("TopicId"))?,
+        id if id == TOPIC_RECORD.id => Some(LogRecord::Topic {
+            name: names.intern(NameKind::Topic, view.text(TOPIC_RECORD.ord("Name"))?),
+            id: view.uuid(TOPIC_RECORD.ord("TopicId"))?,
         }),
-        id if id == REMOVE.id => Some(LogRecord::TopicRemoved {
-            id: view.uuid(REMOVE.ord("TopicId"))?,
+        id if id == REMOVE_TOPIC_RECORD.id => Some(LogRecord::TopicRemoved {
+            id: view.uuid(REMOVE_TOPIC_RECORD.ord("TopicId"))?,
         }),
         _ => None,
     }
 }
 
-/// The content of a control record about the quorum.
-fn of_quorum(message: u16, view: &StructView) -> Option<LogRecord> {
-    let ids = |array, id: u16| {
-        let voters = view
-            .structs(array)
-            .filter_map(move |voter| voter.int(id)?.try_into().ok());
-        voters.take(64).collect::<VoterIds>()
+/// Reads a VotersRecord or a LeaderChangeMessage.
+fn read_control_record(message: u16, view: &StructView) -> Option<LogRecord> {
+    let spec = if message == VOTERS_RECORD.id {
+        &VOTERS_RECORD
+    } else {
+        &LEADER_CHANGE_MESSAGE
     };
-    if message == VOTERS.id {
-        return Some(LogRecord::Voters {
-            voters: ids(VOTERS.ord("Voters"), VOTERS.ord("Voters.Voter.VoterId")),
-        });
+    let voter_id = spec.ord("Voters.Voter.VoterId");
+    let voters: VoterIds = view
+        .structs(spec.ord("Voters"))
+        .filter_map(|voter| read_id(&voter, voter_id))
+        .take(MAX_VOTERS)
+        .collect();
+
+    if message == VOTERS_RECORD.id {
+        return Some(LogRecord::Voters { voters });
     }
-    Some(LogRecord::LeaderChange {
-        leader: view.int(ELECTED.ord("LeaderId"))?.try_into().ok()?,
-        voters: ids(ELECTED.ord("Voters"), ELECTED.ord("Voters.Voter.VoterId")),
-    })
+    let leader = read_id(view, LEADER_CHANGE_MESSAGE.ord("LeaderId"))?;
+    Some(LogRecord::LeaderChange { leader, voters })
 }
 
-fn registered(view: &StructView, names: &NameTable) -> Option<LogRecord> {
-    const LISTENER: [u16; 3] = [
-        REGISTER.ord("EndPoints"),
-        REGISTER.ord("EndPoints.EndPoint.Host"),
-        REGISTER.ord("EndPoints.EndPoint.Port"),
-    ];
+fn read_registration(view: &StructView, names: &NameTable) -> Option<LogRecord> {
+    const LISTENERS: ListenerFields = ListenerFields {
+        listeners: REGISTER_BROKER_RECORD.ord("EndPoints"),
+        host: REGISTER_BROKER_RECORD.ord("EndPoints.EndPoint.Host"),
+        port: REGISTER_BROKER_RECORD.ord("EndPoints.EndPoint.Port"),
+    };
+    let directories = view
+        .values(REGISTER_BROKER_RECORD.ord("LogDirs"))
+        .filter_map(|directory| directory.uuid());
     Some(LogRecord::Registered {
-        broker: view.int(REGISTER.ord("BrokerId"))?.try_into().ok()?,
-        incarnation: view.uuid(REGISTER.ord("IncarnationId"))?,
-        epoch: view.int(REGISTER.ord("BrokerEpoch"))?,
-        listener: first_listener(view, LISTENER, names),
-        fenced: view.boolean(REGISTER.ord("Fenced"))?,
-        directories: view
-            .values(REGISTER.ord("LogDirs"))
-            .filter_map(|found| found.uuid())
-            .take(MAX_DIRECTORIES)
-            .collect(),
+        broker: read_id(view, REGISTER_BROKER_RECORD.ord("BrokerId"))?,
+        incarnation: view.uuid(REGISTER_BROKER_RECORD.ord("IncarnationId"))?,
+        epoch: view.int(REGISTER_BROKER_RECORD.ord("BrokerEpoch"))?,
+        listener: first_listener(view, &LISTENERS, names).unwrap_or(Endpoint::UNKNOWN),
+        fenced: view.boolean(REGISTER_BROKER_RECORD.ord("Fenced"))?,
+        directories: directories.take(MAX_DIRECTORIES).collect(),
     })
 }
 
-/// In Kafka's `BrokerRegistrationFencingChange`, 1 means fence and -1 unfence.
-fn fencing_change(view: &StructView) -> Option<LogRecord> {
-    let broker = view.int(CHANGE.ord("BrokerId"))?.try_into().ok()?;
-    match (
-        view.int(CHANGE.ord("Fenced")),
-        view.int(CHANGE.ord("InControlledShutdown")),
-    ) {
-        (Some(1), _) => Some(LogRecord::Fenced { broker, fenced: true }),
-        (Some(-1), _) => Some(LogRecord::Fenced { broker, fenced: false }),
-        (_, Some(1)) => Some(LogRecord::ShuttingDown { broker }),
+fn read_registration_change(view: &StructView) -> Option<LogRecord> {
+    // The values of Kafka's `BrokerRegistrationFencingChange`.
+    const FENCE: i64 = 1;
+    const UNFENCE: i64 = -1;
+
+    let broker = read_id(view, BROKER_REGISTRATION_CHANGE_RECORD.ord("BrokerId"))?;
+    let starts_shutdown = view.int(BROKER_REGISTRATION_CHANGE_RECORD.ord("InControlledShutdown")) == Some(1);
+    match view.int(BROKER_REGISTRATION_CHANGE_RECORD.ord("Fenced")) {
+        Some(FENCE) => Some(LogRecord::Fenced { broker, fenced: true }),
+        Some(UNFENCE) => Some(LogRecord::Fenced { broker, fenced: false }),
+        _ if starts_shutdown => Some(LogRecord::ShuttingDown { broker }),
         _ => None,
     }
+}
+
+/// Reads the id of a broker or a voter.
+fn read_id(view: &StructView, ord: u16) -> Option<i32> {
+    view.int(ord)?.try_into().ok()
 }

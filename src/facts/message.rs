@@ -1,4 +1,4 @@
-//! A message with everything that was read of it: the input of rules, and of updates of the state.
+//! A message with everything that was read from it: the input of the rules and of the state updates.
 
 use super::client::ClientKey;
 use super::errors::ResponseErrors;
@@ -17,53 +17,62 @@ use crate::bytes::tape::{ByteRange, StructView};
 use crate::bytes::time::Timestamp;
 use crate::schema::{Direction, MessageSpec};
 
-/// What a message says, if both rules and the state need it.
+/// The content of a message that both the rules and the state need, read once for both.
 #[derive(Clone, Debug)]
 pub(crate) enum MessageContent<'a> {
-    /// Nothing of that kind.
+    /// A message of any other type, or one of which too little was captured.
     Other,
-    /// A broker wants to be registered.
+    /// A BrokerRegistration request.
     Registration(Registration),
-    /// A broker sends a heartbeat.
+    /// A BrokerHeartbeat request.
     Heartbeat(HeartbeatRequest),
-    /// A controller answers a heartbeat.
+    /// A BrokerHeartbeat response.
     HeartbeatResponse(HeartbeatResponse),
-    /// A server says which APIs it supports.
+    /// An ApiVersions response.
     ApiVersions(ApiVersions),
-    /// A step of a SASL login.
+    /// A step of a SASL authentication.
     Sasl(SaslStep),
-    /// A request of a member to its group.
+    /// A request of a group member to its coordinator.
     GroupRequest(GroupRequest<'a>),
-    /// The answer of the group.
+    /// A response of a coordinator to a group member.
     GroupResponse(GroupResponse<'a>),
-    /// What a Fetch response brings to a consumer.
+    /// The partitions in a Fetch response to a consumer.
     Fetched(Vec<FetchedPartition<'a>>),
 }
 
-/// What a request asks for, as far as its response does not repeat it.
+/// The data that is kept of an OffsetCommit or TxnOffsetCommit request until its response arrives.
+#[derive(Clone, Debug)]
+pub(crate) struct PendingCommit {
+    /// The offsets.
+    pub(crate) commit: OffsetCommit,
+    /// The membership data of an OffsetCommit request.
+    pub(crate) member: Option<PendingGroupRequest>,
+}
+
+/// The content of a request that its response does not repeat.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum RequestInfo {
-    /// Nothing that is needed later.
+    /// A request of which nothing is needed later.
     #[default]
     Other,
-    /// A registration.
+    /// A BrokerRegistration request.
     Registration(Box<Registration>),
-    /// A heartbeat of a broker.
+    /// A BrokerHeartbeat request.
     Heartbeat(HeartbeatRequest),
     /// A request to the quorum.
     Quorum(PendingQuorumRequest),
-    /// A request of a member to its group.
+    /// A request of a group member to its coordinator.
     Group(PendingGroupRequest),
-    /// Offsets are committed, maybe by a member.
-    Commit(Box<(OffsetCommit, Option<PendingGroupRequest>)>),
-    /// The coordinator or the offsets of this group, or the coordinator of this transactional id.
+    /// An offset commit.
+    Commit(Box<PendingCommit>),
+    /// A FindCoordinator or OffsetFetch request for this group or transactional id.
     Lookup(Name),
-    /// Records are written.
+    /// A Produce request.
     Produce(ProduceInfo),
 }
 
 impl RequestInfo {
-    /// Whether a node of the cluster asks a controller.
+    /// Whether this is a request from a node of the cluster to a controller.
     pub(crate) const fn is_controller_request(&self) -> bool {
         matches!(
             self,
@@ -71,83 +80,81 @@ impl RequestInfo {
         )
     }
 
-    /// The request of a member, if it is one.
+    /// The request of a group member, including a commit; `None` for any other request.
     pub(crate) fn group_request(&self) -> Option<&PendingGroupRequest> {
         match self {
-            RequestInfo::Group(member) => Some(member),
-            RequestInfo::Commit(commit) => commit.1.as_ref(),
+            RequestInfo::Group(request) => Some(request),
+            RequestInfo::Commit(pending) => pending.member.as_ref(),
             _ => None,
         }
     }
 
-    /// The request to the quorum, if it is one.
+    /// The request to the quorum; `None` for any other request.
     pub(crate) const fn quorum_request(&self) -> Option<&PendingQuorumRequest> {
-        if let RequestInfo::Quorum(question) = self {
-            Some(question)
-        } else {
-            None
+        match self {
+            RequestInfo::Quorum(request) => Some(request),
+            _ => None,
         }
     }
 
-    /// How records are sent, if it is a Produce request.
+    /// The Produce request; `None` for any other request.
     pub(crate) const fn produce(&self) -> Option<&ProduceInfo> {
-        if let RequestInfo::Produce(sending) = self {
-            Some(sending)
-        } else {
-            None
+        match self {
+            RequestInfo::Produce(request) => Some(request),
+            _ => None,
         }
     }
 }
 
-/// A message and its position.
+/// A decoded message, its position in the capture, and its parties.
 #[derive(Debug)]
 pub(crate) struct Facts<'a> {
     /// The type of the message.
     pub(crate) kind: &'static MessageSpec,
-    /// Its fields.
+    /// The fields of the message.
     pub(crate) message: StructView<'a>,
-    /// Whether it is a request or a response.
+    /// Whether the message is a request or a response.
     pub(crate) direction: Direction,
-    /// Its version.
+    /// The API version.
     pub(crate) version: i16,
-    /// The PDU.
+    /// The PDU that contains the message.
     pub(crate) id: PduId,
-    /// The time at which it was complete.
+    /// The time of the frame that completes the PDU.
     pub(crate) now: Timestamp,
-    /// Its frame.
+    /// The number of the frame that completes the PDU.
     pub(crate) frame: u32,
-    /// Its connection.
+    /// The connection.
     pub(crate) connection: ConnectionId,
-    /// Who sends the request. Inside an Envelope, the id is that of the client for which a broker forwards it.
+    /// The sender of the request. Inside an Envelope, the client id is that of the original sender.
     pub(crate) client: ClientKey,
-    /// The SASL user of that client, if it is known.
+    /// The SASL user of the client, if it is known.
     pub(crate) user: Option<Name>,
     /// The server.
     pub(crate) server: Endpoint,
-    /// Whether client and server are on the same machine.
+    /// Whether client and server are on the same host.
     pub(crate) is_local: bool,
     /// Whether the message was decoded completely. If not, a missing field means nothing.
     pub(crate) is_complete: bool,
-    /// The request of a response.
+    /// For a response: its request, if that was captured.
     pub(crate) request: Option<PduId>,
-    /// What that has asked for.
+    /// For a response: the data that was kept of its request.
     pub(crate) request_info: &'a RequestInfo,
-    /// The error code of a response and its place. 0 means that there was no error.
+    /// For a response: the top-level error code, which is 0 for success, and its bytes in the PDU.
     pub(crate) error: Option<(i64, ByteRange)>,
-    /// What a response refuses to a client of brokers.
+    /// For a response to a client of brokers: its errors at any depth, and its throttle time.
     pub(crate) errors: &'a ResponseErrors<'a>,
-    /// The correlation id of a request.
+    /// For a request: its correlation id.
     pub(crate) correlation_id: Option<i32>,
-    /// What it says.
+    /// The content that was read for the rules and the state.
     pub(crate) content: &'a MessageContent<'a>,
-    /// The metadata records in it.
+    /// The records of the metadata log in the message.
     pub(crate) log: &'a [LogEntry],
-    /// What it says about the quorum, and the cluster of the quorum.
+    /// For a quorum message: its content, and the cluster of the quorum.
     pub(crate) quorum_message: Option<(&'a QuorumMessage<'a>, Name)>,
 }
 
 impl Facts<'_> {
-    /// The message as evidence.
+    /// A reference to the message, for citing it as evidence.
     pub(crate) const fn pdu_ref(&self) -> PduRef {
         PduRef {
             pdu: self.id,
@@ -156,23 +163,23 @@ impl Facts<'_> {
         }
     }
 
-    /// The error code of a response.
+    /// The top-level error code of a response, or `None` if the message has none.
     pub(crate) fn error_code(&self) -> Option<i64> {
         self.error.map(|(code, _)| code)
     }
 
-    /// The place of the error code.
+    /// The bytes of the top-level error code, or the whole PDU if there is none.
     pub(crate) fn error_place(&self) -> ByteRange {
         self.error.map_or(ByteRange::WHOLE_PDU, |(_, place)| place)
     }
 
-    /// The cluster and the id of the broker that registers or sends a heartbeat.
+    /// The cluster and the id of the broker in a BrokerRegistration or BrokerHeartbeat exchange; `None` for other APIs.
     pub(crate) fn broker(&self) -> Option<(Name, i32)> {
         match (self.content, self.request_info) {
-            (MessageContent::Registration(asked), _) => Some((asked.cluster, asked.broker)),
-            (_, RequestInfo::Registration(asked)) => Some((asked.cluster, asked.broker)),
-            (MessageContent::Heartbeat(beat), _) | (_, RequestInfo::Heartbeat(beat)) => {
-                Some((beat.cluster, beat.broker))
+            (MessageContent::Registration(request), _) => Some((request.cluster, request.broker)),
+            (_, RequestInfo::Registration(request)) => Some((request.cluster, request.broker)),
+            (MessageContent::Heartbeat(request), _) | (_, RequestInfo::Heartbeat(request)) => {
+                Some((request.cluster, request.broker))
             }
             _ => None,
         }

@@ -1,4 +1,5 @@
-//! Reads how clients find their way: what they look for, the addresses of brokers, and the names of topic ids.
+//! Reads the messages with which clients bootstrap: what they look up, the addresses of brokers, and the names of topic
+//! ids.
 
 use std::rc::Rc;
 
@@ -6,182 +7,236 @@ use smallvec::SmallVec;
 
 use crate::bytes::name::{Endpoint, Name, NameKind, NameTable};
 use crate::bytes::tape::{FoundValue, StructView};
-
 use crate::schema::messages::{
     CREATE_TOPICS_RESPONSE, DELETE_TOPICS_RESPONSE, DESCRIBE_TOPIC_PARTITIONS_RESPONSE, FIND_COORDINATOR_REQUEST,
-    FIND_COORDINATOR_RESPONSE as FOUND, INIT_PRODUCER_ID_REQUEST, METADATA_REQUEST, METADATA_RESPONSE,
-    OFFSET_FETCH_REQUEST,
+    FIND_COORDINATOR_RESPONSE, INIT_PRODUCER_ID_REQUEST, METADATA_REQUEST, METADATA_RESPONSE, OFFSET_FETCH_REQUEST,
 };
 
-/// Messages that contain both: the message, and the `ord`s of the topics, their names and their ids.
-const TELLERS: [(u16, u16, u16, u16); 4] = [
-    (
-        METADATA_RESPONSE.id,
-        METADATA_RESPONSE.ord("Topics"),
-        METADATA_RESPONSE.ord("Topics.Topic.Name"),
-        METADATA_RESPONSE.ord("Topics.Topic.TopicId"),
-    ),
-    (
-        CREATE_TOPICS_RESPONSE.id,
-        CREATE_TOPICS_RESPONSE.ord("Topics"),
-        CREATE_TOPICS_RESPONSE.ord("Topics.Topic.Name"),
-        CREATE_TOPICS_RESPONSE.ord("Topics.Topic.TopicId"),
-    ),
-    (
-        DELETE_TOPICS_RESPONSE.id,
-        DELETE_TOPICS_RESPONSE.ord("Responses"),
-        DELETE_TOPICS_RESPONSE.ord("Responses.Response.Name"),
-        DELETE_TOPICS_RESPONSE.ord("Responses.Response.TopicId"),
-    ),
-    (
-        DESCRIBE_TOPIC_PARTITIONS_RESPONSE.id,
-        DESCRIBE_TOPIC_PARTITIONS_RESPONSE.ord("Topics"),
-        DESCRIBE_TOPIC_PARTITIONS_RESPONSE.ord("Topics.Topic.Name"),
-        DESCRIBE_TOPIC_PARTITIONS_RESPONSE.ord("Topics.Topic.TopicId"),
-    ),
+/// The ordinals of the topics in a message that has both their names and their ids.
+pub(crate) struct TopicIdFields {
+    /// The id of the message type.
+    message: u16,
+    topics: u16,
+    name: u16,
+    id: u16,
+}
+
+static TOPIC_ID_FIELDS: [TopicIdFields; 4] = [
+    TopicIdFields {
+        message: METADATA_RESPONSE.id,
+        topics: METADATA_RESPONSE.ord("Topics"),
+        name: METADATA_RESPONSE.ord("Topics.Topic.Name"),
+        id: METADATA_RESPONSE.ord("Topics.Topic.TopicId"),
+    },
+    TopicIdFields {
+        message: CREATE_TOPICS_RESPONSE.id,
+        topics: CREATE_TOPICS_RESPONSE.ord("Topics"),
+        name: CREATE_TOPICS_RESPONSE.ord("Topics.Topic.Name"),
+        id: CREATE_TOPICS_RESPONSE.ord("Topics.Topic.TopicId"),
+    },
+    TopicIdFields {
+        message: DELETE_TOPICS_RESPONSE.id,
+        topics: DELETE_TOPICS_RESPONSE.ord("Responses"),
+        name: DELETE_TOPICS_RESPONSE.ord("Responses.Response.Name"),
+        id: DELETE_TOPICS_RESPONSE.ord("Responses.Response.TopicId"),
+    },
+    TopicIdFields {
+        message: DESCRIBE_TOPIC_PARTITIONS_RESPONSE.id,
+        topics: DESCRIBE_TOPIC_PARTITIONS_RESPONSE.ord("Topics"),
+        name: DESCRIBE_TOPIC_PARTITIONS_RESPONSE.ord("Topics.Topic.Name"),
+        id: DESCRIBE_TOPIC_PARTITIONS_RESPONSE.ord("Topics.Topic.TopicId"),
+    },
 ];
 
-/// Whether a message has both names and ids of topics.
-pub(crate) fn has_topic_ids(message: u16) -> bool {
-    TELLERS.iter().any(|(teller, ..)| *teller == message)
+impl TopicIdFields {
+    /// The fields of a message type, or `None` if it does not have both names and ids of topics.
+    pub(crate) fn of(message: u16) -> Option<&'static TopicIdFields> {
+        TOPIC_ID_FIELDS.iter().find(|fields| fields.message == message)
+    }
+
+    /// The name of each topic in a message, with its id if this version of the message has one.
+    pub(crate) fn topics<'a>(
+        &'static self,
+        view: &StructView<'a>,
+    ) -> impl Iterator<Item = (&'a [u8], Option<[u8; 16]>)> + use<'a> {
+        view.structs(self.topics)
+            .filter_map(|topic| Some((topic.text(self.name)?, topic.uuid(self.id))))
+    }
 }
 
-/// The topics in such a message: the name, and the id if this version has it.
-pub(crate) fn topics<'a>(
-    message: u16,
-    view: &StructView<'a>,
-) -> impl Iterator<Item = (&'a [u8], Option<[u8; 16]>)> + use<'a> {
-    let view = *view;
-    let teller = TELLERS.into_iter().find(|(teller, ..)| *teller == message);
-    teller.into_iter().flat_map(move |(_, topics, name, id)| {
-        view.structs(topics)
-            .filter_map(move |topic| Some((topic.text(name)?, topic.uuid(id))))
-    })
+/// A broker and its advertised address. The order of the fields makes equal addresses sort next to each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BrokerAddress<'a> {
+    /// The host name or IP address.
+    pub(crate) host: &'a [u8],
+    /// The port.
+    pub(crate) port: u16,
+    /// The broker id.
+    pub(crate) id: i32,
 }
 
-/// The brokers in a Metadata response: id, host and port.
-pub(crate) fn brokers<'a>(view: &StructView<'a>) -> impl Iterator<Item = (i32, &'a [u8], u16)> + use<'a> {
-    const ID: u16 = METADATA_RESPONSE.ord("Brokers.Broker.NodeId");
-    const HOST: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Host");
-    const PORT: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Port");
-    view.structs(const { METADATA_RESPONSE.ord("Brokers") })
-        .filter_map(|broker| address(&broker, [ID, HOST, PORT]))
+/// The ordinals of the fields of a [`BrokerAddress`].
+struct AddressFields {
+    id: u16,
+    host: u16,
+    port: u16,
 }
 
-/// The same, or the coordinator in a FindCoordinator response.
-pub(crate) fn addresses<'a>(
-    message: u16,
-    view: &StructView<'a>,
-) -> impl Iterator<Item = (i32, &'a [u8], u16)> + use<'a> {
-    const OLD: [u16; 3] = [FOUND.ord("NodeId"), FOUND.ord("Host"), FOUND.ord("Port")];
-    const NEW: [u16; 3] = [
-        FOUND.ord("Coordinators.Coordinator.NodeId"),
-        FOUND.ord("Coordinators.Coordinator.Host"),
-        FOUND.ord("Coordinators.Coordinator.Port"),
-    ];
-    let coordinator =
-        || address(view, OLD).or_else(|| address(&view.structs(const { FOUND.ord("Coordinators") }).next()?, NEW));
-    let listed = (message == METADATA_RESPONSE.id).then(|| brokers(view));
-    listed
-        .into_iter()
-        .flatten()
-        .chain((message == FOUND.id).then(coordinator).flatten())
+impl AddressFields {
+    fn read<'a>(&self, view: &StructView<'a>) -> Option<BrokerAddress<'a>> {
+        Some(BrokerAddress {
+            id: view.int(self.id)?.try_into().ok()?,
+            host: view.text(self.host)?,
+            port: view.int(self.port)?.try_into().ok()?,
+        })
+    }
 }
 
-fn address<'a>(view: &StructView<'a>, [id, host, port]: [u16; 3]) -> Option<(i32, &'a [u8], u16)> {
-    Some((
-        view.int(id)?.try_into().ok()?,
-        view.text(host)?,
-        view.int(port)?.try_into().ok()?,
-    ))
-}
-
-/// What a request looks for before the work of a client begins: its only topic, its group or its transactional id. Responses do not
-/// repeat it.
-pub(crate) fn lookup_key(message: u16, view: &StructView, names: &NameTable) -> Option<Name> {
-    /// The type of key in FindCoordinator (`FindCoordinatorRequest.CoordinatorType`).
-    const GROUP: i64 = 0;
-    let (kind, name) = if message == METADATA_REQUEST.id {
-        let mut topics = view.structs(const { METADATA_REQUEST.ord("Topics") });
-        let first = topics.next().filter(|_| topics.next().is_none())?;
-        (
-            NameKind::Topic,
-            first.text(const { METADATA_REQUEST.ord("Topics.Topic.Name") }),
-        )
-    } else if message == FIND_COORDINATOR_REQUEST.id {
-        let first = || {
-            view.values(const { FIND_COORDINATOR_REQUEST.ord("CoordinatorKeys") })
-                .next()?
-                .text()
-        };
-        let is_group = view
-            .int(const { FIND_COORDINATOR_REQUEST.ord("KeyType") })
-            .is_none_or(|kind| kind == GROUP);
-        let key = view.text(const { FIND_COORDINATOR_REQUEST.ord("Key") }).or_else(first);
-        (if is_group { NameKind::Group } else { NameKind::Id }, key)
-    } else if message == OFFSET_FETCH_REQUEST.id {
-        let mut groups = view.structs(const { OFFSET_FETCH_REQUEST.ord("Groups") });
-        let only = groups.next().filter(|_| groups.next().is_none());
-        let of_only = only.and_then(|group| group.text(const { OFFSET_FETCH_REQUEST.ord("Groups.Group.GroupId") }));
-        (
-            NameKind::Group,
-            view.text(const { OFFSET_FETCH_REQUEST.ord("GroupId") }).or(of_only),
-        )
-    } else {
-        (
-            NameKind::Id,
-            view.text(const { INIT_PRODUCER_ID_REQUEST.ord("TransactionalId") }),
-        )
+/// The brokers in a Metadata response.
+pub(crate) fn brokers<'a>(view: &StructView<'a>) -> impl Iterator<Item = BrokerAddress<'a>> + use<'a> {
+    const BROKERS: u16 = METADATA_RESPONSE.ord("Brokers");
+    const FIELDS: AddressFields = AddressFields {
+        id: METADATA_RESPONSE.ord("Brokers.Broker.NodeId"),
+        host: METADATA_RESPONSE.ord("Brokers.Broker.Host"),
+        port: METADATA_RESPONSE.ord("Brokers.Broker.Port"),
     };
-    name.filter(|name| !name.is_empty())
-        .map(|name| names.intern(kind, name))
+    view.structs(BROKERS).filter_map(|broker| FIELDS.read(&broker))
 }
 
-/// The topic that a name or an id stands for.
-pub(crate) fn resolve_topic(found: &FoundValue, names: &NameTable) -> Option<Name> {
-    found
-        .uuid()
-        .map(|id| names.topic_name_or_id(id))
-        .or_else(|| Some(names.intern(NameKind::Topic, found.text()?)))
+/// The first coordinator in a FindCoordinator response, or `None` if the response has no valid address.
+pub(crate) fn coordinator<'a>(view: &StructView<'a>) -> Option<BrokerAddress<'a>> {
+    const SINGLE: AddressFields = AddressFields {
+        id: FIND_COORDINATOR_RESPONSE.ord("NodeId"),
+        host: FIND_COORDINATOR_RESPONSE.ord("Host"),
+        port: FIND_COORDINATOR_RESPONSE.ord("Port"),
+    };
+    const COORDINATORS: u16 = FIND_COORDINATOR_RESPONSE.ord("Coordinators");
+    const BATCHED: AddressFields = AddressFields {
+        id: FIND_COORDINATOR_RESPONSE.ord("Coordinators.Coordinator.NodeId"),
+        host: FIND_COORDINATOR_RESPONSE.ord("Coordinators.Coordinator.Host"),
+        port: FIND_COORDINATOR_RESPONSE.ord("Coordinators.Coordinator.Port"),
+    };
+    if let Some(address) = SINGLE.read(view) {
+        return Some(address);
+    }
+    BATCHED.read(&view.structs(COORDINATORS).next()?)
 }
 
-/// The id of the cluster in a Metadata response.
+/// The first broker in a Metadata response, or the coordinator in a FindCoordinator response; `None` for other messages.
+pub(crate) fn first_address<'a>(message: u16, view: &StructView<'a>) -> Option<BrokerAddress<'a>> {
+    if message == METADATA_RESPONSE.id {
+        brokers(view).next()
+    } else if message == FIND_COORDINATOR_RESPONSE.id {
+        coordinator(view)
+    } else {
+        None
+    }
+}
+
+/// The topic, group or transactional id in a Metadata, FindCoordinator, OffsetFetch or InitProducerId request. The
+/// response does not repeat it.
+///
+/// Returns `None` if the request names none, or if it names several topics or several groups.
+pub(crate) fn lookup_key(message: u16, view: &StructView, names: &NameTable) -> Option<Name> {
+    const TRANSACTIONAL_ID: u16 = INIT_PRODUCER_ID_REQUEST.ord("TransactionalId");
+    let (kind, key) = match message {
+        id if id == METADATA_REQUEST.id => (NameKind::Topic, only_topic(view)?),
+        id if id == FIND_COORDINATOR_REQUEST.id => coordinator_key(view)?,
+        id if id == OFFSET_FETCH_REQUEST.id => (NameKind::Group, only_group(view)?),
+        _ => (NameKind::Id, view.text(TRANSACTIONAL_ID)?),
+    };
+    if key.is_empty() {
+        return None;
+    }
+    Some(names.intern(kind, key))
+}
+
+/// The topic in a Metadata request that names exactly one.
+fn only_topic<'a>(request: &StructView<'a>) -> Option<&'a [u8]> {
+    const TOPICS: u16 = METADATA_REQUEST.ord("Topics");
+    const NAME: u16 = METADATA_REQUEST.ord("Topics.Topic.Name");
+    only_element(request, TOPICS)?.text(NAME)
+}
+
+/// The group in an OffsetFetch request that names exactly one.
+fn only_group<'a>(request: &StructView<'a>) -> Option<&'a [u8]> {
+    const SINGLE_ID: u16 = OFFSET_FETCH_REQUEST.ord("GroupId");
+    const GROUPS: u16 = OFFSET_FETCH_REQUEST.ord("Groups");
+    const BATCHED_ID: u16 = OFFSET_FETCH_REQUEST.ord("Groups.Group.GroupId");
+    request
+        .text(SINGLE_ID)
+        .or_else(|| only_element(request, GROUPS)?.text(BATCHED_ID))
+}
+
+/// The element of an array of structs that has exactly one.
+fn only_element<'a>(view: &StructView<'a>, array: u16) -> Option<StructView<'a>> {
+    let mut elements = view.structs(array);
+    let first = elements.next()?;
+    if elements.next().is_none() { Some(first) } else { None }
+}
+
+/// The first key in a FindCoordinator request, and whether it names a group or something else.
+fn coordinator_key<'a>(request: &StructView<'a>) -> Option<(NameKind, &'a [u8])> {
+    const KEY_TYPE: u16 = FIND_COORDINATOR_REQUEST.ord("KeyType");
+    const SINGLE_KEY: u16 = FIND_COORDINATOR_REQUEST.ord("Key");
+    const BATCHED_KEYS: u16 = FIND_COORDINATOR_REQUEST.ord("CoordinatorKeys");
+    /// The key type of a group (`FindCoordinatorRequest.CoordinatorType`).
+    const GROUP: i64 = 0;
+
+    let kind = match request.int(KEY_TYPE) {
+        None | Some(GROUP) => NameKind::Group,
+        Some(_) => NameKind::Id,
+    };
+    let key = request
+        .text(SINGLE_KEY)
+        .or_else(|| request.values(BATCHED_KEYS).next()?.text())?;
+    Some((kind, key))
+}
+
+/// The topic that a field names, by name or by id. An id whose name is unknown stands in for the name.
+///
+/// Returns `None` if the value is neither a string nor a UUID.
+pub(crate) fn resolve_topic(value: &FoundValue, names: &NameTable) -> Option<Name> {
+    if let Some(id) = value.uuid() {
+        return Some(names.topic_name_or_id(id));
+    }
+    Some(names.intern(NameKind::Topic, value.text()?))
+}
+
+/// The cluster id in a Metadata response, or `None` if it has none.
 pub(crate) fn cluster_id(view: &StructView, names: &NameTable) -> Option<Name> {
-    view.text(const { METADATA_RESPONSE.ord("ClusterId") })
-        .map(|id| names.intern(NameKind::Cluster, id))
+    const CLUSTER_ID: u16 = METADATA_RESPONSE.ord("ClusterId");
+    Some(names.intern(NameKind::Cluster, view.text(CLUSTER_ID)?))
 }
 
-/// The brokers that a client is told of.
+/// A summary of the brokers in a Metadata response.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct BrokerList {
-    /// Their number.
+    /// The number of brokers.
     pub(crate) count: usize,
-    /// An address that several of them advertise, and their ids.
+    /// An address that several brokers advertise, and their ids.
     pub(crate) shared_address: Option<(Endpoint, Rc<[i32]>)>,
 }
 
 impl BrokerList {
     /// Reads a Metadata response.
     pub(crate) fn read(view: &StructView, names: &NameTable) -> BrokerList {
-        let mut all: SmallVec<[_; 8]> = brokers(view).map(|(id, host, port)| ((host, port), id)).collect();
-        all.sort_unstable();
-        all.dedup();
-        let shared = all
-            .chunk_by(|one, other| one.0 == other.0)
-            .find(|same| same.len() > 1)
-            .map(|same| {
-                let ((host, port), _) = same[0];
-                (
-                    Endpoint {
-                        host: names.intern(NameKind::Host, host),
-                        port,
-                    },
-                    same.iter().map(|(_, id)| *id).collect(),
-                )
-            });
+        let mut sorted: SmallVec<[BrokerAddress; 8]> = brokers(view).collect();
+        sorted.sort_unstable();
+        sorted.dedup();
+
+        let mut by_address = sorted.chunk_by(|one, other| one.host == other.host && one.port == other.port);
+        let shared_address = by_address.find(|sharing| sharing.len() > 1).map(|sharing| {
+            let address = Endpoint {
+                host: names.intern(NameKind::Host, sharing[0].host),
+                port: sharing[0].port,
+            };
+            let ids = sharing.iter().map(|broker| broker.id).collect();
+            (address, ids)
+        });
         BrokerList {
-            count: all.len(),
-            shared_address: shared,
+            count: sorted.len(),
+            shared_address,
         }
     }
 }

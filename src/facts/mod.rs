@@ -1,4 +1,6 @@
-//! What a message says, as values with named fields.
+//! Reads decoded messages into structs with named fields, for the rules and the state.
+//!
+//! A field of a message is addressed by its ordinal (`ord`), which the schema looks up by path, usually at compile time.
 
 pub mod client;
 pub(crate) mod errors;

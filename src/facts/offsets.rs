@@ -1,4 +1,4 @@
-//! Reads the offsets that a consumer commits, and those at which it is told to start.
+//! Reads the offsets in OffsetCommit, TxnOffsetCommit, OffsetFetch and ListOffsets messages.
 
 use super::errors::TopicPartition;
 use super::metadata::resolve_topic;
@@ -9,103 +9,120 @@ use crate::schema::messages::{
     LIST_OFFSETS_REQUEST, OFFSET_COMMIT_REQUEST, OFFSET_FETCH_RESPONSE, TXN_OFFSET_COMMIT_REQUEST,
 };
 
-/// The `ord`s of an array of topics, and of the fields in it that matter here.
+/// The timestamp with which a ListOffsets request asks for the end of a partition.
+pub(crate) const LATEST_TIMESTAMP: i64 = -1;
+
+/// The ordinals of an array of topics that has one offset or timestamp for each partition.
 struct OffsetFields {
     topics: u16,
-    name: u16,
-    id: Option<u16>,
+    topic_name: u16,
+    /// The topic id, which newer versions of some messages have in place of the name.
+    topic_id: Option<u16>,
     partitions: u16,
-    number: u16,
-    offset: u16,
+    partition_index: u16,
+    value: u16,
 }
 
-macro_rules! fields {
-    ($message:ident, $topics:literal, $offset:literal $(, $id:literal)?) => {
+/// Builds the [`OffsetFields`] of a message from the path of its topics, the name of the value in each partition, and
+/// optionally the name of the topic id.
+macro_rules! offset_fields {
+    ($message:ident, $topics:literal, $value:literal) => {
         OffsetFields {
             topics: $message.ord($topics),
-            name: $message.ord(concat!($topics, ".Topic.Name")),
-            id: [$(Some($message.ord(concat!($topics, ".Topic.", $id))),)? None][0],
+            topic_name: $message.ord(concat!($topics, ".Topic.Name")),
+            topic_id: None,
             partitions: $message.ord(concat!($topics, ".Topic.Partitions")),
-            number: $message.ord(concat!($topics, ".Topic.Partitions.Partition.PartitionIndex")),
-            offset: $message.ord(concat!($topics, ".Topic.Partitions.Partition.", $offset)),
+            partition_index: $message.ord(concat!($topics, ".Topic.Partitions.Partition.PartitionIndex")),
+            value: $message.ord(concat!($topics, ".Topic.Partitions.Partition.", $value)),
+        }
+    };
+    ($message:ident, $topics:literal, $value:literal, $id:literal) => {
+        OffsetFields {
+            topic_id: Some($message.ord(concat!($topics, ".Topic.", $id))),
+            ..offset_fields!($message, $topics, $value)
         }
     };
 }
 
+const COMMIT: OffsetFields = offset_fields!(OFFSET_COMMIT_REQUEST, "Topics", "CommittedOffset", "TopicId");
+const TXN_COMMIT: OffsetFields = offset_fields!(TXN_OFFSET_COMMIT_REQUEST, "Topics", "CommittedOffset", "TopicId");
+const FETCH_SINGLE_GROUP: OffsetFields = offset_fields!(OFFSET_FETCH_RESPONSE, "Topics", "CommittedOffset");
+const FETCH_BATCHED: OffsetFields = offset_fields!(
+    OFFSET_FETCH_RESPONSE,
+    "Groups.Group.Topics",
+    "CommittedOffset",
+    "TopicId"
+);
+const LIST_OFFSETS: OffsetFields = offset_fields!(LIST_OFFSETS_REQUEST, "Topics", "Timestamp");
+
 impl OffsetFields {
+    /// Reads the value of each partition. Partitions that were not captured completely are skipped.
     fn read(&self, view: &StructView, names: &NameTable) -> Vec<(TopicPartition, i64)> {
-        let topics = view.structs(self.topics).filter_map(|of| {
-            let topic = of.find(self.name).or_else(|| of.find(self.id?))?;
-            Some((resolve_topic(&topic, names)?, of))
-        });
-        let partitions =
-            topics.flat_map(|(topic, of)| of.structs(self.partitions).map(move |partition| (topic, partition)));
-        let read = |(topic, partition): (Name, StructView)| {
-            Some((
-                TopicPartition {
-                    topic,
-                    partition: Some(partition.int(self.number)?.try_into().ok()?),
-                },
-                partition.int(self.offset)?,
-            ))
-        };
-        partitions.filter_map(read).collect()
+        let mut values = Vec::new();
+        for topic_view in view.structs(self.topics) {
+            let name_or_id = topic_view
+                .find(self.topic_name)
+                .or_else(|| topic_view.find(self.topic_id?));
+            let Some(topic) = name_or_id.and_then(|value| resolve_topic(&value, names)) else {
+                continue;
+            };
+            for partition in topic_view.structs(self.partitions) {
+                let index = partition
+                    .int(self.partition_index)
+                    .and_then(|index| index.try_into().ok());
+                if let (Some(index), Some(value)) = (index, partition.int(self.value)) {
+                    values.push((
+                        TopicPartition {
+                            topic,
+                            partition: Some(index),
+                        },
+                        value,
+                    ));
+                }
+            }
+        }
+        values
     }
 }
 
 /// The offsets that a request commits.
 #[derive(Clone, Debug)]
 pub(crate) struct OffsetCommit {
-    /// The group.
+    /// The group id.
     pub(crate) group: Name,
-    /// Each partition, and the next offset that the group wants to read there.
+    /// Each partition, and the next offset that the group will consume from it.
     pub(crate) offsets: Vec<(TopicPartition, i64)>,
-    /// Whether they only count if a transaction succeeds.
+    /// Whether the offsets only take effect if a transaction commits.
     pub(crate) is_transactional: bool,
 }
 
 impl OffsetCommit {
-    /// Reads an OffsetCommit or TxnOffsetCommit request.
+    /// Reads an OffsetCommit or TxnOffsetCommit request. Returns `None` for other messages.
     pub(crate) fn read(message: &MessageSpec, view: &StructView, names: &NameTable) -> Option<OffsetCommit> {
-        let fields = match message.id {
-            id if id == OFFSET_COMMIT_REQUEST.id => {
-                const { fields!(OFFSET_COMMIT_REQUEST, "Topics", "CommittedOffset", "TopicId") }
-            }
-            id if id == TXN_OFFSET_COMMIT_REQUEST.id => {
-                const { fields!(TXN_OFFSET_COMMIT_REQUEST, "Topics", "CommittedOffset", "TopicId") }
-            }
-            _ => return None,
-        };
+        let is_transactional = message.id == TXN_OFFSET_COMMIT_REQUEST.id;
+        if !is_transactional && message.id != OFFSET_COMMIT_REQUEST.id {
+            return None;
+        }
+        let fields = if is_transactional { &TXN_COMMIT } else { &COMMIT };
+        let group = view.text(message.top_level("GroupId")?)?;
         Some(OffsetCommit {
-            group: names.intern(NameKind::Group, view.text(message.top_level("GroupId")?)?),
+            group: names.intern(NameKind::Group, group),
             offsets: fields.read(view, names),
-            is_transactional: message.id == TXN_OFFSET_COMMIT_REQUEST.id,
+            is_transactional,
         })
     }
 }
 
-/// The offsets in an OffsetFetch response for one group. They are negative where the group has committed none.
+/// The committed offsets of the first group in an OffsetFetch response. An offset is negative if there is no commit.
 pub(crate) fn committed_offsets(view: &StructView, names: &NameTable) -> Vec<(TopicPartition, i64)> {
-    match view.structs(const { OFFSET_FETCH_RESPONSE.ord("Groups") }).next() {
-        Some(group) => const {
-            fields!(
-                OFFSET_FETCH_RESPONSE,
-                "Groups.Group.Topics",
-                "CommittedOffset",
-                "TopicId"
-            )
-        }
-        .read(&group, names),
-        None => const { fields!(OFFSET_FETCH_RESPONSE, "Topics", "CommittedOffset") }.read(view, names),
+    const GROUPS: u16 = OFFSET_FETCH_RESPONSE.ord("Groups");
+    match view.structs(GROUPS).next() {
+        Some(group) => FETCH_BATCHED.read(&group, names),
+        None => FETCH_SINGLE_GROUP.read(view, names),
     }
 }
 
-/// The partitions in a ListOffsets request, each with whether it asks for the end.
-pub(crate) fn list_offsets_partitions(
-    view: &StructView,
-    names: &NameTable,
-) -> impl Iterator<Item = (TopicPartition, bool)> + use<> {
-    const LATEST: i64 = -1;
-    let all = const { fields!(LIST_OFFSETS_REQUEST, "Topics", "Timestamp") }.read(view, names);
-    all.into_iter().map(|(target, time)| (target, time == LATEST))
+/// The partitions in a ListOffsets request, each with the requested timestamp, such as [`LATEST_TIMESTAMP`].
+pub(crate) fn list_offsets_partitions(view: &StructView, names: &NameTable) -> Vec<(TopicPartition, i64)> {
+    LIST_OFFSETS.read(view, names)
 }

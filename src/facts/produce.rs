@@ -1,4 +1,6 @@
-//! Reads Produce messages: how a producer sends, and where its records have gone.
+//! Reads Produce messages: the settings and batches of a request, and the offsets in its response.
+
+use std::collections::BTreeSet;
 
 use super::errors::TopicPartition;
 use super::metadata::resolve_topic;
@@ -8,100 +10,129 @@ use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::records::{batch_headers, count_records};
 use crate::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
 
-/// No topic refuses smaller requests because of their size, unless somebody wants it to.
-const LARGE: u32 = 10_000;
+/// A request of at least this many bytes may exceed a size limit. Smaller limits are only ever set on purpose.
+const LARGE_REQUEST: u32 = 10_000;
 /// Kafka's default of `retention.ms`.
-const RETENTION: TimeDelta = TimeDelta::from_secs(7 * 24 * 3600);
+const DEFAULT_RETENTION: TimeDelta = TimeDelta::from_secs(7 * 24 * 3600);
 
-/// What the response to a Produce request does not repeat.
+/// The size of the records that a request sends to one partition. Values are ordered by `bytes` first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BatchSize {
+    /// The size on the wire, in bytes.
+    pub(crate) bytes: u32,
+    /// The number of records.
+    pub(crate) records: u32,
+}
+
+/// The content of a Produce request that its response does not repeat.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProduceInfo {
-    /// The size of the largest batch and the number of its records, if the request is large.
-    pub(crate) largest_batch: Option<(u32, u32)>,
-    /// The newest timestamp in its first batch, if that is so old that the records are deleted soon.
+    /// The largest batch; `None` if the request is too small to exceed a size limit.
+    pub(crate) largest_batch: Option<BatchSize>,
+    /// The newest timestamp in the first batch, if it is so old that the default retention deletes the records soon.
     pub(crate) expired_timestamp: Option<Timestamp>,
-    /// The number of its records.
+    /// The number of records in the request.
     pub(crate) records: u32,
-    /// The timestamp of the first one.
+    /// The timestamp of the first record.
     pub(crate) first_timestamp: Option<Timestamp>,
-    /// The transactional id.
+    /// The `transactional.id`.
     pub(crate) transactional_id: Option<Name>,
-    /// Whether the broker answers only when all in-sync replicas have the records (`acks=all`).
+    /// Whether the broker only responds once all in-sync replicas have the records (`acks=all`).
     pub(crate) is_acks_all: bool,
 }
 
 impl ProduceInfo {
-    /// Reads a request of `length` bytes, and its time.
-    pub(crate) fn read(view: &StructView, (length, now): (u32, Timestamp), names: &NameTable) -> ProduceInfo {
+    /// Reads a Produce request that has `length` bytes on the wire and was captured at `now`.
+    pub(crate) fn read(view: &StructView, length: u32, now: Timestamp, names: &NameTable) -> ProduceInfo {
+        const TRANSACTIONAL_ID: u16 = REQUEST.ord("TransactionalId");
+        const ACKS: u16 = REQUEST.ord("Acks");
+        const TOPICS: u16 = REQUEST.ord("TopicData");
         const PARTITIONS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData");
         const RECORDS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records");
-        let mut records = 0_u32;
-        let mut largest = (0, 0);
-        let mut first = None;
-        for partition in view
-            .structs(const { REQUEST.ord("TopicData") })
-            .flat_map(|topic| topic.structs(PARTITIONS))
-        {
-            let batches = partition.content(RECORDS);
-            let size = partition.content_length(RECORDS);
-            let count = count_records(batches, size, Default::default());
-            records = records.saturating_add(count);
-            largest = largest.max((size, count));
-            first.get_or_insert_with(|| batch_headers(batches).next());
+        const ACKS_ALL: i64 = -1;
+
+        let mut records: u32 = 0;
+        let mut largest = BatchSize::default();
+        let mut first_batches = None;
+        for topic in view.structs(TOPICS) {
+            for partition in topic.structs(PARTITIONS) {
+                let batches = partition.content(RECORDS);
+                let bytes = partition.content_length(RECORDS);
+                let size = BatchSize {
+                    bytes,
+                    records: count_records(batches, bytes, BTreeSet::new()),
+                };
+                records = records.saturating_add(size.records);
+                largest = largest.max(size);
+                first_batches.get_or_insert(batches);
+            }
         }
-        let first = first.flatten();
-        let moment = |ms: i64| (ms > 0).then(|| Timestamp::from_millis(ms));
-        let transaction = view
-            .text(const { REQUEST.ord("TransactionalId") })
-            .filter(|id| !id.is_empty());
+
+        let first_batch = first_batches.and_then(|batches| batch_headers(batches).next());
+        let newest_timestamp = first_batch.and_then(|batch| record_timestamp(batch.max_timestamp()?));
+        let transactional_id = view.text(TRANSACTIONAL_ID).filter(|id| !id.is_empty());
         ProduceInfo {
+            largest_batch: if length >= LARGE_REQUEST { Some(largest) } else { None },
+            expired_timestamp: newest_timestamp.filter(|timestamp| now - *timestamp > DEFAULT_RETENTION),
             records,
-            first_timestamp: first.and_then(|batch| moment(batch.base_timestamp()?)),
-            expired_timestamp: first
-                .and_then(|batch| moment(batch.max_timestamp()?))
-                .filter(|time| now - *time > RETENTION),
-            largest_batch: (length >= LARGE).then_some(largest),
-            transactional_id: transaction.map(|id| names.intern(NameKind::Id, id)),
-            is_acks_all: view.int(const { REQUEST.ord("Acks") }) == Some(-1),
+            first_timestamp: first_batch.and_then(|batch| record_timestamp(batch.base_timestamp()?)),
+            transactional_id: transactional_id.map(|id| names.intern(NameKind::Id, id)),
+            is_acks_all: view.int(ACKS) == Some(ACKS_ALL),
         }
     }
 }
 
-/// Calls `each` with the partitions that have taken records, with the offset of the first one, and with that at which the partition starts.
-pub(crate) fn for_each_appended(
-    view: &StructView,
-    names: &NameTable,
-    mut each: impl FnMut(TopicPartition, i64, Option<i64>),
-) {
+/// Converts the timestamp of a record. A value that is not positive means that the record has none.
+fn record_timestamp(millis: i64) -> Option<Timestamp> {
+    if millis > 0 {
+        Some(Timestamp::from_millis(millis))
+    } else {
+        None
+    }
+}
+
+/// A partition without an error in a Produce response.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AppendedRecords {
+    /// The topic and the partition index.
+    pub(crate) target: TopicPartition,
+    /// The offset of the first appended record.
+    pub(crate) base_offset: i64,
+    /// The log start offset; `None` in versions that do not have it.
+    pub(crate) log_start_offset: Option<i64>,
+}
+
+/// Calls `visit` for each partition of a Produce response that has appended its records.
+pub(crate) fn for_each_appended(view: &StructView, names: &NameTable, mut visit: impl FnMut(AppendedRecords)) {
+    const TOPICS: u16 = RESPONSE.ord("Responses");
     const NAME: u16 = RESPONSE.ord("Responses.Response.Name");
     const ID: u16 = RESPONSE.ord("Responses.Response.TopicId");
     const PARTITIONS: u16 = RESPONSE.ord("Responses.Response.PartitionResponses");
-    const NUMBER: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.Index");
+    const INDEX: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.Index");
     const ERROR: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
-    const OFFSET: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.BaseOffset");
-    const START: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.LogStartOffset");
-    for of in view.structs(const { RESPONSE.ord("Responses") }) {
-        let Some(topic) = of
-            .find(NAME)
-            .or_else(|| of.find(ID))
-            .and_then(|topic| resolve_topic(&topic, names))
-        else {
+    const BASE_OFFSET: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.BaseOffset");
+    const LOG_START: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.LogStartOffset");
+
+    for topic_view in view.structs(TOPICS) {
+        let name_or_id = topic_view.find(NAME).or_else(|| topic_view.find(ID));
+        let Some(topic) = name_or_id.and_then(|value| resolve_topic(&value, names)) else {
             continue;
         };
-        for partition in of
-            .structs(PARTITIONS)
-            .filter(|partition| partition.int(ERROR) == Some(0))
-        {
-            if let Some((number, offset)) = partition.int(NUMBER).zip(partition.int(OFFSET)) {
-                each(
-                    TopicPartition {
-                        topic,
-                        partition: number.try_into().ok(),
-                    },
-                    offset,
-                    partition.int(START),
-                );
+        for partition in topic_view.structs(PARTITIONS) {
+            if partition.int(ERROR) != Some(0) {
+                continue;
             }
+            let (Some(index), Some(base_offset)) = (partition.int(INDEX), partition.int(BASE_OFFSET)) else {
+                continue;
+            };
+            visit(AppendedRecords {
+                target: TopicPartition {
+                    topic,
+                    partition: index.try_into().ok(),
+                },
+                base_offset,
+                log_start_offset: partition.int(LOG_START),
+            });
         }
     }
 }

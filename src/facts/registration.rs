@@ -1,149 +1,170 @@
-//! Reads BrokerRegistration and BrokerHeartbeat.
+//! Reads BrokerRegistration and BrokerHeartbeat messages (KIP-631).
 
-use crate::bytes::text::truncate_utf8;
 use smallvec::SmallVec;
 
 use crate::bytes::name::{Endpoint, Name, NameKind, NameTable};
 use crate::bytes::tape::{ByteRange, StructView};
-use crate::schema::messages::{
-    BROKER_HEARTBEAT_REQUEST as BEAT, BROKER_HEARTBEAT_RESPONSE as BEAT_ANSWER, BROKER_REGISTRATION_REQUEST as REGISTER,
-};
+use crate::bytes::text::truncate_utf8;
+use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_REQUEST};
 
 /// The maximum number of log directories that are stored per registration or heartbeat.
 pub(crate) const MAX_DIRECTORIES: usize = 64;
 
-/// The log directories of a registration. Up to four need no extra allocation.
+/// The length in bytes to which the host name of a listener is truncated, because it appears in findings.
+const MAX_HOST_LENGTH: usize = 64;
+
+/// The ids of a broker's log directories. Up to four need no allocation.
 pub(crate) type Directories = SmallVec<[[u8; 16]; 4]>;
 
-/// The maximum length of a host name in a text.
-const MAX_HOST: usize = 64;
-
-/// Where a registration came from.
+/// The addresses that identify the sender of a registration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RegistrationOrigin {
     /// The first listener of the broker.
     pub(crate) listener: Endpoint,
-    /// The host that sent it; unknown if the registration is only known from the metadata log.
+    /// The host that sent the request; unknown if the registration is only known from the metadata log.
     pub(crate) sender: Endpoint,
 }
 
-/// The first listener of a broker, which other brokers use. Takes the `ord`s of the listeners, their hosts and their ports.
-pub(crate) fn first_listener(message: &StructView, [listeners, host, port]: [u16; 3], names: &NameTable) -> Endpoint {
-    let read = || {
-        let first = message.structs(listeners).next()?;
-        let host = first.text(host).filter(|host| !host.is_empty())?;
-        let host = names.intern(NameKind::Host, truncate_utf8(host, MAX_HOST));
-        Some(Endpoint {
-            host,
-            port: first.int(port)?.try_into().ok()?,
-        })
-    };
-    read().unwrap_or(Endpoint::UNKNOWN)
+/// The ordinals of an array of listeners, and of the host and port in its elements.
+pub(super) struct ListenerFields {
+    pub(super) listeners: u16,
+    pub(super) host: u16,
+    pub(super) port: u16,
 }
 
-/// A request of a broker to be registered.
+/// The first listener of a broker, which other brokers use. Returns `None` if there is none or it has no host.
+pub(super) fn first_listener(view: &StructView, fields: &ListenerFields, names: &NameTable) -> Option<Endpoint> {
+    let listener = view.structs(fields.listeners).next()?;
+    let host = listener.text(fields.host).filter(|host| !host.is_empty())?;
+    Some(Endpoint {
+        host: names.intern(NameKind::Host, truncate_utf8(host, MAX_HOST_LENGTH)),
+        port: listener.int(fields.port)?.try_into().ok()?,
+    })
+}
+
+/// A BrokerRegistration request.
 #[derive(Clone, Debug)]
 pub(crate) struct Registration {
-    /// Its cluster id.
+    /// The cluster id.
     pub(crate) cluster: Name,
-    /// The broker.
+    /// The broker id.
     pub(crate) broker: i32,
-    /// Its incarnation id.
+    /// The incarnation id, which is new with each start of the broker.
     pub(crate) incarnation: [u8; 16],
-    /// Where it comes from.
+    /// The addresses of the broker.
     pub(crate) origin: RegistrationOrigin,
-    /// Whether it has a rack.
+    /// Whether the broker has a `broker.rack`.
     pub(crate) has_rack: bool,
-    /// Its log directories.
+    /// The log directories.
     pub(crate) directories: Directories,
     /// Whether the request was decoded completely.
     pub(crate) is_complete: bool,
 }
 
 impl Registration {
-    /// Reads the request of a host; `None` if it ends before it says who the broker is.
-    pub(crate) fn read(view: &StructView, sender: Name, is_whole: bool, names: &NameTable) -> Option<Registration> {
-        const LISTENER: [u16; 3] = [
-            REGISTER.ord("Listeners"),
-            REGISTER.ord("Listeners.Listener.Host"),
-            REGISTER.ord("Listeners.Listener.Port"),
-        ];
-        let directories = view.values(const { REGISTER.ord("LogDirs") }).take(MAX_DIRECTORIES);
+    /// Reads a request from the host `sender`. Returns `None` if the capture ends before the incarnation id.
+    pub(crate) fn read(view: &StructView, sender: Name, is_complete: bool, names: &NameTable) -> Option<Registration> {
+        const BROKER_ID: u16 = BROKER_REGISTRATION_REQUEST.ord("BrokerId");
+        const CLUSTER_ID: u16 = BROKER_REGISTRATION_REQUEST.ord("ClusterId");
+        const INCARNATION_ID: u16 = BROKER_REGISTRATION_REQUEST.ord("IncarnationId");
+        const RACK: u16 = BROKER_REGISTRATION_REQUEST.ord("Rack");
+        const LOG_DIRS: u16 = BROKER_REGISTRATION_REQUEST.ord("LogDirs");
+        const LISTENERS: ListenerFields = ListenerFields {
+            listeners: BROKER_REGISTRATION_REQUEST.ord("Listeners"),
+            host: BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.Host"),
+            port: BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.Port"),
+        };
+
+        let broker = view.int(BROKER_ID)?.try_into().ok()?;
+        let cluster = names.intern(NameKind::Cluster, view.text(CLUSTER_ID)?);
+        // Clusters whose ids do not fit into the name table cannot be told apart.
+        if !cluster.is_known() {
+            return None;
+        }
+        let incarnation = view.uuid(INCARNATION_ID)?;
+        let listener = first_listener(view, &LISTENERS, names).unwrap_or(Endpoint::UNKNOWN);
+        let directories = view.values(LOG_DIRS).take(MAX_DIRECTORIES);
+
         Some(Registration {
-            broker: view.int(const { REGISTER.ord("BrokerId") })?.try_into().ok()?,
-            // Clusters for whose names there is no room cannot be told apart.
-            cluster: Some(names.intern(NameKind::Cluster, view.text(const { REGISTER.ord("ClusterId") })?))
-                .filter(|name| name.is_known())?,
-            incarnation: view.uuid(const { REGISTER.ord("IncarnationId") })?,
+            cluster,
+            broker,
+            incarnation,
             origin: RegistrationOrigin {
-                listener: first_listener(view, LISTENER, names),
+                listener,
                 sender: Endpoint::host_only(sender),
             },
-            has_rack: view
-                .text(const { REGISTER.ord("Rack") })
-                .is_some_and(|rack| !rack.is_empty()),
-            directories: directories.filter_map(|found| found.uuid()).collect(),
-            is_complete: is_whole,
+            has_rack: view.text(RACK).is_some_and(|rack| !rack.is_empty()),
+            directories: directories.filter_map(|directory| directory.uuid()).collect(),
+            is_complete,
         })
     }
 }
 
-/// A heartbeat of a broker.
+/// A BrokerHeartbeat request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HeartbeatRequest {
-    /// The cluster of the broker, or the placeholder for it. The message itself does not say it.
+    /// The cluster of the broker, or a placeholder for it. The message itself has no cluster id.
     pub(crate) cluster: Name,
-    /// The broker.
+    /// The broker id.
     pub(crate) broker: i32,
-    /// Its epoch.
+    /// The broker epoch.
     pub(crate) epoch: i64,
-    /// The offset up to which it has read the metadata log.
+    /// The offset up to which the broker has read the metadata log; -1 if it was not captured.
     pub(crate) offset: i64,
-    /// Whether it asks to be (or stay) fenced.
+    /// Whether the broker wants to be fenced, or to stay fenced.
     pub(crate) wants_fence: bool,
-    /// Whether it asks to shut down.
+    /// Whether the broker wants to shut down.
     pub(crate) wants_shutdown: bool,
 }
 
 impl HeartbeatRequest {
-    /// Reads the request; `None` if it ends before the epoch.
+    /// Reads a request. Returns `None` if the capture ends before the broker epoch.
     pub(crate) fn read(view: &StructView, cluster: Name) -> Option<HeartbeatRequest> {
+        const BROKER_ID: u16 = BROKER_HEARTBEAT_REQUEST.ord("BrokerId");
+        const EPOCH: u16 = BROKER_HEARTBEAT_REQUEST.ord("BrokerEpoch");
+        const OFFSET: u16 = BROKER_HEARTBEAT_REQUEST.ord("CurrentMetadataOffset");
+        const WANT_FENCE: u16 = BROKER_HEARTBEAT_REQUEST.ord("WantFence");
+        const WANT_SHUT_DOWN: u16 = BROKER_HEARTBEAT_REQUEST.ord("WantShutDown");
         Some(HeartbeatRequest {
             cluster,
-            broker: view.int(const { BEAT.ord("BrokerId") })?.try_into().ok()?,
-            epoch: view.int(const { BEAT.ord("BrokerEpoch") })?,
-            offset: view.int(const { BEAT.ord("CurrentMetadataOffset") }).unwrap_or(-1),
-            wants_fence: view.boolean(const { BEAT.ord("WantFence") }) == Some(true),
-            wants_shutdown: view.boolean(const { BEAT.ord("WantShutDown") }) == Some(true),
+            broker: view.int(BROKER_ID)?.try_into().ok()?,
+            epoch: view.int(EPOCH)?,
+            offset: view.int(OFFSET).unwrap_or(-1),
+            wants_fence: view.boolean(WANT_FENCE) == Some(true),
+            wants_shutdown: view.boolean(WANT_SHUT_DOWN) == Some(true),
         })
     }
 }
 
-/// The log directories that a heartbeat calls failed, each with its place.
+/// The offline log directories in a BrokerHeartbeat request, each with its bytes in the PDU.
 pub(crate) fn offline_directories<'a>(view: &StructView<'a>) -> impl Iterator<Item = ([u8; 16], ByteRange)> + use<'a> {
-    let all = view.values(const { BEAT.ord("OfflineLogDirs") }).take(MAX_DIRECTORIES);
-    all.filter_map(|found| Some((found.uuid()?, found.range())))
+    const OFFLINE_LOG_DIRS: u16 = BROKER_HEARTBEAT_REQUEST.ord("OfflineLogDirs");
+    let directories = view.values(OFFLINE_LOG_DIRS).take(MAX_DIRECTORIES);
+    directories.filter_map(|directory| Some((directory.uuid()?, directory.range())))
 }
 
-/// The answer to a heartbeat. After an error, its fields have no meaning.
+/// A BrokerHeartbeat response. After an error, its fields have no meaning.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HeartbeatResponse {
     /// Whether the broker has caught up with the metadata log.
     pub(crate) is_caught_up: bool,
-    /// Whether it is fenced, and the place of that.
+    /// Whether the broker is fenced, and the bytes of that flag; `None` if it was not captured.
     pub(crate) is_fenced: Option<(bool, ByteRange)>,
-    /// Whether it may shut down, and the place of that.
+    /// Whether the broker may shut down, and the bytes of that flag; `None` if it was not captured.
     pub(crate) should_shut_down: Option<(bool, ByteRange)>,
 }
 
 impl HeartbeatResponse {
-    /// Reads the response.
+    /// Reads a response.
     pub(crate) fn read(view: &StructView) -> HeartbeatResponse {
+        const IS_CAUGHT_UP: u16 = BROKER_HEARTBEAT_RESPONSE.ord("IsCaughtUp");
+        const IS_FENCED: u16 = BROKER_HEARTBEAT_RESPONSE.ord("IsFenced");
+        const SHOULD_SHUT_DOWN: u16 = BROKER_HEARTBEAT_RESPONSE.ord("ShouldShutDown");
         let flag = |ord| Some((view.boolean(ord)?, view.find(ord)?.range()));
         HeartbeatResponse {
-            is_caught_up: view.boolean(const { BEAT_ANSWER.ord("IsCaughtUp") }) == Some(true),
-            is_fenced: flag(const { BEAT_ANSWER.ord("IsFenced") }),
-            should_shut_down: flag(const { BEAT_ANSWER.ord("ShouldShutDown") }),
+            is_caught_up: view.boolean(IS_CAUGHT_UP) == Some(true),
+            is_fenced: flag(IS_FENCED),
+            should_shut_down: flag(SHOULD_SHUT_DOWN),
         }
     }
 }

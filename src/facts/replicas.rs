@@ -1,4 +1,4 @@
-//! Reads which replicas of a partition are in sync. Metadata, AlterPartition and the metadata log all tell it.
+//! Reads the in-sync replicas (ISR) of partitions from Metadata, from AlterPartition and from the metadata log.
 
 use std::hash::BuildHasher;
 
@@ -9,114 +9,142 @@ use crate::bytes::reader::ByteReader;
 use crate::bytes::tape::{StructView, Tape};
 use crate::decode::message::decode;
 use crate::decode::records::batch_headers;
-use crate::schema::messages::{
-    ALTER_PARTITION_RESPONSE as ALTERED, METADATA_RESPONSE as METADATA, PARTITION_CHANGE_RECORD as CHANGE,
-};
+use crate::schema::messages::{ALTER_PARTITION_RESPONSE, METADATA_RESPONSE, PARTITION_CHANGE_RECORD};
 
-/// The maximum number of replicas of a partition. Most have three.
+/// The maximum number of replicas that are read per partition. Most partitions have three.
 const MAX_REPLICAS: usize = 32;
 
 /// The ids of brokers.
 pub(crate) type BrokerIds = SmallVec<[i32; 4]>;
 
-/// What a message or a record says about the replicas of a partition.
+/// The replicas and the ISR of one partition, according to one message or record.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct IsrUpdate {
-    /// The id of the topic. A hash of its name stands for it in old versions.
+    /// The topic id. In versions without topic ids, a hash of the name stands in for it.
     pub(crate) topic: [u8; 16],
-    /// The number of the partition.
+    /// The partition index.
     pub(crate) partition: i32,
-    /// All replicas, if it tells them.
+    /// All replicas; `None` if the update does not list them.
     pub(crate) replicas: Option<BrokerIds>,
-    /// Those that are in sync, if it tells them.
+    /// The in-sync replicas; `None` if the update does not list them.
     pub(crate) isr: Option<BrokerIds>,
 }
 
-impl IsrUpdate {
-    /// Reads a struct with these `ord`s.
-    fn read(view: &StructView, topic: [u8; 16], [number, in_sync]: [u16; 2], all: Option<u16>) -> Option<IsrUpdate> {
-        let brokers = |ord| {
-            let ids = view
-                .values(ord)
-                .take(MAX_REPLICAS)
-                .filter_map(|id| id.int()?.try_into().ok());
-            view.count(ord)
-                .map(|_| ids.collect::<BrokerIds>())
-                .filter(|ids| !ids.is_empty())
-        };
+/// The ordinals of the fields of an [`IsrUpdate`].
+struct IsrFields {
+    partition_index: u16,
+    replicas: Option<u16>,
+    isr: u16,
+}
+
+impl IsrFields {
+    fn read(&self, view: &StructView, topic: [u8; 16]) -> Option<IsrUpdate> {
         Some(IsrUpdate {
             topic,
-            partition: view.int(number)?.try_into().ok()?,
-            replicas: all.and_then(brokers),
-            isr: brokers(in_sync),
+            partition: view.int(self.partition_index)?.try_into().ok()?,
+            replicas: self.replicas.and_then(|ord| read_broker_ids(view, ord)),
+            isr: read_broker_ids(view, self.isr),
         })
     }
+}
 
-    /// Calls `each` with the changes of partitions in batches of the metadata log, from an offset on. Returns the offset after the batches.
-    pub(crate) fn for_each_in_log(batches: &[u8], from: i64, mut each: impl FnMut(IsrUpdate)) -> i64 {
-        /// A record starts with the version of its frame, and its type.
-        const START: [u8; 2] = [1, CHANGE.key as u8];
+/// Reads an array of broker ids. Returns `None` if it is absent or empty.
+fn read_broker_ids(view: &StructView, ord: u16) -> Option<BrokerIds> {
+    view.count(ord)?;
+    let ids: BrokerIds = view
+        .values(ord)
+        .take(MAX_REPLICAS)
+        .filter_map(|id| id.int()?.try_into().ok())
+        .collect();
+    if ids.is_empty() { None } else { Some(ids) }
+}
+
+impl IsrUpdate {
+    /// Calls `visit` for each PartitionChangeRecord in `batches` of the metadata log. Batches that end at or before
+    /// the offset `from` are skipped.
+    ///
+    /// Returns the offset after the last batch, or `from` if all were skipped.
+    pub(crate) fn for_each_in_log(batches: &[u8], from: i64, mut visit: impl FnMut(IsrUpdate)) -> i64 {
         let mut tape = Tape::new();
-        let mut next = from;
-        let mut read = |value: &[u8]| {
-            let (version, body) = value.strip_prefix(&START)?.split_first()?;
-            let version = Some(i16::from(*version)).filter(|version| CHANGE.versions.contains(*version))?;
-            tape.clear();
-            decode(
-                &CHANGE,
-                version,
-                &mut ByteReader::new(body, body.len() as u32),
-                &mut tape,
-            )
-            .ok()?;
-            let view = StructView::new(tape.events(), body, CHANGE.id);
-            let topic = view.uuid(const { CHANGE.ord("TopicId") })?;
-            IsrUpdate::read(
-                &view,
-                topic,
-                const { [CHANGE.ord("PartitionId"), CHANGE.ord("Isr")] },
-                Some(const { CHANGE.ord("Replicas") }),
-            )
-        };
+        let mut next_offset = from;
         for batch in batch_headers(batches).filter(|batch| batch.next_offset > from) {
-            next = batch.next_offset;
+            next_offset = batch.next_offset;
             batch.visit_values(None, |_, value| {
-                read(value).into_iter().for_each(&mut each);
+                if let Some(update) = IsrUpdate::from_record_value(value, &mut tape) {
+                    visit(update);
+                }
                 true
             });
         }
-        next
+        next_offset
+    }
+
+    /// Decodes the value of a metadata record onto `tape`. Returns `None` unless it is a valid PartitionChangeRecord.
+    fn from_record_value(value: &[u8], tape: &mut Tape) -> Option<IsrUpdate> {
+        /// A metadata record starts with its frame version and its type. The version of the record follows.
+        const PREFIX: [u8; 2] = [1, PARTITION_CHANGE_RECORD.key as u8];
+        const TOPIC_ID: u16 = PARTITION_CHANGE_RECORD.ord("TopicId");
+        const FIELDS: IsrFields = IsrFields {
+            partition_index: PARTITION_CHANGE_RECORD.ord("PartitionId"),
+            replicas: Some(PARTITION_CHANGE_RECORD.ord("Replicas")),
+            isr: PARTITION_CHANGE_RECORD.ord("Isr"),
+        };
+
+        let (version, body) = value.strip_prefix(&PREFIX)?.split_first()?;
+        let version = i16::from(*version);
+        if !PARTITION_CHANGE_RECORD.versions.contains(version) {
+            return None;
+        }
+
+        tape.clear();
+        let mut reader = ByteReader::new(body, body.len() as u32);
+        decode(&PARTITION_CHANGE_RECORD, version, &mut reader, tape).ok()?;
+        let view = StructView::new(tape.events(), body, PARTITION_CHANGE_RECORD.id);
+        FIELDS.read(&view, view.uuid(TOPIC_ID)?)
     }
 
     /// The partitions in a Metadata response, each with the name of its topic.
     pub(crate) fn from_metadata<'a>(view: &StructView<'a>) -> impl Iterator<Item = (&'a [u8], IsrUpdate)> + use<'a> {
-        const NUMBER: u16 = METADATA.ord("Topics.Topic.Partitions.Partition.PartitionIndex");
-        const ALL: u16 = METADATA.ord("Topics.Topic.Partitions.Partition.ReplicaNodes");
-        const IN_SYNC: u16 = METADATA.ord("Topics.Topic.Partitions.Partition.IsrNodes");
-        view.structs(const { METADATA.ord("Topics") }).flat_map(|of| {
-            let name = of.text(const { METADATA.ord("Topics.Topic.Name") }).unwrap_or_default();
-            let id = of
-                .uuid(const { METADATA.ord("Topics.Topic.TopicId") })
-                .filter(|id| *id != [0; 16]);
-            let id = id.unwrap_or_else(|| u128::from(FixedState::default().hash_one(name)).to_be_bytes());
-            let partitions = of.structs(const { METADATA.ord("Topics.Topic.Partitions") });
-            partitions.filter_map(move |partition| {
-                Some((name, IsrUpdate::read(&partition, id, [NUMBER, IN_SYNC], Some(ALL))?))
-            })
+        const TOPICS: u16 = METADATA_RESPONSE.ord("Topics");
+        const NAME: u16 = METADATA_RESPONSE.ord("Topics.Topic.Name");
+        const TOPIC_ID: u16 = METADATA_RESPONSE.ord("Topics.Topic.TopicId");
+        const PARTITIONS: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions");
+        const FIELDS: IsrFields = IsrFields {
+            partition_index: METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.PartitionIndex"),
+            replicas: Some(METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.ReplicaNodes")),
+            isr: METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.IsrNodes"),
+        };
+
+        view.structs(TOPICS).flat_map(|topic| {
+            let name = topic.text(NAME).unwrap_or_default();
+            let id = match topic.uuid(TOPIC_ID) {
+                Some(id) if id != [0; 16] => id,
+                _ => u128::from(FixedState::default().hash_one(name)).to_be_bytes(),
+            };
+            topic
+                .structs(PARTITIONS)
+                .filter_map(move |partition| Some((name, FIELDS.read(&partition, id)?)))
         })
     }
 
-    /// The changes that a controller accepts in an AlterPartition response.
+    /// The ISR changes that the controller accepts in an AlterPartition response.
     pub(crate) fn from_alter_partition<'a>(view: &StructView<'a>) -> impl Iterator<Item = IsrUpdate> + use<'a> {
-        const NUMBER: u16 = ALTERED.ord("Topics.Topic.Partitions.Partition.PartitionIndex");
-        const ERROR: u16 = ALTERED.ord("Topics.Topic.Partitions.Partition.ErrorCode");
-        const IN_SYNC: u16 = ALTERED.ord("Topics.Topic.Partitions.Partition.Isr");
-        view.structs(const { ALTERED.ord("Topics") }).flat_map(|of| {
-            let id = of.uuid(const { ALTERED.ord("Topics.Topic.TopicId") });
-            let accepted = of
-                .structs(const { ALTERED.ord("Topics.Topic.Partitions") })
-                .filter(|it| it.int(ERROR) == Some(0));
-            accepted.filter_map(move |partition| IsrUpdate::read(&partition, id?, [NUMBER, IN_SYNC], None))
+        const TOPICS: u16 = ALTER_PARTITION_RESPONSE.ord("Topics");
+        const TOPIC_ID: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.TopicId");
+        const PARTITIONS: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions");
+        const ERROR: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
+        const FIELDS: IsrFields = IsrFields {
+            partition_index: ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.PartitionIndex"),
+            replicas: None,
+            isr: ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.Isr"),
+        };
+
+        view.structs(TOPICS).flat_map(|topic| {
+            let id = topic.uuid(TOPIC_ID);
+            topic
+                .structs(PARTITIONS)
+                .filter(|partition| partition.int(ERROR) == Some(0))
+                .filter_map(move |partition| FIELDS.read(&partition, id?))
         })
     }
 }

@@ -1,97 +1,109 @@
-//! Reads the steps of a SASL login. No fact contains a password, a proof or a key.
+//! Reads the steps of a SASL authentication. Nothing that is read here contains a password, a proof or a key.
 
 use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::tape::{ByteRange, StructView};
 use crate::bytes::text::truncate_utf8;
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::sasl::{TokenInfo, oauth_expiry_secs, repeats_nonce, token_info};
-use crate::schema::messages::{
-    SASL_AUTHENTICATE_REQUEST as AUTHENTICATE, SASL_AUTHENTICATE_RESPONSE as AUTHENTICATED,
-    SASL_HANDSHAKE_REQUEST as HANDSHAKE,
-};
+use crate::schema::messages::{SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE, SASL_HANDSHAKE_REQUEST};
 
-/// The maximum length of a mechanism and of a user name.
-const MAX_NAME: usize = 64;
+/// The length in bytes to which a mechanism or a user name is truncated.
+const MAX_NAME_LENGTH: usize = 64;
 
-/// The start of a server message in the middle of a SCRAM login (RFC 5802), and of an OAUTHBEARER login that fails (RFC 7628, 3.2.2).
-/// For other mechanisms, it is unknown whether the login continues.
-const CHALLENGES: [&[u8]; 2] = [b"r=", b"{\""];
+/// The prefixes of a server token in the middle of a SCRAM authentication (RFC 5802), and of an OAUTHBEARER
+/// authentication that is about to fail (RFC 7628, 3.2.2). For other mechanisms, it is unknown whether more steps follow.
+const CHALLENGE_PREFIXES: [&[u8]; 2] = [b"r=", b"{\""];
 
-/// A message of a login.
+/// One message of a SASL authentication.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SaslStep {
-    /// The client requests a mechanism.
+    /// A SaslHandshake request for this mechanism.
     Mechanism(Option<Name>),
-    /// The client sends a token.
+    /// A SaslAuthenticate request.
     Token {
-        /// The user. Only the first token has it; later ones are proofs.
+        /// The user name. Only the first token has it; later ones are proofs.
         user: Option<Name>,
-        /// When the token expires, and its place. Only OAUTHBEARER has such tokens.
+        /// The expiry time of an OAUTHBEARER token, and the bytes of the token in the PDU.
         expires: Option<(Timestamp, ByteRange)>,
-        /// Whether it is a SCRAM proof that has the client's nonce twice.
+        /// Whether the token is a SCRAM proof that has the client's nonce twice.
         repeats_nonce: bool,
     },
-    /// The server answers a token.
+    /// A SaslAuthenticate response.
     Response {
-        /// Whether it only asks for the next step, which may still fail.
+        /// Whether the server only asks for the next step, which may still fail.
         is_challenge: bool,
-        /// How long the session may last.
+        /// The lifetime of the session (KIP-368); `None` if it is unlimited.
         lifetime: Option<TimeDelta>,
     },
 }
 
 impl SaslStep {
-    /// For how long the token in a request has been expired, and its place. Tokens count in seconds.
-    pub(crate) fn expired_for(self, now: Timestamp) -> Option<(TimeDelta, ByteRange)> {
-        let SaslStep::Token {
-            expires: Some((expires, place)),
-            ..
-        } = self
-        else {
-            return None;
-        };
-        (now - expires >= TimeDelta::from_secs(1)).then_some((now - expires, place))
-    }
-
-    /// Reads a message.
+    /// Reads a message. `message` is the id of its type. Returns `None` if it is not a step of an authentication.
     pub(crate) fn read(message: u16, view: &StructView, names: &NameTable) -> Option<SaslStep> {
-        let name = |kind, bytes| names.intern(kind, truncate_utf8(bytes, MAX_NAME));
         match message {
-            id if id == HANDSHAKE.id => {
-                let mechanism = view.text(const { HANDSHAKE.ord("Mechanism") });
-                Some(SaslStep::Mechanism(
-                    mechanism.map(|mechanism| name(NameKind::Keyword, mechanism)),
-                ))
-            }
-            id if id == AUTHENTICATE.id => {
-                let token = view.find(const { AUTHENTICATE.ord("AuthBytes") });
-                let bytes = token.map(|token| token.bytes_even_if_hidden()).unwrap_or_default();
-                let user = match token_info(bytes) {
-                    Some(TokenInfo::User(user)) => Some(name(NameKind::User, user)),
-                    _ => None,
-                };
-                let expires = oauth_expiry_secs(bytes)
-                    .map(Timestamp::from_secs)
-                    .zip(token.map(|token| token.range()));
-                Some(SaslStep::Token {
-                    user,
-                    expires,
-                    repeats_nonce: repeats_nonce(bytes),
-                })
-            }
-            id if id == AUTHENTICATED.id => {
-                let token = view.find(const { AUTHENTICATED.ord("AuthBytes") });
-                let token = token.map(|token| token.bytes_even_if_hidden()).unwrap_or_default();
-                let lifetime = view
-                    .int(const { AUTHENTICATED.ord("SessionLifetimeMs") })
-                    .filter(|ms| *ms > 0);
-                let is_challenge = CHALLENGES.iter().any(|start| token.starts_with(start));
-                Some(SaslStep::Response {
-                    is_challenge,
-                    lifetime: lifetime.map(TimeDelta::from_millis),
-                })
-            }
+            id if id == SASL_HANDSHAKE_REQUEST.id => Some(read_handshake(view, names)),
+            id if id == SASL_AUTHENTICATE_REQUEST.id => Some(read_token(view, names)),
+            id if id == SASL_AUTHENTICATE_RESPONSE.id => Some(read_response(view)),
             _ => None,
         }
+    }
+
+    /// The time for which the token in a request has been expired at `now`, and the bytes of the token.
+    ///
+    /// Returns `None` if that is less than one second, which is the resolution of the expiry time.
+    pub(crate) fn expired_for(self, now: Timestamp) -> Option<(TimeDelta, ByteRange)> {
+        let SaslStep::Token { expires, .. } = self else {
+            return None;
+        };
+        let (expires_at, place) = expires?;
+        let expired_for = now - expires_at;
+        if expired_for < TimeDelta::from_secs(1) {
+            return None;
+        }
+        Some((expired_for, place))
+    }
+}
+
+fn read_handshake(view: &StructView, names: &NameTable) -> SaslStep {
+    const MECHANISM: u16 = SASL_HANDSHAKE_REQUEST.ord("Mechanism");
+    let mechanism = view
+        .text(MECHANISM)
+        .map(|mechanism| truncate_utf8(mechanism, MAX_NAME_LENGTH));
+    SaslStep::Mechanism(mechanism.map(|mechanism| names.intern(NameKind::Keyword, mechanism)))
+}
+
+fn read_token(view: &StructView, names: &NameTable) -> SaslStep {
+    const AUTH_BYTES: u16 = SASL_AUTHENTICATE_REQUEST.ord("AuthBytes");
+    let field = view.find(AUTH_BYTES);
+    let token = field.map(|field| field.bytes_even_if_hidden()).unwrap_or_default();
+
+    let user = match token_info(token) {
+        Some(TokenInfo::User(user)) => Some(names.intern(NameKind::User, truncate_utf8(user, MAX_NAME_LENGTH))),
+        _ => None,
+    };
+    let expires = match (oauth_expiry_secs(token), field) {
+        (Some(secs), Some(field)) => Some((Timestamp::from_secs(secs), field.range())),
+        _ => None,
+    };
+    SaslStep::Token {
+        user,
+        expires,
+        repeats_nonce: repeats_nonce(token),
+    }
+}
+
+fn read_response(view: &StructView) -> SaslStep {
+    const AUTH_BYTES: u16 = SASL_AUTHENTICATE_RESPONSE.ord("AuthBytes");
+    const LIFETIME: u16 = SASL_AUTHENTICATE_RESPONSE.ord("SessionLifetimeMs");
+    let token = view
+        .find(AUTH_BYTES)
+        .map(|field| field.bytes_even_if_hidden())
+        .unwrap_or_default();
+    SaslStep::Response {
+        is_challenge: CHALLENGE_PREFIXES.iter().any(|prefix| token.starts_with(prefix)),
+        lifetime: view
+            .int(LIFETIME)
+            .filter(|millis| *millis > 0)
+            .map(TimeDelta::from_millis),
     }
 }

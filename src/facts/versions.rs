@@ -1,4 +1,4 @@
-//! Reads ApiVersions: the software of a client, and what a server supports.
+//! Reads ApiVersions messages: the software of a client, and the APIs and features of a server.
 
 use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::pdu::PduId;
@@ -8,9 +8,10 @@ use crate::schema::messages::{
     METADATA_REQUEST,
 };
 
-/// The maximum number of APIs that are read. Kafka has about ninety.
-const MOST_APIS: usize = 200;
-/// The maximum number of finalized features per cluster. Each registration is compared with all of them. Kafka has seven.
+/// The maximum number of APIs that are read from a response. Kafka has about ninety.
+const MAX_APIS: usize = 200;
+/// The maximum number of finalized features per cluster. Each registration is compared with all of them. Kafka has
+/// seven.
 pub(crate) const MAX_FEATURES: usize = 64;
 
 /// The APIs that a server supports.
@@ -18,100 +19,123 @@ pub(crate) const MAX_FEATURES: usize = 64;
 pub(crate) struct ApiVersions {
     /// The ApiVersions response.
     pub(crate) response: PduId,
-    /// The API keys, as bits.
+    /// The supported API keys, as a bit set.
     pub(crate) keys: u128,
-    /// Whether old versions are missing that Kafka 4 has dropped.
+    /// Whether the server lacks the old versions that Kafka 4 has removed.
     pub(crate) is_kafka_4: bool,
 }
 
 impl ApiVersions {
-    /// Whether the server supports an API.
-    pub(crate) fn supports(&self, key: i16) -> bool {
-        u32::try_from(key)
-            .ok()
-            .and_then(|key| self.keys.checked_shr(key))
-            .is_some_and(|keys| keys & 1 == 1)
+    /// Reads the ApiVersions response in the PDU `response`.
+    pub(crate) fn read(view: &StructView, response: PduId) -> ApiVersions {
+        const APIS: u16 = RESPONSE.ord("ApiKeys");
+        const KEY: u16 = RESPONSE.ord("ApiKeys.SupportedApi.ApiKey");
+        const MIN_VERSION: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MinVersion");
+
+        let mut versions = ApiVersions {
+            response,
+            keys: 0,
+            is_kafka_4: false,
+        };
+        for api in view.structs(APIS).take(MAX_APIS) {
+            let Some(key @ 0..128) = api.int(KEY) else { continue };
+            versions.keys |= 1 << key;
+            // Kafka 4 supports Fetch only from v4 on (KIP-896).
+            if key == i64::from(FETCH_REQUEST.key) && api.int(MIN_VERSION).is_some_and(|version| version >= 4) {
+                versions.is_kafka_4 = true;
+            }
+        }
+        versions
     }
 
-    /// Whether they are those of a controller's listener.
+    /// Whether the server supports the API with this key.
+    pub(crate) fn supports(&self, key: i16) -> bool {
+        (0..128).contains(&key) && (self.keys >> key) & 1 == 1
+    }
+
+    /// Whether these are the APIs of a controller listener.
     pub(crate) fn is_controller_listener(&self) -> bool {
         self.supports(BROKER_REGISTRATION_REQUEST.key) && !self.supports(METADATA_REQUEST.key)
     }
 }
 
-/// A release of Kafka: `3.7`.
+/// A Kafka release, as its major and minor version: `3.7`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Release(pub(crate) u8, pub(crate) u8);
 
 impl Release {
-    /// The release in a version such as `3.7.1` or `3.7-IV4`.
+    /// Parses the start of a version such as `3.7.1` or `3.7-IV4`. Returns `None` unless it starts with two numbers.
     pub(crate) fn parse(version: &[u8]) -> Option<Release> {
-        let mut numbers = version
-            .split(|byte| !byte.is_ascii_digit())
-            .map(|digits| std::str::from_utf8(digits).ok()?.parse().ok());
-        Some(Release(numbers.next()??, numbers.next()??))
+        let number = |digits: &[u8]| std::str::from_utf8(digits).ok()?.parse().ok();
+        let mut parts = version.split(|byte| !byte.is_ascii_digit());
+        let major = number(parts.next()?)?;
+        let minor = number(parts.next()?)?;
+        Some(Release(major, minor))
     }
 }
 
-impl ApiVersions {
-    /// Reads the response `seen`.
-    pub(crate) fn read(view: &StructView, seen: PduId) -> ApiVersions {
-        const APIS: u16 = RESPONSE.ord("ApiKeys");
-        const KEY: u16 = RESPONSE.ord("ApiKeys.SupportedApi.ApiKey");
-        const MIN: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MinVersion");
-        let mut offer = ApiVersions {
-            response: seen,
-            keys: 0,
-            is_kafka_4: false,
-        };
-        for api in view.structs(APIS).take(MOST_APIS) {
-            let Some(key) = api.int(KEY).and_then(|key| u32::try_from(key).ok()) else {
-                continue;
-            };
-            offer.keys |= 1_u128.checked_shl(key).unwrap_or(0);
-            // Kafka 4 supports Fetch only from v4 on (KIP-896).
-            offer.is_kafka_4 |= key == FETCH_REQUEST.key as u32 && api.int(MIN) >= Some(4);
-        }
-        offer
-    }
-}
-
-/// The finalized features in a response, with their levels. `None` if the controller has not read the metadata log yet.
+/// The finalized features in an ApiVersions response (KIP-584), each with its level.
+///
+/// Returns `None` if the server has not read the metadata log yet.
 pub(crate) fn finalized_features(view: &StructView, names: &NameTable) -> Option<Vec<(Name, i16)>> {
+    const EPOCH: u16 = RESPONSE.ord("FinalizedFeaturesEpoch");
+    const FEATURES: u16 = RESPONSE.ord("FinalizedFeatures");
     const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");
     const LEVEL: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MaxVersionLevel");
-    view.int(const { RESPONSE.ord("FinalizedFeaturesEpoch") })
-        .filter(|epoch| *epoch >= 0)?;
-    let features = view
-        .structs(const { RESPONSE.ord("FinalizedFeatures") })
-        .take(MAX_FEATURES);
-    let level = |feature: StructView| {
-        Some((
-            names.intern(NameKind::Keyword, feature.text(NAME)?),
-            feature.int(LEVEL)?.try_into().ok()?,
-        ))
+    if view.int(EPOCH)? < 0 {
+        return None;
+    }
+
+    let read_feature = |feature: StructView| {
+        let name = names.intern(NameKind::Keyword, feature.text(NAME)?);
+        let level = feature.int(LEVEL)?.try_into().ok()?;
+        Some((name, level))
     };
-    Some(features.filter_map(level).collect())
+    Some(
+        view.structs(FEATURES)
+            .take(MAX_FEATURES)
+            .filter_map(read_feature)
+            .collect(),
+    )
 }
 
-/// The software of a client and its version: `librdkafka 2.6.0`. If that is Kafka's own client, also the release.
-pub(crate) fn client_software(view: &StructView, names: &NameTable) -> Option<(Name, Option<Release>)> {
-    let name = view.text(const { REQUEST.ord("ClientSoftwareName") })?;
-    let version = view.text(const { REQUEST.ord("ClientSoftwareVersion") })?;
-    let release = Release::parse(version).filter(|_| name == b"apache-kafka-java");
-    Some((
-        names.intern(NameKind::Keyword, &[name, b" ", version].concat()),
-        release,
-    ))
+/// The software that a client names in its ApiVersions request (KIP-511).
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClientSoftware {
+    /// The name and the version, such as `librdkafka 2.6.0`.
+    pub(crate) name: Name,
+    /// The Kafka release, if the software is Apache Kafka's Java client.
+    pub(crate) release: Option<Release>,
 }
+
+/// Reads the software in an ApiVersions request. Returns `None` for versions of the request that do not name it.
+pub(crate) fn client_software(view: &StructView, names: &NameTable) -> Option<ClientSoftware> {
+    const NAME: u16 = REQUEST.ord("ClientSoftwareName");
+    const VERSION: u16 = REQUEST.ord("ClientSoftwareVersion");
+    let name = view.text(NAME)?;
+    let version = view.text(VERSION)?;
+    Some(ClientSoftware {
+        name: names.intern(NameKind::Keyword, &[name, b" ", version].concat()),
+        release: if name == b"apache-kafka-java" {
+            Release::parse(version)
+        } else {
+            None
+        },
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn releases_are_compared_by_their_numbers() {
-        let of = |version: &str| Release::parse(version.as_bytes());
-        assert!(of("3.9.1") < of("3.10-IV0") && of("3.7-IV4") == of("3.7.1") && of("4.0.0") > of("3.9"));
-        assert!(["", "x", "3", "300.1"].iter().all(|version| of(version).is_none()));
+        let release = |version: &str| Release::parse(version.as_bytes());
+        assert!(release("3.9.1") < release("3.10-IV0"));
+        assert!(release("4.0.0") > release("3.9"));
+        assert_eq!(release("3.7-IV4"), release("3.7.1"));
+        for invalid in ["", "x", "3", "300.1"] {
+            assert_eq!(release(invalid), None);
+        }
     }
 }

@@ -1,0 +1,330 @@
+//! Reads the messages of the KRaft quorum (KIP-595) into one common form: senders, leaders and offsets.
+
+mod requests;
+mod responses;
+
+use crate::bytes::name::{Name, NameKind, NameTable};
+use crate::bytes::tape::{ByteRange, StructView};
+use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
+use crate::schema::messages::*;
+use crate::schema::{MessageSpec, error_codes};
+
+pub(crate) use requests::preferred_successors;
+pub(crate) use responses::replicas;
+
+/// The ids of all message types that can be quorum messages.
+pub(crate) const MESSAGES: &[u16] = &[
+    VOTE_REQUEST.id,
+    VOTE_RESPONSE.id,
+    BEGIN_QUORUM_EPOCH_REQUEST.id,
+    BEGIN_QUORUM_EPOCH_RESPONSE.id,
+    END_QUORUM_EPOCH_REQUEST.id,
+    END_QUORUM_EPOCH_RESPONSE.id,
+    FETCH_REQUEST.id,
+    FETCH_RESPONSE.id,
+    FETCH_SNAPSHOT_REQUEST.id,
+    FETCH_SNAPSHOT_RESPONSE.id,
+    DESCRIBE_QUORUM_RESPONSE.id,
+    ADD_RAFT_VOTER_REQUEST.id,
+    ADD_RAFT_VOTER_RESPONSE.id,
+    REMOVE_RAFT_VOTER_REQUEST.id,
+    REMOVE_RAFT_VOTER_RESPONSE.id,
+    UPDATE_RAFT_VOTER_REQUEST.id,
+    UPDATE_RAFT_VOTER_RESPONSE.id,
+    CONTROLLER_REGISTRATION_REQUEST.id,
+    CONTROLLER_REGISTRATION_RESPONSE.id,
+];
+
+/// Kafka's error for an exception in the server.
+pub(crate) const UNKNOWN_SERVER_ERROR: i64 = error_codes::code("UNKNOWN_SERVER_ERROR");
+
+/// The error codes after which a node carries on: the leader is changing, or the node has to fetch something else.
+const RETRIABLE_ERRORS: [i64; 9] = [
+    error_codes::code("NONE"),
+    error_codes::code("NOT_LEADER_OR_FOLLOWER"),
+    error_codes::code("REQUEST_TIMED_OUT"),
+    error_codes::code("BROKER_NOT_AVAILABLE"),
+    error_codes::code("FENCED_LEADER_EPOCH"),
+    error_codes::code("UNKNOWN_LEADER_EPOCH"),
+    error_codes::code("SNAPSHOT_NOT_FOUND"),
+    error_codes::code("OFFSET_OUT_OF_RANGE"),
+    error_codes::code("POSITION_OUT_OF_RANGE"),
+];
+
+/// Reads a quorum message. `message` is the id of the message type.
+///
+/// `has_quorum_request` is true for a response to a quorum request: after an error, such a response may not name the
+/// metadata log. Returns `None` if the message is not about the quorum, or if too little of it was captured.
+pub(crate) fn read<'a>(message: u16, view: &StructView<'a>, has_quorum_request: bool) -> Option<QuorumMessage<'a>> {
+    requests::read(message, view).or_else(|| responses::read(message, view, has_quorum_request))
+}
+
+/// A request or response of the quorum.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct QuorumMessage<'a> {
+    /// The type of the message, with the fields that are specific to it.
+    pub(crate) content: QuorumContent,
+    /// The cluster id in a request, unless it is empty.
+    pub(crate) cluster: Option<&'a [u8]>,
+    /// The leader and epoch according to the message.
+    pub(crate) leader: Option<LeaderAndEpoch>,
+    /// The top-level error code of a response if it is not 0, or else that of its partition. 0 for a request.
+    pub(crate) error: i64,
+    /// The bytes of that error code in the PDU.
+    pub(crate) place: ByteRange,
+    /// The fields of a request that its response does not repeat.
+    pub(crate) details: QuorumRequestDetails,
+}
+
+impl QuorumMessage<'_> {
+    /// The `node.id` of the leader that the message names, or `None` if it names none.
+    pub(crate) fn leader_id(&self) -> Option<i32> {
+        self.leader?.node
+    }
+
+    /// Whether the error of a response rejects the requesting node, and not just this request.
+    pub(crate) fn rejects_node(&self) -> bool {
+        !RETRIABLE_ERRORS.contains(&self.error)
+    }
+
+    /// The data to keep of a request until its response arrives.
+    pub(crate) fn to_pending(&self, names: &NameTable) -> PendingQuorumRequest {
+        let voter = self.content.voter().filter(|id| *id >= 0);
+        PendingQuorumRequest {
+            content: Some(self.content),
+            node: self.content.sender(self.leader).filter(|id| *id >= 0),
+            cluster: self.cluster.map(|id| names.intern(NameKind::Cluster, id)),
+            epoch: self.details.epoch,
+            voter: voter.map(|id| (id, self.details.directory)),
+        }
+    }
+}
+
+/// The fields of a request that explain an error in its response.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct QuorumRequestDetails {
+    /// The leader epoch that the sender knows.
+    pub(crate) epoch: Option<i64>,
+    /// The directory id of the voter that the request is addressed to or that it changes.
+    pub(crate) directory: Option<[u8; 16]>,
+}
+
+/// A leader epoch and its leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LeaderAndEpoch {
+    /// The `node.id` of the leader; `None` if the sender knows no leader.
+    pub(crate) node: Option<i32>,
+    /// The leader epoch.
+    pub(crate) epoch: i32,
+}
+
+/// The type of a quorum message, with the fields that are specific to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum QuorumContent {
+    /// A Vote request.
+    VoteRequest(Vote),
+    /// A Vote response.
+    VoteResponse {
+        /// Whether the vote is granted.
+        granted: bool,
+    },
+    /// A BeginQuorumEpoch request, with which a new leader informs a voter.
+    BeginEpoch {
+        /// The voter that the request is addressed to (from v1 on).
+        voter: Option<i32>,
+    },
+    /// An EndQuorumEpoch request, with which a leader resigns.
+    EndEpoch,
+    /// A BeginQuorumEpoch or EndQuorumEpoch response, which only names the leader.
+    EpochResponse,
+    /// A response that has an error, but not the partition of the metadata log.
+    Rejected,
+    /// A Fetch request for the metadata log.
+    FetchRequest {
+        /// The fetching node; `None` for an ordinary consumer.
+        replica: Option<i32>,
+        /// The fetch offset.
+        offset: i64,
+        /// The leader epoch that the node knows; -1 if it knows none.
+        epoch: i32,
+    },
+    /// A Fetch response for the metadata log.
+    FetchResponse {
+        /// The high watermark; -1 if it is unknown.
+        end: i64,
+    },
+    /// A FetchSnapshot request for one chunk of a snapshot.
+    SnapshotRequest {
+        /// The fetching node.
+        replica: Option<i32>,
+        /// The end offset of the snapshot.
+        end: i64,
+        /// The position of the chunk in the snapshot, in bytes.
+        position: i64,
+    },
+    /// A FetchSnapshot response with one chunk.
+    SnapshotResponse {
+        /// The position of the end of the chunk, in bytes.
+        read: i64,
+        /// The size of the snapshot, in bytes.
+        size: i64,
+    },
+    /// A DescribeQuorum response.
+    DescribeResponse {
+        /// The high watermark.
+        end: i64,
+    },
+    /// An AddRaftVoter, RemoveRaftVoter or UpdateRaftVoter request, with the id of the voter.
+    VoterChangeRequest(VoterChange, i32),
+    /// An AddRaftVoter, RemoveRaftVoter or UpdateRaftVoter response.
+    VoterChangeResponse(VoterChange),
+    /// A ControllerRegistration request.
+    RegistrationRequest {
+        /// The `node.id` of the controller.
+        controller: i32,
+    },
+    /// A ControllerRegistration response.
+    RegistrationResponse,
+}
+
+impl QuorumContent {
+    /// The node that has sent a request, or `None` if the message does not name it. `leader` is the leader in the
+    /// message.
+    pub(crate) fn sender(self, leader: Option<LeaderAndEpoch>) -> Option<i32> {
+        match self {
+            QuorumContent::VoteRequest(vote) => Some(vote.candidate),
+            QuorumContent::BeginEpoch { .. } | QuorumContent::EndEpoch => leader?.node,
+            QuorumContent::FetchRequest { replica, .. } | QuorumContent::SnapshotRequest { replica, .. } => replica,
+            QuorumContent::RegistrationRequest { controller } => Some(controller),
+            // An administrator adds and removes voters. Each voter updates its own entry.
+            QuorumContent::VoterChangeRequest(VoterChange::Update, voter) => Some(voter),
+            _ => None,
+        }
+    }
+
+    /// The voter that a request is addressed to or that it changes, or `None` if the message names none.
+    pub(crate) fn voter(self) -> Option<i32> {
+        match self {
+            QuorumContent::VoteRequest(vote) => vote.voter,
+            QuorumContent::BeginEpoch { voter } => voter,
+            QuorumContent::VoterChangeRequest(_, voter) => Some(voter),
+            _ => None,
+        }
+    }
+
+    /// Whether this is a Fetch or FetchSnapshot response. Only the leader sends one without an error.
+    pub(crate) fn is_log_response(self) -> bool {
+        matches!(
+            self,
+            QuorumContent::FetchResponse { .. } | QuorumContent::SnapshotResponse { .. }
+        )
+    }
+}
+
+/// The type of a change of the voters (KIP-853).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum VoterChange {
+    /// A voter is added.
+    Add,
+    /// A voter is removed.
+    Remove,
+    /// The endpoints or versions of a voter change.
+    Update,
+}
+
+/// The content of a Vote request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Vote {
+    /// The `node.id` of the candidate.
+    pub(crate) candidate: i32,
+    /// The epoch. For a pre-vote this is the current epoch, otherwise the new one.
+    pub(crate) epoch: i32,
+    /// The voter that the request is addressed to (from v1 on).
+    pub(crate) voter: Option<i32>,
+    /// The log end offset of the candidate.
+    pub(crate) last_offset: i64,
+    /// Whether this is a pre-vote (KIP-996).
+    pub(crate) pre_vote: bool,
+}
+
+/// The data that is kept of a quorum request until its response arrives.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct PendingQuorumRequest {
+    /// The type and content of the request.
+    pub(crate) content: Option<QuorumContent>,
+    /// The node that sent the request.
+    pub(crate) node: Option<i32>,
+    /// The cluster id in the request.
+    pub(crate) cluster: Option<Name>,
+    /// The leader epoch that the sender knows.
+    pub(crate) epoch: Option<i64>,
+    /// The id and the directory id of the voter that the request is addressed to or that it changes.
+    pub(crate) voter: Option<(i32, Option<[u8; 16]>)>,
+}
+
+/// Whether a topic is the metadata log. Depending on its version, a message has the name or the id, whose ordinals are
+/// `name` and `id`.
+pub(crate) fn is_metadata_topic(topic: &StructView, name: u16, id: u16) -> bool {
+    topic.text(name) == Some(METADATA_TOPIC) || topic.uuid(id) == Some(METADATA_TOPIC_ID)
+}
+
+/// Reads a field that must fit into 32 bits, such as a node id or an epoch.
+fn read_i32(view: &StructView, ord: u16) -> Option<i32> {
+    view.int(ord)?.try_into().ok()
+}
+
+/// Reads a node id. Returns `None` for -1, which means "no node".
+fn read_node_id(view: &StructView, ord: u16) -> Option<i32> {
+    read_i32(view, ord).filter(|id| *id >= 0)
+}
+
+/// The ordinals of a leader id and its epoch.
+struct LeaderFields {
+    id: u16,
+    epoch: u16,
+}
+
+impl LeaderFields {
+    /// Returns `None` if the epoch is missing or negative.
+    fn read(&self, view: &StructView) -> Option<LeaderAndEpoch> {
+        let epoch = read_i32(view, self.epoch).filter(|epoch| *epoch >= 0)?;
+        Some(LeaderAndEpoch {
+            node: read_node_id(view, self.id),
+            epoch,
+        })
+    }
+}
+
+/// The ordinals that lead to the partition of the metadata log, which is the only partition in a quorum message.
+struct LogPartitionFields {
+    topics: u16,
+    topic_name: u16,
+    /// The topic id, which newer versions of Fetch have in place of the name.
+    topic_id: Option<u16>,
+    partitions: u16,
+}
+
+impl LogPartitionFields {
+    /// The fields of a message that has a `Topics` array, whose elements have their name at the path `name`.
+    const fn by_name(message: &'static MessageSpec, name: &str) -> LogPartitionFields {
+        LogPartitionFields {
+            topics: message.ord("Topics"),
+            topic_name: message.ord(name),
+            topic_id: None,
+            partitions: message.ord("Topics.Topic.Partitions"),
+        }
+    }
+
+    /// The first partition of the first topic, or `None` if that topic is not the metadata log.
+    fn find<'a>(&self, view: &StructView<'a>) -> Option<StructView<'a>> {
+        let topic = view.structs(self.topics).next()?;
+        let is_metadata_log = match self.topic_id {
+            Some(id) => is_metadata_topic(&topic, self.topic_name, id),
+            None => topic.text(self.topic_name) == Some(METADATA_TOPIC),
+        };
+        if !is_metadata_log {
+            return None;
+        }
+        topic.structs(self.partitions).next()
+    }
+}
