@@ -1,4 +1,4 @@
-//! The addresses at which clients find the brokers, according to Metadata responses.
+//! The addresses that brokers advertise to clients (`advertised.listeners`), as seen in Metadata responses.
 
 use std::hash::BuildHasher;
 
@@ -7,32 +7,33 @@ use foldhash::quality::FixedState;
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::{Endpoint, Name, NameKind, NameTable, is_loopback};
 
-/// The maximum number of addresses.
+/// The maximum number of advertised addresses that are stored.
 const MAX_ADDRESSES: usize = 10_000;
 
 /// The advertised addresses of all brokers.
 #[derive(Debug, Default)]
 pub struct AdvertisedListeners {
-    /// The broker at each host and port.
+    /// The id of the broker that advertises each address.
     brokers: BoundedMap<Endpoint, i32, MAX_ADDRESSES>,
-    /// For each port that is advertised with a host name instead of an IP address, that name; `None` if there are several.
-    named: BoundedMap<u16, Option<Name>, { 1 << 16 }>,
-    /// All ports.
+    /// For each port that is advertised with a host name instead of an IP address, that name; `None` if there are
+    /// several.
+    host_name_by_port: BoundedMap<u16, Option<Name>, { 1 << 16 }>,
+    /// All advertised ports.
     ports: BoundedMap<u16, (), { 1 << 16 }>,
-    /// For a hash of each host name, whether a name server has said that it does not exist.
-    unknown: BoundedMap<u64, bool, MAX_ADDRESSES>,
-    /// Whether a connection to any of them has failed.
+    /// For the hash of each advertised host name, whether a DNS server has said that the name does not exist.
+    is_nxdomain_by_host: BoundedMap<u64, bool, MAX_ADDRESSES>,
+    /// Whether a connection to any advertised address has failed.
     pub(crate) has_failed_connection: bool,
 }
 
 /// The broker that advertises the address of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AdvertisedBroker {
-    /// The address, as it is advertised if that is known.
+    /// The address in its advertised form if that is known, or else the address of the server.
     pub(crate) address: Endpoint,
-    /// The broker, unless it may be one of several.
+    /// The broker id; `None` if the server could be one of several brokers.
     pub(crate) broker: Option<i32>,
-    /// Whether it is known to be this address. A host name may stand for any.
+    /// Whether the advertised address certainly is the server's. A host name could resolve to any address.
     pub(crate) is_certain: bool,
 }
 
@@ -42,45 +43,57 @@ impl AdvertisedListeners {
         self.brokers.is_empty()
     }
 
-    /// Whether any broker advertises a port.
+    /// Whether any broker advertises `port`.
     pub(crate) fn has_port(&self, port: u16) -> bool {
         self.ports.get(&port).is_some()
     }
 
-    /// The number of addresses that had to make room.
+    /// The number of addresses that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.brokers.evictions()
     }
 
-    /// Records that a name server does not know a name. Only those of brokers matter.
-    pub fn record_nxdomain(&mut self, name: &[u8]) {
-        if let Some(is_unknown) = self.unknown.get_mut(&hash(name)) {
-            *is_unknown = true;
+    /// Records that a DNS server does not know `host`. Names that no broker advertises are ignored.
+    pub fn record_nxdomain(&mut self, host: &[u8]) {
+        if let Some(is_nxdomain) = self.is_nxdomain_by_host.get_mut(&hash_host_name(host)) {
+            *is_nxdomain = true;
         }
     }
 
-    /// Whether a name server has said that a host does not exist.
-    pub(crate) fn is_nxdomain(&self, name: &[u8]) -> bool {
-        self.unknown.get(&hash(name)) == Some(&true)
+    /// Whether a DNS server has said that the advertised name `host` does not exist.
+    pub(crate) fn is_nxdomain(&self, host: &[u8]) -> bool {
+        self.is_nxdomain_by_host.get(&hash_host_name(host)) == Some(&true)
     }
 
-    /// Records the address of a broker. If several have the same one, the first counts.
-    pub(crate) fn record(&mut self, broker: i32, name: &[u8], port: u16, names: &NameTable) {
-        let address = std::str::from_utf8(name).ok().and_then(|name| name.parse().ok());
-        let host = address.map_or_else(|| names.intern(NameKind::Host, name), |address| names.host(address));
-        if !host.is_known() || self.brokers.get_mut(&Endpoint { host, port }).is_some() {
+    /// Records the address of a broker. If several brokers advertise the same address, the first one is kept.
+    pub(crate) fn record(&mut self, broker: i32, host_text: &[u8], port: u16, names: &NameTable) {
+        let ip_address = std::str::from_utf8(host_text).ok().and_then(|text| text.parse().ok());
+        let host = match ip_address {
+            Some(address) => names.host(address),
+            None => names.intern(NameKind::Host, host_text),
+        };
+        if !host.is_known() {
             return;
         }
-        self.brokers.insert(Endpoint { host, port }, broker);
+
+        let endpoint = Endpoint { host, port };
+        // `get_mut` also marks the address as recently used, which protects it from eviction.
+        if self.brokers.get_mut(&endpoint).is_some() {
+            return;
+        }
+        self.brokers.insert(endpoint, broker);
         self.ports.insert(port, ());
-        if address.is_none() {
-            self.unknown.entry(hash(name));
-            let only = self.named.get_or_insert_with(port, || Some(host));
-            *only = only.filter(|only| *only == host);
+
+        if ip_address.is_none() {
+            self.is_nxdomain_by_host.entry(hash_host_name(host_text));
+            let only_name = self.host_name_by_port.get_or_insert_with(port, || Some(host));
+            if *only_name != Some(host) {
+                *only_name = None;
+            }
         }
     }
 
-    /// The broker that advertises the address of a server, if one does or may do.
+    /// Finds the broker that advertises, or may advertise, the address of `server`. Returns `None` if no broker can.
     pub(crate) fn find(&self, server: Endpoint, names: &NameTable) -> Option<AdvertisedBroker> {
         if let Some(broker) = self.brokers.get(&server) {
             return Some(AdvertisedBroker {
@@ -89,26 +102,32 @@ impl AdvertisedListeners {
                 is_certain: true,
             });
         }
-        let Some(host) = *self.named.get(&server.port)? else {
+
+        let only_name = *self.host_name_by_port.get(&server.port)?;
+        let Some(host) = only_name else {
             return Some(AdvertisedBroker {
                 address: server,
                 broker: None,
                 is_certain: false,
             });
         };
+
+        // A host name may resolve to any address, except that `localhost` only resolves to a loopback address.
+        let is_localhost = is_loopback(&names.bytes(host));
+        if is_localhost && !is_loopback(&names.bytes(server.host)) {
+            return None;
+        }
         let address = Endpoint { host, ..server };
-        let is_certain = is_loopback(&names.bytes(host));
-        let is_possible = !is_certain || is_loopback(&names.bytes(server.host));
-        is_possible.then(|| AdvertisedBroker {
+        Some(AdvertisedBroker {
             address,
             broker: self.brokers.get(&address).copied(),
-            is_certain,
+            is_certain: is_localhost,
         })
     }
 }
 
-/// Host names are the same in upper and in lower case.
-fn hash(name: &[u8]) -> u64 {
+/// Hashes a host name. Host names are case-insensitive.
+fn hash_host_name(name: &[u8]) -> u64 {
     FixedState::default().hash_one(name.to_ascii_lowercase())
 }
 
@@ -116,16 +135,17 @@ fn hash(name: &[u8]) -> u64 {
 mod tests {
     use super::*;
 
-    /// Who advertises a server if brokers 1, 2 and so on advertise these hosts with port 9092, and whether that is certain.
+    /// Lets brokers 1, 2 and so on advertise `hosts` with port 9092. Returns the broker that is found for `server`,
+    /// and whether the match is certain.
     fn found(hosts: &[&str], server: &str) -> Option<(Option<i32>, bool)> {
         let names = NameTable::default();
         let mut advertised = AdvertisedListeners::default();
-        (1..)
-            .zip(hosts)
-            .for_each(|(id, host)| advertised.record(id, host.as_bytes(), 9092, &names));
+        for (id, host) in (1..).zip(hosts) {
+            advertised.record(id, host.as_bytes(), 9092, &names);
+        }
         advertised
             .find(names.endpoint(server.parse().unwrap()), &names)
-            .map(|it| (it.broker, it.is_certain))
+            .map(|found| (found.broker, found.is_certain))
     }
 
     #[test]

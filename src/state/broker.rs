@@ -1,4 +1,4 @@
-//! What is known about a broker: its registrations and heartbeats.
+//! The state of a broker, as shown by its registrations and heartbeats (KIP-631).
 
 use super::changes::BrokerChange;
 use super::heartbeat::HeartbeatHistory;
@@ -8,7 +8,7 @@ use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::facts::registration::{Directories, RegistrationOrigin};
 
-/// An accepted registration.
+/// A BrokerRegistration request that the controller has accepted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AcceptedRegistration {
     /// The request.
@@ -19,32 +19,32 @@ pub(crate) struct AcceptedRegistration {
     pub(crate) incarnation: [u8; 16],
     /// The new broker epoch.
     pub(crate) epoch: i64,
-    /// Where it came from.
+    /// The addresses of the registering broker.
     pub(crate) origin: RegistrationOrigin,
 }
 
-/// The last attempt to register.
+/// A BrokerRegistration request. Consecutive unsuccessful attempts of one incarnation form a series.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RegistrationAttempt {
     /// The request.
     pub(crate) request: PduId,
-    /// When it was sent.
+    /// The time of the request.
     pub(crate) time: Timestamp,
     /// The incarnation id of the broker.
     pub(crate) incarnation: [u8; 16],
-    /// The first attempt of its series.
+    /// The first request of the series.
     pub(crate) first: PduId,
-    /// The time of that.
+    /// The time of the first request of the series.
     pub(crate) first_time: Timestamp,
-    /// The number of earlier attempts in its series, up to 255.
+    /// The number of earlier attempts in the series, up to 255.
     pub(crate) retries: u8,
-    /// Whether it was accepted.
+    /// Whether the controller accepted this attempt.
     pub(crate) is_accepted: bool,
-    /// The connection.
+    /// The connection that carried the request.
     pub(crate) connection: ConnectionId,
-    /// Where it came from.
+    /// The addresses of the registering broker.
     pub(crate) origin: RegistrationOrigin,
-    /// The error code in the response, if there is one.
+    /// The error code in the response; `None` until there is a response.
     pub(crate) error: Option<i64>,
 }
 
@@ -60,54 +60,58 @@ pub(crate) struct LastHeartbeat {
 /// A period during which a broker stays fenced.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FencedPeriod {
-    /// The first response that left it fenced.
+    /// The first heartbeat response that reported the broker as fenced.
     pub(crate) response: PduId,
-    /// The time of that response.
+    /// The time of `response`.
     pub(crate) began: Timestamp,
     /// The broker epoch.
     pub(crate) epoch: i64,
-    /// The metadata offset of the broker at that time.
+    /// The metadata offset of the broker when the period began.
     pub(crate) offset: i64,
 }
 
-/// What is known about a broker.
+/// The state of one broker id in one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Broker {
-    /// Its last accepted registration.
+    /// The last accepted registration.
     pub(crate) accepted: Option<AcceptedRegistration>,
-    /// Its last attempt to register.
+    /// The last attempt to register.
     pub(crate) last_attempt: Option<RegistrationAttempt>,
     /// The last attempt of the previous incarnation that tried to register.
     pub(crate) previous_incarnation: Option<RegistrationAttempt>,
-    /// The client that its heartbeats come from.
+    /// The client that sends the heartbeats.
     pub(crate) client: Option<ClientKey>,
-    /// Its last heartbeat.
+    /// The last heartbeat.
     pub(crate) heartbeat: Option<LastHeartbeat>,
-    /// What it is, according to the last answer of a controller, its own request to shut down, or the metadata log.
+    /// The status according to the last controller response, the broker's own shutdown request, or the metadata log.
     pub(crate) status: BrokerStatus,
-    /// The last answer without an error to a heartbeat, and its time.
+    /// The last successful heartbeat response, and its time.
     pub(crate) last_heartbeat_response: Option<(PduId, Timestamp)>,
-    /// The last time that an answer left it unfenced.
+    /// The time of the last heartbeat response that reported the broker as unfenced.
     pub(crate) running_at: Option<Timestamp>,
     /// Set if the broker is fenced and not shutting down.
     pub(crate) fenced: Option<FencedPeriod>,
-    /// The first heartbeat with a request to shut down, if that is still pending.
+    /// The first heartbeat that requested a controlled shutdown, and its time, while that request is pending.
     pub(crate) shutting_down: Option<(PduId, Timestamp)>,
-    /// The epoch in which it was allowed to shut down, and the response that allowed it.
+    /// The broker epoch in which the controller allowed a shutdown, and the response that allowed it.
     pub(crate) shutdown_granted: Option<(i64, PduId)>,
-    /// The failed log directories in the last heartbeat.
+    /// The offline log directories in the last heartbeat.
     pub(crate) offline_directories: Directories,
-    /// The log directories of its last accepted registration.
+    /// The log directories in the last accepted registration.
     pub(crate) directories: Directories,
 }
 
 impl Broker {
-    /// Changes the state, as an answer of a controller or the broker itself says.
-    pub(crate) fn set_status(&mut self, standing: BrokerStatus) -> Option<BrokerChange> {
-        let before = std::mem::replace(&mut self.status, standing);
-        match standing {
-            _ if before == standing => None,
-            BrokerStatus::Fenced | BrokerStatus::CatchingUp if before == BrokerStatus::Running => {
+    /// Sets the status from a controller response or from a request of the broker itself.
+    ///
+    /// Returns the change for the timeline, or `None` if the status is unchanged or unknown.
+    pub(crate) fn set_status(&mut self, status: BrokerStatus) -> Option<BrokerChange> {
+        let previous = std::mem::replace(&mut self.status, status);
+        if previous == status {
+            return None;
+        }
+        match status {
+            BrokerStatus::Fenced | BrokerStatus::CatchingUp if previous == BrokerStatus::Running => {
                 Some(BrokerChange::Fenced)
             }
             BrokerStatus::CatchingUp => Some(BrokerChange::CatchingUp),
@@ -119,67 +123,82 @@ impl Broker {
         }
     }
 
-    /// Changes the state, as a record of the metadata log says. Returns whether that is news. Replicas may read a record late, when
-    /// heartbeats have told more. That a broker is fenced is a part of its shutdown.
-    pub(crate) fn set_status_from_log(&mut self, standing: BrokerStatus, offset: i64) -> bool {
-        let is_late = self
+    /// Sets the status from the metadata record at `offset`. Returns whether the status has changed.
+    pub(crate) fn set_status_from_log(&mut self, status: BrokerStatus, offset: i64) -> bool {
+        // A replica may fetch a record late, when heartbeats have already shown a newer status.
+        let is_stale = self
             .heartbeat
-            .is_some_and(|beat| offset <= beat.history.last.offset.max(beat.history.last.epoch));
-        let is_leaving =
-            matches!(self.status, BrokerStatus::ShuttingDown | BrokerStatus::Gone) && standing == BrokerStatus::Fenced;
-        !is_late && !is_leaving && std::mem::replace(&mut self.status, standing) != standing
+            .is_some_and(|heartbeat| heartbeat.history.last.is_newer_than_record(offset));
+        // Fencing is a normal part of a shutdown.
+        let is_part_of_shutdown = self.status.is_stopping() && status == BrokerStatus::Fenced;
+        if is_stale || is_part_of_shutdown || self.status == status {
+            return false;
+        }
+        self.status = status;
+        true
     }
 
-    /// The response that allowed the registered process to shut down. Its session may not end at once (Kafka 4.1 and later).
+    /// The response that allowed the registered process to shut down, or `None` if there was none in its epoch.
+    ///
+    /// From Kafka 4.1 on, the session may outlast that response.
     pub(crate) fn shutdown_response(&self) -> Option<PduId> {
-        let epoch = self.accepted?.epoch;
-        self.shutdown_granted
-            .filter(|(left, _)| *left == epoch)
-            .map(|(_, answer)| answer)
+        let (epoch, response) = self.shutdown_granted?;
+        if epoch == self.accepted?.epoch {
+            Some(response)
+        } else {
+            None
+        }
     }
 
     /// Whether the registered process may still be alive: its session has not timed out, and it has not shut down.
-    pub(crate) fn may_be_alive(&self, now: Timestamp, session: TimeDelta) -> bool {
-        let beats = self
-            .accepted
-            .zip(self.heartbeat)
-            .filter(|(accepted, beat)| accepted.epoch == beat.history.last.epoch);
-        self.shutdown_response().is_none() && beats.is_some_and(|(_, beat)| now - beat.history.last.time < session)
+    pub(crate) fn may_be_alive(&self, now: Timestamp, session_timeout: TimeDelta) -> bool {
+        let (Some(accepted), Some(heartbeat)) = (self.accepted, self.heartbeat) else {
+            return false;
+        };
+        let last = heartbeat.history.last;
+        last.epoch == accepted.epoch && now - last.time < session_timeout && self.shutdown_response().is_none()
     }
 
-    /// The last heartbeat of the registered process, if it was sent after another process had tried to use the same broker id.
-    /// In that case, both processes are running.
+    /// The last heartbeat of the registered process, if it was sent after another process had tried to register with
+    /// the same broker id. Such a heartbeat proves that both processes are running.
     pub(crate) fn heartbeat_despite_duplicate(&self) -> Option<LastHeartbeat> {
         let accepted = self.accepted?;
-        let last = self.last_attempt?;
-        let is_other = accepted.incarnation != last.incarnation;
-        self.heartbeat.filter(|beat| {
-            let last_beat = beat.history.last;
-            is_other && last_beat.epoch == accepted.epoch && last_beat.time > last.first_time
+        let attempt = self.last_attempt?;
+        if attempt.incarnation == accepted.incarnation {
+            return None;
+        }
+        self.heartbeat.filter(|heartbeat| {
+            let last = heartbeat.history.last;
+            last.epoch == accepted.epoch && last.time > attempt.first_time
         })
     }
 }
 
-/// The state of a broker.
+/// The stage of its life cycle that a broker is in.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum BrokerStatus {
     /// Nothing is known yet.
     #[default]
     Unknown,
-    /// It is registered but may not serve clients.
+    /// Registered, but not allowed to serve clients.
     Fenced,
-    /// It is fenced and still reads the metadata log.
+    /// Fenced, and still catching up with the metadata log.
     CatchingUp,
-    /// It is unfenced and serves clients.
+    /// Unfenced, and serving clients.
     Running,
-    /// It has requested a controlled shutdown.
+    /// The broker has requested a controlled shutdown.
     ShuttingDown,
-    /// It has shut down, was unregistered, or has sent no heartbeat for longer than the session timeout.
+    /// The broker has shut down, was unregistered, or has sent no heartbeat for longer than the session timeout.
     Gone,
 }
 
 impl BrokerStatus {
-    /// Its name.
+    /// Whether the broker is shutting down or gone.
+    pub(crate) const fn is_stopping(self) -> bool {
+        matches!(self, BrokerStatus::ShuttingDown | BrokerStatus::Gone)
+    }
+
+    /// The name of the status in tables.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             BrokerStatus::Unknown => "unknown",
@@ -192,7 +211,7 @@ impl BrokerStatus {
     }
 }
 
-/// A node that reads the metadata log but has sent neither a registration nor a heartbeat.
+/// A node that fetches the metadata log but has sent neither a registration nor a heartbeat.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogReader {
     /// The first successful response to the node.
@@ -204,6 +223,8 @@ pub(crate) struct LogReader {
 /// The placeholders for the unknown cluster of a broker's heartbeats. There is one for each connection.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PlaceholderClusters {
+    /// The placeholder of the connection that carried the latest heartbeat.
     pub(crate) newest: Name,
+    /// Whether all heartbeats of this broker id have had the same placeholder.
     pub(crate) is_only: bool,
 }

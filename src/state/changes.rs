@@ -1,7 +1,8 @@
-//! What has changed in the capture, in order, each change with the PDU that shows it.
+//! The state changes in a capture, in order, each with the PDU that shows it.
 //!
-//! The first pass writes it, when a message updates the state. A change that a rule reports is only in here if a lane of the timeline
-//! needs it, because the finding says more. Of a repetition, only its PDU is stored, so that a filter can count it.
+//! The first pass records a change when a message updates the state. A change that a rule reports is only recorded if a
+//! lane of the timeline needs it, because the finding says more. For a repeated change only the PDU is stored, so that
+//! a filter can count it.
 
 use super::process::ProcessId;
 use crate::bytes::bounded::BoundedMap;
@@ -11,7 +12,7 @@ use crate::bytes::pdu::PduId;
 use crate::facts::client::ClientKey;
 use crate::facts::quorum::{Vote, VoterChange};
 
-/// The maximum number of different changes.
+/// The maximum number of distinct changes that are stored.
 const MAX_CHANGES: usize = 100_000;
 
 /// One round of requests for votes.
@@ -26,99 +27,92 @@ pub struct ElectionRound {
 }
 
 impl From<Vote> for ElectionRound {
-    fn from(
-        Vote {
-            candidate,
-            epoch,
-            pre_vote,
-            ..
-        }: Vote,
-    ) -> ElectionRound {
+    fn from(vote: Vote) -> ElectionRound {
         ElectionRound {
-            candidate,
-            epoch,
-            pre_vote,
+            candidate: vote.candidate,
+            epoch: vote.epoch,
+            pre_vote: vote.pre_vote,
         }
     }
 }
 
-/// A change of a broker.
+/// A change in the status of a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum BrokerChange {
-    /// It is fenced and catching up with the metadata log.
+    /// The broker is fenced and catching up with the metadata log.
     CatchingUp,
-    /// It has caught up but is still fenced.
+    /// The broker has caught up but is still fenced.
     StillFenced,
-    /// It was running and is fenced now.
+    /// The broker was running and is fenced now.
     Fenced,
-    /// It is unfenced.
+    /// The broker is unfenced.
     Unfenced,
-    /// It sends heartbeats, but its registration was not captured.
+    /// The broker sends heartbeats, but its registration was not captured.
     FirstHeartbeat {
-        /// Its broker epoch.
+        /// The broker epoch.
         epoch: i64,
     },
-    /// It requests a controlled shutdown.
+    /// The broker requests a controlled shutdown.
     ShutdownRequested,
-    /// The controller allows it to shut down.
+    /// The controller allows the broker to shut down.
     ShutdownGranted,
-    /// A record in the metadata log registers it.
+    /// A record in the metadata log registers the broker.
     RegisteredInLog {
         /// The offset of the record.
         offset: i64,
     },
-    /// A record in the metadata log fences or unfences it.
+    /// A record in the metadata log fences or unfences the broker.
     FencingInLog {
         /// The offset of the record.
         offset: i64,
-        /// Whether it was fenced.
+        /// Whether the broker is fenced now.
         is_fenced: bool,
     },
-    /// A record in the metadata log says that it shuts down.
+    /// A record in the metadata log puts the broker into controlled shutdown.
     ShutdownInLog {
         /// The offset of the record.
         offset: i64,
     },
-    /// A record in the metadata log unregisters it.
+    /// A record in the metadata log unregisters the broker.
     UnregisteredInLog {
         /// The offset of the record.
         offset: i64,
     },
 }
 
-/// A change of a group of consumers.
+/// A change in a consumer group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum GroupChange {
-    /// A client has joined it.
+    /// A client has joined the group.
     Joined(ClientKey),
-    /// A client leaves it.
+    /// A client leaves the group.
     Left(ClientKey),
-    /// Its partitions were distributed anew.
+    /// The group has rebalanced.
     Rebalanced,
 }
 
-/// A change.
+/// A change in the state of a broker, a consumer group or the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Change {
-    /// A process of a broker requests registration.
+    /// A broker process requests registration.
     RegistrationRequested(ProcessId),
-    /// Its registration was accepted.
+    /// The controller has accepted the registration of a broker process.
     RegistrationAccepted(ProcessId),
-    /// Its registration was refused.
+    /// The controller has rejected the registration of a broker process.
     RegistrationRejected {
         /// The process.
         process: ProcessId,
         /// The error code.
         error: i64,
     },
-    /// A broker has changed.
+    /// The status of the broker with this id has changed.
     Broker(i32, BrokerChange),
-    /// A group of consumers has changed.
+    /// The consumer group with this name has changed.
     Group(Name, GroupChange),
 
     /// A node requests votes.
     VoteRequested(ElectionRound),
-    /// A vote was granted or refused.
+    /// A vote was granted or rejected.
     VoteCast {
         /// The round.
         vote: ElectionRound,
@@ -136,19 +130,19 @@ pub enum Change {
         /// The previous leader, if it was another node.
         before: Option<i32>,
     },
-    /// The leader has resigned. A rule tells it, but not each time, and a lane needs it.
+    /// The leader has resigned. A rule reports this too, but not every time, and the timeline needs each one.
     LeaderResigned {
         /// The node.
         node: i32,
     },
-    /// A node starts to read the metadata log.
+    /// A node starts to fetch the metadata log.
     FetchStarted {
         /// The node.
         node: i32,
         /// The first offset that it requests.
         offset: i64,
     },
-    /// A second process with the same `node.id` reads the metadata log.
+    /// A second process with the same `node.id` fetches the metadata log.
     DuplicateFetchStarted {
         /// The `node.id`.
         node: i32,
@@ -186,7 +180,7 @@ pub enum Change {
 }
 
 impl Change {
-    /// The broker that has changed, if a record of the metadata log says so.
+    /// The id of the broker that has changed, or `None` if the change does not come from a metadata record.
     pub(crate) const fn logged_broker(self) -> Option<i32> {
         use BrokerChange::{FencingInLog, RegisteredInLog, ShutdownInLog, UnregisteredInLog};
         match self {
@@ -198,63 +192,67 @@ impl Change {
         }
     }
 
-    /// Whether the same change may happen again, so that it is worth telling again.
-    const fn recurs(self) -> bool {
+    /// Whether each occurrence is a change of its own, and not a repetition of an equal earlier change.
+    const fn is_always_new(self) -> bool {
         matches!(self, Change::Broker(..))
     }
 }
 
-/// The number of a change. Its repetitions have the same.
+/// Identifies a change. Repetitions of a change have the same id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct ChangeId(u32);
 
 /// All changes of a capture.
 #[derive(Debug, Default)]
 pub struct Changes {
-    changes: BoundedMap<ChangeId, Change, MAX_CHANGES>,
-    numbers: BoundedMap<Change, ChangeId, MAX_CHANGES>,
-    /// The number of the next new one.
-    next: u32,
-    /// In the order of the capture.
+    by_id: BoundedMap<ChangeId, Change, MAX_CHANGES>,
+    ids: BoundedMap<Change, ChangeId, MAX_CHANGES>,
+    next_id: u32,
+    /// Each change with the PDU that shows it, in capture order.
     entries: Vec<(PduId, ChangeId)>,
-    /// Where the last search in `entries` ended.
-    place: SearchCursor,
+    /// The position at which the last search in `entries` ended.
+    cursor: SearchCursor,
 }
 
 impl Changes {
-    /// Adds what the newest PDU has changed, if anything.
-    pub fn record(&mut self, pdu: PduId, change: Option<Change>) {
-        let Some(change) = change else { return };
+    /// Records a change that `pdu` shows. `pdu` must be the newest PDU.
+    pub fn record(&mut self, pdu: PduId, change: Change) {
         if self.entries.len() == self.entries.capacity() {
-            // Of a broker that tries again for days, nearly every message is here. Twice the memory at a time would be too much.
+            // If a broker retries for days, nearly every message ends up here. Doubling the capacity would waste too
+            // much memory.
             self.entries.reserve_exact(self.entries.len() / 8 + 64);
         }
-        let new = ChangeId(self.next);
-        let number = if change.recurs() {
-            new
+
+        let new_id = ChangeId(self.next_id);
+        let id = if change.is_always_new() {
+            new_id
         } else {
-            *self.numbers.get_or_insert_with(change, || new)
+            *self.ids.get_or_insert_with(change, || new_id)
         };
-        self.next += u32::from(number == new);
-        self.changes.get_or_insert_with(number, || change);
-        self.entries.push((pdu, number));
+        if id == new_id {
+            self.next_id += 1;
+        }
+        self.by_id.get_or_insert_with(id, || change);
+        self.entries.push((pdu, id));
     }
 
-    /// What a PDU has changed.
+    /// The changes that `pdu` shows, except for evicted ones.
     pub(crate) fn caused_by(&self, pdu: PduId) -> impl Iterator<Item = (ChangeId, Change)> {
-        let start = self.place.partition_point(&self.entries, |(of, _)| *of < pdu);
-        let entries = self.entries[start..].iter().take_while(move |(of, _)| *of == pdu);
-        entries.filter_map(|(_, number)| Some((*number, *self.changes.get(number)?)))
+        let start = self.cursor.partition_point(&self.entries, |(cause, _)| *cause < pdu);
+        self.entries[start..]
+            .iter()
+            .take_while(move |(cause, _)| *cause == pdu)
+            .filter_map(|(_, id)| Some((*id, *self.by_id.get(id)?)))
     }
 
-    /// Forgets which PDUs have made the changes.
+    /// Drops the links from PDUs to changes. The changes themselves stay.
     pub(crate) fn evict_pdus(&mut self) {
         self.entries.clear();
     }
 
-    /// The number of changes that had to make room.
+    /// The number of changes that were evicted.
     pub fn evicted(&self) -> u64 {
-        self.changes.evictions()
+        self.by_id.evictions()
     }
 }
 
@@ -263,16 +261,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_change_of_a_broker_is_new_each_time() {
+    fn only_broker_changes_get_a_new_id_each_time() {
         let mut changes = Changes::default();
-        let fetches = Change::FetchStarted { node: 1, offset: 0 };
+        let fetch_started = Change::FetchStarted { node: 1, offset: 0 };
         let fenced = Change::Broker(1, BrokerChange::Fenced);
-        (0..)
-            .zip([fetches, fenced, fetches, fenced])
-            .for_each(|(pdu, change)| changes.record(PduId(pdu), Some(change)));
-        let numbers = (0..5)
+        for (pdu, change) in (0..).zip([fetch_started, fenced, fetch_started, fenced]) {
+            changes.record(PduId(pdu), change);
+        }
+
+        let ids: Vec<u32> = (0..5)
             .flat_map(|pdu| changes.caused_by(PduId(pdu)))
-            .map(|(number, _)| number.0);
-        assert_eq!(numbers.collect::<Vec<_>>(), [0, 1, 0, 2]);
+            .map(|(id, _)| id.0)
+            .collect();
+        assert_eq!(ids, [0, 1, 0, 2]);
     }
 }

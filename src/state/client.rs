@@ -1,4 +1,4 @@
-//! What is known of the clients of brokers.
+//! The state of the clients of brokers: producers, consumers and admin tools.
 
 use smallvec::SmallVec;
 
@@ -12,269 +12,280 @@ use crate::facts::group::MemberTimeouts;
 use crate::facts::library::Library;
 use crate::facts::metadata::BrokerList;
 
-/// The maximum number of clients, and of transactional ids.
+/// The maximum number of clients that are stored, and of transactional ids.
 const MAX_CLIENTS: usize = 100_000;
-/// The number of connections per client that are kept: the last ones, and rather those that are open.
+/// The number of connections that are stored per client. The newest are kept, and open ones are preferred.
 pub(super) const MAX_CONNECTIONS: usize = 8;
 
-/// What is known of a client.
+/// The state of one client, which is identified by its host and its client id.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Client {
-    /// Its last connections, the newest first.
+    /// The most recent connections, newest first.
     pub(crate) connections: SmallVec<[ConnectionId; MAX_CONNECTIONS]>,
-    /// The last topic that it asked for, if it was only one.
+    /// The topic in the last Metadata request that named exactly one.
     pub(crate) topic: Option<Name>,
-    /// The last group whose coordinator it asked for.
+    /// The last group whose coordinator or offsets the client has requested.
     pub(crate) coordinator_group: Option<Name>,
-    /// Its transactional id.
+    /// The `transactional.id`.
     pub(crate) transactional_id: Option<Name>,
-    /// Its last Metadata requests, without long pauses between them.
+    /// The latest run of Metadata requests without long pauses.
     pub(crate) bootstrap: Option<BootstrapAttempts>,
-    /// How it fares in its group, if it is a member of one.
+    /// The group membership, if the client has sent a request to a group.
     pub(crate) membership: Option<Membership>,
-    /// Its library, according to its last greeting.
+    /// The client library, according to the last ApiVersions request.
     pub(crate) library: Library,
-    /// When it has last begun to use a connection.
+    /// The time at which the client last began to use a connection.
     pub(crate) connected_at: Timestamp,
-    /// The brokers in its last Metadata response.
+    /// The brokers in the last Metadata response.
     pub(crate) brokers: Option<BrokerList>,
-    /// The cluster in its first one.
+    /// The cluster id in the first Metadata response.
     pub(crate) cluster: Option<Name>,
-    /// Set if a later one was of another cluster.
+    /// Set if a later Metadata response had another cluster id.
     pub(crate) other_cluster: Option<Box<OtherCluster>>,
-    /// Whether it has got a producer id or a coordinator, so that it is not just a tool that looks at the cluster.
+    /// Whether the client has obtained a producer id or a coordinator, and so is not just a tool that inspects the
+    /// cluster.
     pub(crate) is_ready_to_work: bool,
-    /// Whether a server has answered more than its greeting and its login.
+    /// Whether a server has responded to more than ApiVersions and SASL authentication.
     pub(crate) is_served: bool,
-    /// The controller that has answered its greetings, and those responses.
+    /// The controller listener that has responded to the client's ApiVersions requests, and those responses.
     pub(crate) controller_contact: Option<Box<(Endpoint, Occurrences<PduRef>)>>,
-    /// The responses to its Fetch requests.
+    /// The Fetch responses to the client.
     pub(crate) fetches: Option<FetchHistory>,
-    /// The last request with which it has ended a transaction, or has begun anew.
+    /// The last PDU that ended a transaction of the client: an EndTxn request or an InitProducerId response.
     pub(crate) transaction_end: PduId,
-    /// If it is a broker: the last request that it has forwarded, if that was refused.
+    /// For a broker: the last request that it forwarded to a controller, if that was rejected.
     pub(crate) rejected_forward: Option<RejectedForward>,
 }
 
 impl Client {
-    /// It is told of a cluster.
-    pub(crate) fn record_cluster_id(&mut self, id: Name, seen: PduRef) {
-        if *self.cluster.get_or_insert(id) != id {
-            self.other_cluster.get_or_insert_with(|| {
-                Box::new(OtherCluster {
-                    id,
-                    first_response: seen,
-                    last_produced: [None; 2],
-                    topic_in_both: None,
-                })
-            });
+    /// Records the cluster id in a Metadata response.
+    pub(crate) fn record_cluster_id(&mut self, id: Name, response: PduRef) {
+        let first_id = *self.cluster.get_or_insert(id);
+        if id != first_id && self.other_cluster.is_none() {
+            self.other_cluster = Some(Box::new(OtherCluster {
+                id,
+                first_response: response,
+                last_produced: [None; 2],
+                topic_in_both: None,
+            }));
         }
     }
 
-    /// It writes to a topic at a broker of this cluster, if that is known.
+    /// Records that the client has produced to `topic` on a broker of `cluster`. Only matters if it sees two clusters.
     pub(crate) fn record_produce(&mut self, topic: Name, cluster: Option<Name>) {
         let Some(other) = &mut self.other_cluster else { return };
-        if let Some(place) = [self.cluster, Some(other.id)]
-            .iter()
-            .position(|known| *known == cluster)
-        {
-            other.last_produced[place] = Some(topic);
-            other.topic_in_both = other
-                .topic_in_both
-                .or((other.last_produced == [Some(topic); 2]).then_some(topic));
+        let index = if cluster == self.cluster {
+            0
+        } else if cluster == Some(other.id) {
+            1
+        } else {
+            return;
+        };
+        other.last_produced[index] = Some(topic);
+        if other.last_produced == [Some(topic); 2] {
+            other.topic_in_both.get_or_insert(topic);
         }
     }
 
-    /// Its group, if it is a member of exactly one.
+    /// The client's group, or `None` unless it is a member of exactly one.
     pub(crate) fn group(&self) -> Option<Name> {
         self.membership?.group
     }
 }
 
-/// The responses to the Fetch requests of a consumer.
+/// The Fetch responses that a consumer has received.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FetchHistory {
-    /// The last one.
+    /// The last response.
     pub(crate) last: PduRef,
-    /// Its connection, unless it has an error. The consumer may then go to another broker.
+    /// The connection of the last response; `None` after an error, when the consumer may move to another broker.
     pub(crate) connection: Option<ConnectionId>,
-    /// The longest time between two of them.
+    /// The longest time between two responses.
     pub(crate) longest_pause: TimeDelta,
 }
 
-/// A client gets Metadata responses from a second cluster.
+/// A second cluster from which a client gets Metadata responses.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OtherCluster {
-    /// Its id.
+    /// The id of the second cluster.
     pub(crate) id: Name,
-    /// The first such response.
+    /// The first Metadata response with that id.
     pub(crate) first_response: PduRef,
-    /// The topic that the client has last written in the first cluster, and in this one.
+    /// The topic that the client last produced to in the first cluster, and in the second.
     pub(crate) last_produced: [Option<Name>; 2],
-    /// A topic that it has written in both.
+    /// A topic that the client has produced to in both clusters.
     pub(crate) topic_in_both: Option<Name>,
 }
 
-/// Metadata requests with which a client searches for the brokers.
+/// A run of Metadata requests with which a client tries to find the brokers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BootstrapAttempts {
     /// The time of the first response.
     pub(crate) began: Timestamp,
     /// The time of the last response.
     pub(crate) last_at: Timestamp,
-    /// Their number.
+    /// The number of responses.
     pub(crate) count: u32,
 }
 
 impl BootstrapAttempts {
-    /// Whether a response at this time belongs to it. A client that works asks more rarely, to learn of changes.
+    /// Whether a response at `now` continues the run. A working client refreshes its metadata less often than this.
     pub(crate) fn is_ongoing(&self, now: Timestamp) -> bool {
         now - self.last_at <= TimeDelta::from_secs(10)
     }
 }
 
-/// A request that a broker has forwarded to a controller that does not lead.
+/// A request that a broker has forwarded to a controller that is not the active one.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RejectedForward {
     /// The Envelope request.
     pub(crate) request: PduId,
-    /// The controller that refused it.
+    /// The controller that rejected the request.
     pub(crate) server: Endpoint,
-    /// When it was refused.
+    /// The time of the rejection.
     pub(crate) began: Timestamp,
 }
 
-/// A client as a member of groups. Several processes may be one client.
+/// The state of a client as a group member. Several processes on one host may count as one client.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Membership {
-    /// Its group; `None` if it has several.
+    /// The group; `None` if the client has used several.
     group: Option<Name>,
-    /// The connection on which it has left after a long time, without a reason.
-    left: Option<ConnectionId>,
-    /// How often it has joined.
+    /// The connection on which the client left without giving a reason, after a long time as a member.
+    left_on: Option<ConnectionId>,
+    /// The number of times that the client has joined.
     pub(crate) join_count: u32,
-    /// Whether it has come back on such a connection.
-    has_returned: bool,
-    /// Whether its group lacks something that it needs.
+    /// Whether the client has ever rejoined on the connection in `left_on`.
+    has_rejoined: bool,
+    /// Whether the group lacks something that the client needs, such as the source topics of a streams application.
     is_waiting: bool,
-    /// From when on it is in its group for good, if nothing happens until then.
-    settles_at: Option<Timestamp>,
+    /// The time from which the membership counts as stable, unless something happens before.
+    stable_from: Option<Timestamp>,
 }
 
 impl Membership {
-    /// What is known after a request to a group.
-    pub(crate) fn after_request(known: Option<Membership>, group: Name) -> Membership {
-        let new = Membership {
-            group: Some(group),
-            left: None,
-            join_count: 0,
-            has_returned: false,
-            is_waiting: false,
-            settles_at: None,
+    /// Returns the membership after a request to `group`. `previous` is `None` for the client's first such request.
+    pub(crate) fn after_request(previous: Option<Membership>, group: Name) -> Membership {
+        let Some(mut membership) = previous else {
+            return Membership {
+                group: Some(group),
+                left_on: None,
+                join_count: 0,
+                has_rejoined: false,
+                is_waiting: false,
+                stable_from: None,
+            };
         };
-        known.map_or(new, |known| Membership {
-            group: known.group.filter(|known| *known == group),
-            ..known
-        })
+        if membership.group != Some(group) {
+            membership.group = None;
+        }
+        membership
     }
 
-    /// Whether it leaves and joins again on the same connection, and not for the first time.
+    /// Whether the client has left on `connection`, and has left and rejoined like this before.
     pub(crate) fn is_in_rejoin_loop(&self, connection: ConnectionId) -> bool {
-        self.left == Some(connection) && self.has_returned
+        self.left_on == Some(connection) && self.has_rejoined
     }
 
-    /// Whether it has left after a long time, without a reason, and is not back yet.
+    /// Whether the client has left without giving a reason, after a long time as a member, and has not rejoined yet.
     pub(crate) const fn has_left_without_reason(&self) -> bool {
-        self.left.is_some()
+        self.left_on.is_some()
     }
 
-    /// It asks to join.
+    /// Records a request to join the group.
     pub(crate) fn on_join_request(&mut self, connection: ConnectionId) {
-        self.has_returned |= self.left.take_if(|left| *left == connection).is_some();
+        if self.left_on == Some(connection) {
+            self.left_on = None;
+            self.has_rejoined = true;
+        }
     }
 
-    /// It has joined. If it calls `poll()` too late, that shows after one limit.
-    pub(crate) fn on_joined(&mut self, limits: MemberTimeouts, now: Timestamp) {
+    /// Records a successful join. If the client calls `poll()` too late, that only shows after `max.poll.interval.ms`.
+    pub(crate) fn on_joined(&mut self, timeouts: MemberTimeouts, now: Timestamp) {
         self.join_count = self.join_count.saturating_add(1);
         if !self.is_waiting {
-            self.settles_at = Some(now + limits.max_poll_interval() * 2);
+            self.stable_from = Some(now + timeouts.max_poll_interval() * 2);
         }
     }
 
-    /// It leaves. `connection` is the one on which it says so, if it has no reason and was a member for long. `is_late` is set
-    /// if it has not called `poll()` in time.
-    pub(crate) fn on_leave(&mut self, connection: Option<ConnectionId>, is_late: bool, now: Timestamp) {
-        self.left = connection;
-        if is_late || !self.is_stable(now) {
-            self.on_removed();
+    /// Records that the client leaves the group.
+    ///
+    /// `unexplained_on` is the connection of the request if the client gives no reason and was a member for long.
+    /// `is_poll_timeout` is set if the client has not called `poll()` in time.
+    pub(crate) fn on_leave(&mut self, unexplained_on: Option<ConnectionId>, is_poll_timeout: bool, now: Timestamp) {
+        self.left_on = unexplained_on;
+        if is_poll_timeout || !self.is_stable(now) {
+            self.stable_from = None;
         }
     }
 
-    /// The group has removed it.
+    /// Records that the coordinator has removed the client from the group.
     pub(crate) const fn on_removed(&mut self) {
-        self.settles_at = None;
+        self.stable_from = None;
     }
 
-    /// Records whether its group lacks something that it needs.
-    pub(crate) fn set_waiting(&mut self, waits: bool, now: Timestamp) {
-        if self.is_waiting != waits {
-            self.is_waiting = waits;
-            self.settles_at = (!waits).then_some(now);
+    /// Records whether the group lacks something that the client needs.
+    pub(crate) fn set_waiting(&mut self, is_waiting: bool, now: Timestamp) {
+        if self.is_waiting != is_waiting {
+            self.is_waiting = is_waiting;
+            self.stable_from = if is_waiting { None } else { Some(now) };
         }
     }
 
-    /// Whether it is in its group for good.
+    /// Whether the client has stayed in its group long enough to count as a stable member.
     pub(crate) fn is_stable(&self, now: Timestamp) -> bool {
-        self.settles_at.is_some_and(|settles_at| now >= settles_at)
+        self.stable_from.is_some_and(|stable_from| now >= stable_from)
     }
 }
 
-/// The last producer that has got a transactional id.
+/// The last producer that has initialized a transactional id.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TransactionalProducer {
     /// The client.
     pub(crate) client: ClientKey,
-    /// The response that gave it the id.
+    /// The InitProducerId response.
     pub(crate) response: PduId,
-    /// Whether the same client has got it more than once.
+    /// Whether the previous producer with this transactional id was the same client.
     pub(crate) is_repeated: bool,
 }
 
-/// All clients.
+/// The state of all clients.
 #[derive(Debug, Default)]
 pub(crate) struct Clients {
-    /// By host and client id.
+    /// The clients, by host and client id.
     pub(crate) all: BoundedMap<ClientKey, Client, MAX_CLIENTS>,
-    /// By transactional id.
+    /// The transactional producers, by transactional id.
     pub(crate) producers: BoundedMap<Name, TransactionalProducer, MAX_CLIENTS>,
-    /// For each host and server, the last request that has not arrived on an idle connection.
+    /// For each client host and server, the last request that was lost on an idle connection.
     pub(crate) lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, PduId), MAX_CLIENTS>,
-    /// The users that have logged in.
+    /// The users that have authenticated with SASL.
     pub(crate) users: BoundedMap<Name, (), MAX_CLIENTS>,
-    /// Whether any client does more than to look for the brokers, so that it has found one.
+    /// Whether any client has got beyond bootstrapping, and so has found a broker.
     pub(crate) is_any_at_work: bool,
-    /// When a Produce or Fetch request has last succeeded, whoever has sent it.
+    /// The time of the last successful Produce or Fetch response to any client.
     pub(crate) last_traffic_at: Option<Timestamp>,
-    /// Whether any client has found the coordinator of a group, and of a transactional id.
-    pub(crate) has_coordinators: [bool; 2],
-    /// Whether any client is told of two clusters.
+    /// Whether any client has found a group coordinator.
+    pub(crate) has_group_coordinator: bool,
+    /// Whether any client has found a transaction coordinator.
+    pub(crate) has_transaction_coordinator: bool,
+    /// Whether any client has received Metadata responses from two clusters.
     pub(crate) has_two_clusters: bool,
-    /// Whether a forwarded request was ever refused.
+    /// Whether a controller has ever rejected a forwarded request.
     pub(crate) has_rejected_forwards: bool,
 }
 
 impl Clients {
-    /// What is known of a client.
+    /// The state of a client, or `None` if the client is unknown or was evicted.
     pub(crate) fn get(&self, client: ClientKey) -> Option<&Client> {
         self.all.get(&client)
     }
 
-    /// How a client fares in its group.
+    /// The group membership of a client, or `None` if it has not sent a request to a group.
     pub(crate) fn membership_mut(&mut self, client: ClientKey) -> Option<&mut Membership> {
         self.all.get_mut(&client)?.membership.as_mut()
     }
 
-    /// The number of entries that had to make room.
+    /// The number of entries that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.all.evictions() + self.producers.evictions() + self.lost_requests.evictions() + self.users.evictions()
     }
@@ -285,22 +296,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_is_settled_when_it_has_stayed_for_longer_than_poll_may_take() {
+    fn a_member_is_stable_after_two_poll_intervals() {
         let at = Timestamp::from_millis;
-        let limits = MemberTimeouts {
+        let timeouts = MemberTimeouts {
             session: None,
             max_poll_interval: Some(TimeDelta::from_millis(20)),
         };
         let mut member = Membership::after_request(None, Name::MIN);
-        member.on_joined(limits, at(0));
+        member.on_joined(timeouts, at(0));
         assert!(!member.is_stable(at(39)) && member.is_stable(at(40)));
         member.on_leave(None, false, at(50));
-        assert!(member.is_stable(at(51)), "it may leave in peace");
-        member.on_joined(limits, at(60));
+        assert!(member.is_stable(at(51)), "a stable member may leave");
+        member.on_joined(timeouts, at(60));
         member.on_leave(None, false, at(70));
-        assert!(!member.is_stable(at(1000)), "it has not stayed");
-        member.on_joined(limits, at(1000));
+        assert!(!member.is_stable(at(1000)), "the member left too soon");
+        member.on_joined(timeouts, at(1000));
         member.on_leave(None, true, at(2000));
-        assert!(!member.is_stable(at(3000)), "it was late");
+        assert!(!member.is_stable(at(3000)), "the member polled too late");
     }
 }

@@ -1,4 +1,4 @@
-//! What all brokers of a cluster share.
+//! State that all brokers of a cluster share.
 
 use smallvec::SmallVec;
 
@@ -6,47 +6,72 @@ use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::Endpoint;
 use crate::bytes::pdu::PduId;
 
-/// The maximum number of log directories of a cluster.
-const MAX_OWNED: usize = 100_000;
-/// The maximum number of controllers of a cluster.
+/// The maximum number of log directories that are stored per cluster.
+const MAX_DIRECTORIES: usize = 100_000;
+/// The maximum number of controllers that are stored per cluster.
 const MAX_CONTROLLERS: usize = 16;
 
-/// Facts about a cluster that all its brokers share.
+/// Facts from the registrations of all brokers of a cluster.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cluster {
-    /// A registration with a rack: broker id and request.
+    /// The last broker that registered with a rack, and its request.
     pub(crate) with_rack: Option<(i32, PduId)>,
-    /// The owner of each log directory, and the registration that proves it. The key is the directory id as a number, for a
-    /// fast lookup.
-    pub(crate) directories: BoundedMap<u128, (i32, PduId), MAX_OWNED>,
+    /// The broker that owns each log directory, and the registration that proves it. The key is the directory id as a
+    /// number, for a fast lookup.
+    pub(crate) directories: BoundedMap<u128, (i32, PduId), MAX_DIRECTORIES>,
 }
 
-/// The controllers of a cluster that have sent responses.
+/// A controller that has responded to a broker.
+#[derive(Clone, Copy, Debug)]
+struct RespondingController {
+    address: Endpoint,
+    /// Whether this controller has returned NOT_CONTROLLER since any controller last returned something else.
+    is_inactive: bool,
+}
+
+/// The controllers of a cluster that have responded to registrations or heartbeats.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Controllers {
-    /// The address of each, and whether it has answered NOT_CONTROLLER since any controller last answered something else.
-    nodes: SmallVec<[(Endpoint, bool); 4]>,
-    /// The first such error.
-    since: Option<PduId>,
+    nodes: SmallVec<[RespondingController; 4]>,
+    /// The first NOT_CONTROLLER response since any controller last returned something else.
+    first_not_controller: Option<PduId>,
 }
 
 impl Controllers {
-    /// Records the response of a controller: NOT_CONTROLLER or anything else.
-    pub(crate) fn record_response(&mut self, server: Endpoint, response: PduId, leads: bool) {
-        if !self.nodes.iter().any(|(known, _)| *known == server) && self.nodes.len() < MAX_CONTROLLERS {
-            self.nodes.push((server, false));
+    /// Records a response of a controller. `is_active` is false if the error is NOT_CONTROLLER.
+    pub(crate) fn record_response(&mut self, server: Endpoint, response: PduId, is_active: bool) {
+        if !self.contains(server) && self.nodes.len() < MAX_CONTROLLERS {
+            self.nodes.push(RespondingController {
+                address: server,
+                is_inactive: false,
+            });
         }
-        self.since = self.since.or(Some(response)).filter(|_| !leads);
-        for (known, has_refused) in &mut self.nodes {
-            *has_refused = !leads && (*has_refused || *known == server);
+
+        if is_active {
+            self.first_not_controller = None;
+            for node in &mut self.nodes {
+                node.is_inactive = false;
+            }
+        } else {
+            self.first_not_controller.get_or_insert(response);
+            if let Some(node) = self.nodes.iter_mut().find(|node| node.address == server) {
+                node.is_inactive = true;
+            }
         }
     }
 
-    /// Checks whether all of them answer NOT_CONTROLLER, including this one. Returns their number and the first such response. A single
-    /// controller is not enough.
+    /// If all controllers, including `server`, return NOT_CONTROLLER: their number and the first such response.
+    ///
+    /// Returns `None` if only one controller is known, because the active one may simply not be captured.
     pub(crate) fn all_not_controller(&self, server: Endpoint) -> Option<(usize, PduId)> {
-        let all_refused = self.nodes.len() > 1 && self.nodes.iter().all(|(_, has_refused)| *has_refused);
-        let again = all_refused && self.nodes.iter().any(|(known, _)| *known == server);
-        Some((self.nodes.len(), self.since.filter(|_| again)?))
+        let are_all_inactive = self.nodes.len() > 1 && self.nodes.iter().all(|node| node.is_inactive);
+        if !are_all_inactive || !self.contains(server) {
+            return None;
+        }
+        Some((self.nodes.len(), self.first_not_controller?))
+    }
+
+    fn contains(&self, server: Endpoint) -> bool {
+        self.nodes.iter().any(|node| node.address == server)
     }
 }

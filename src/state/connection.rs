@@ -1,7 +1,7 @@
-//! What is known of a connection.
+//! The state of a connection.
 //!
-//! Who is at its ends may not be known at its beginning. So only changes are stored, each with the PDU that shows it. What is known
-//! about a PDU is then the same in each pass.
+//! The parties of a connection may only become known after it has begun. Such values are stored as a history of
+//! changes, each with the PDU that shows it, so that every pass sees the same values for a given PDU.
 
 use smallvec::SmallVec;
 
@@ -29,23 +29,24 @@ use crate::schema::messages::{
     API_VERSIONS_REQUEST, FETCH_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST, SHARE_FETCH_REQUEST,
 };
 
-/// The maximum number of partitions that a client reads on one connection.
+/// The maximum number of partitions whose fetch offset is stored per connection.
 const MAX_PARTITIONS: usize = 100_000;
 
-/// The APIs that a client uses before its work begins, as bits: Metadata, FindCoordinator, SaslHandshake, ApiVersions, InitProducerId,
-/// SaslAuthenticate, DescribeCluster, and those for telemetry.
-const SEARCHES: u128 = 1 << 3 | 1 << 10 | 1 << 17 | 1 << 18 | 1 << 22 | 1 << 36 | 1 << 60 | 1 << 71 | 1 << 72;
+/// The API keys that a client uses before it produces or consumes, as a bit set: Metadata, FindCoordinator,
+/// SaslHandshake, ApiVersions, InitProducerId, SaslAuthenticate, DescribeCluster, and the two telemetry APIs.
+const BOOTSTRAP_APIS: u128 = 1 << 3 | 1 << 10 | 1 << 17 | 1 << 18 | 1 << 22 | 1 << 36 | 1 << 60 | 1 << 71 | 1 << 72;
 
-/// Who sends the requests on a connection.
+/// The broker or quorum node that sends the requests on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Requester {
     /// A broker that registers or sends heartbeats.
     Broker(ProcessId),
-    /// A node that reads the metadata log or takes part in elections. For an administrator: the voter that is added or removed.
+    /// A node that fetches the metadata log or takes part in elections. For an admin client: the voter that is added or
+    /// removed.
     Node(QuorumNodeId),
 }
 
-/// A value that seldom changes.
+/// A value that seldom changes, stored with the PDU at which each change happened.
 #[derive(Clone, Debug)]
 pub(crate) struct ValueHistory<T>(SmallVec<[(PduId, T); 1]>);
 
@@ -54,169 +55,176 @@ impl<T: Copy + PartialEq> ValueHistory<T> {
         ValueHistory(SmallVec::new())
     }
 
-    /// Sets the value from the newest PDU on. Returns whether it has changed.
-    pub(crate) fn set(&mut self, seen: PduId, value: T) -> bool {
-        let is_new = self.last() != Some(value);
-        self.0.extend(is_new.then_some((seen, value)));
-        is_new
+    /// Sets the value from `pdu` on, which must be the newest PDU. Returns whether the value has changed.
+    pub(crate) fn set(&mut self, pdu: PduId, value: T) -> bool {
+        if self.last() == Some(value) {
+            return false;
+        }
+        self.0.push((pdu, value));
+        true
     }
 
-    /// The value, as far as a PDU and earlier ones show it.
-    pub(crate) fn at(&self, now: PduId) -> Option<T> {
-        let newer = self.0.partition_point(|(seen, _)| *seen <= now);
-        Some(self.0[newer.checked_sub(1)?].1)
+    /// The value that was current at `pdu`, or `None` if none had been set by then.
+    pub(crate) fn at(&self, pdu: PduId) -> Option<T> {
+        let index = self.changes_until(pdu).checked_sub(1)?;
+        let (_, value) = self.0[index];
+        Some(value)
     }
 
-    /// Forgets the values that were replaced before a PDU.
-    fn forget_before(&mut self, oldest: PduId) {
-        let newer = self.0.partition_point(|(seen, _)| *seen <= oldest);
-        self.0.drain(..newer.saturating_sub(1));
+    /// Evicts the values that had already been replaced at `oldest`.
+    fn evict_before(&mut self, oldest: PduId) {
+        let replaced = self.changes_until(oldest).saturating_sub(1);
+        self.0.drain(..replaced);
     }
 
-    /// The newest value.
+    /// The number of changes up to and including `pdu`.
+    fn changes_until(&self, pdu: PduId) -> usize {
+        self.0.partition_point(|(changed_at, _)| *changed_at <= pdu)
+    }
+
+    /// The newest value, or `None` if none was ever set.
     pub(crate) fn last(&self) -> Option<T> {
         self.0.last().map(|(_, value)| *value)
     }
 }
 
-/// Who has to send the next message of a SASL login.
+/// The side that has to send the next message of a SASL authentication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SaslTurn {
-    /// The server. The client has sent a request.
+    /// The client has sent a request, and waits for the server.
     Server,
-    /// The client. The server has answered and expects another request.
+    /// The server has responded, and expects another request.
     Client,
 }
 
-/// What both sides have said of themselves.
+/// The identities and capabilities that the two sides of a connection have announced.
 #[derive(Clone, Debug, Default)]
 pub struct Session {
-    /// The cluster of the last registration on the connection, or else of the first request with a cluster id.
+    /// The cluster id in the last registration on the connection, or else in the first request that had one.
     pub(crate) cluster: Option<Name>,
-    /// The node that the client is connected to.
+    /// The `node.id` of the server.
     pub(crate) node: Option<i32>,
-    /// The node that reads the metadata log on the connection.
+    /// The `node.id` of the client, if it fetches the metadata log.
     pub(crate) replica: Option<i32>,
-    /// The finalized features from the controller, and the response with them.
+    /// The ApiVersions response with the finalized features, and the level of each feature.
     pub(crate) finalized_features: Option<(PduId, Vec<(Name, i16)>)>,
-    /// Whether the client has asked which APIs the server supports. Old clients do not.
+    /// Whether the client has sent an ApiVersions request. Old clients do not.
     pub(crate) has_sent_api_versions: bool,
-    /// The answer to that.
+    /// The APIs that the server supports.
     pub(crate) api_versions: Option<ApiVersions>,
-    /// The release of the client, if it is Kafka's own.
+    /// The Kafka release of the client, if it is Apache Kafka's Java client.
     pub(crate) release: Option<Release>,
-    /// The software of the client and its version, if it says so: `librdkafka 2.6.0`.
+    /// The client's software name and version (KIP-511), such as `librdkafka 2.6.0`.
     pub(crate) software: Option<Name>,
 
     /// The SASL mechanism that the client requested.
     pub(crate) mechanism: Option<Name>,
     /// The SASL user, if the mechanism reveals it.
     pub(crate) user: Option<Name>,
-    /// Who has to send the next message, if a SASL login has not ended.
+    /// The side that has to send the next SASL message; `None` unless an authentication is in progress.
     pub sasl_turn: Option<SaslTurn>,
-    /// Whether the client has repeated its SCRAM nonce in this login.
+    /// Whether the client has sent its SCRAM nonce twice in this authentication.
     pub(crate) repeats_nonce: bool,
-    /// For how long the token of this login had been expired.
+    /// The time for which the token of this authentication had been expired when it was sent.
     pub(crate) token_expired_for: Option<TimeDelta>,
-    /// When the SASL session expires, and the response that says so.
+    /// The time at which the SASL session expires (KIP-368), and the response that says so.
     pub(crate) expires: Option<(Timestamp, PduId)>,
 }
 
-/// What a client does on a connection, apart from finding the brokers.
+/// The [workload requests](is_workload_api) that a client has sent on a connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Activity {
     /// The number of requests, up to 255.
     pub(crate) requests: u8,
-    /// API key and version of the last one.
+    /// The API key and version of the last request.
     pub(crate) api: (i16, i16),
-    /// When that was sent.
+    /// The time of the last request.
     pub(crate) last_request_at: Timestamp,
 }
 
-/// What is kept of a request until its response.
+/// The data that is kept of a request until its response arrives.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PendingRequest {
-    /// What it asks for.
+    /// The content that the response will not repeat.
     pub(crate) info: RequestInfo,
-    /// Whose request it is, if a broker only forwards it.
+    /// The original sender, if a broker forwards the request in an Envelope.
     pub(crate) forwarded: Option<ForwardedClient>,
-    /// Whether it was decoded to its end. If not, it may be one that gets no response.
+    /// Whether the request was decoded to its end. If not, it may be one that gets no response (`acks=0`).
     pub(crate) is_complete: bool,
-    /// The time of its first byte.
+    /// The time of the first byte of the request.
     pub(crate) first_byte_at: Timestamp,
-    /// Whether it has shared a segment with the request before.
+    /// Whether the request shared a TCP segment with the previous request.
     pub(crate) shares_segment: bool,
 }
 
-/// A connection on which Kafka's messages, or TLS records, were seen.
+/// A TCP connection on which Kafka messages or TLS records were seen.
 #[derive(Debug)]
 pub struct Connection {
-    /// The addresses of both sides.
+    /// The addresses of both sides, indexed by [`Side`].
     pub endpoints: [Endpoint; 2],
-    /// Whether both are on the same machine.
+    /// Whether both sides are on the same host.
     pub(crate) is_local: bool,
     /// The side that has sent a request.
     pub client: Option<Side>,
     /// The side that must be the client, according to the TCP handshake or the ports.
     pub expected_client: Option<Side>,
-    /// The framing of each direction, by sender.
+    /// The framing state of each direction, indexed by sender.
     pub(crate) flows: [Framer; 2],
-    /// Whether the sides exchange raw SASL tokens.
+    /// Whether the sides are exchanging raw SASL tokens, as they do after SaslHandshake v0.
     pub(crate) sasl_tokens: bool,
-    /// What its TLS records reveal.
+    /// The reader of the connection's TLS records.
     pub(crate) tls: TlsReader,
-    /// Whether its messages were decrypted from TLS.
+    /// Whether the messages were decrypted from TLS.
     inside_tls: bool,
-    /// Whether that goes on, by sender.
+    /// Whether decryption still works, indexed by sender.
     pub(crate) decryption: [DecryptionStatus; 2],
-    /// The frame from which on the connection belongs to another protocol.
-    released: Option<u32>,
-    /// What the capture lacks of it.
+    /// The frame from which the connection belongs to another protocol.
+    released_at: Option<u32>,
+    /// The parts of the connection that the capture lacks.
     pub(crate) gaps: CaptureGaps,
-    /// When the client has last repeated data that the server does not acknowledge.
+    /// The time at which the client last retransmitted data that the server had not acknowledged.
     pub(crate) retransmitted_at: Option<Timestamp>,
-    /// The side that closed the connection first, if known.
+    /// The side that closed the connection first.
     closed_by: Option<Side>,
     /// The requests that wait for their response.
     pub(crate) exchanges: InFlightRequests<PendingRequest>,
     /// Whether any data from the server was captured.
     pub(crate) has_server_data: bool,
-    /// Whether it has answered any request.
-    has_answered: bool,
-    /// Whether it has answered anything other than ApiVersions.
+    /// Whether any response was matched with its request.
+    has_matched_response: bool,
+    /// Whether the server has responded to anything other than ApiVersions.
     is_served: bool,
-    /// Its first response after the greeting and the login.
+    /// The first response after ApiVersions and SASL authentication.
     pub(crate) first_regular_response: Option<PduId>,
-    /// Its first response that only the active controller gives.
+    /// The first response that only the active controller can give.
     pub(crate) first_leader_response: Option<PduId>,
-    /// What the client does.
+    /// The workload requests of the client; `None` while it only bootstraps.
     pub(crate) activity: Option<Activity>,
-    /// The client id. A damaged one names nobody.
+    /// The client id over time. A corrupt client id is stored as `None`.
     pub(crate) client_ids: ValueHistory<Option<Name>>,
-    /// The broker or node that sends the requests.
+    /// The broker or quorum node that sends the requests, over time.
     pub(crate) requesters: ValueHistory<Requester>,
-    /// The node that answers them.
+    /// The quorum node that sends the responses, over time.
     pub(crate) nodes: ValueHistory<QuorumNodeId>,
-    /// What both sides have said of themselves.
+    /// The identities and capabilities that both sides have announced.
     pub session: Session,
-    /// Where its time goes.
+    /// The tracker that attributes the connection's time to phases.
     pub(crate) latency: LatencyTracker,
-    /// How the client fetches.
+    /// The settings in the client's last Fetch request.
     pub(crate) fetch_config: FetchConfig,
-    /// Whether its last request gets no response.
+    /// Whether the last request gets no response (Produce with `acks=0`).
     pub(crate) is_one_way: bool,
-    /// When it has sent its first request.
+    /// The time of the first request.
     pub(crate) first_request_at: Option<Timestamp>,
-    /// The last offset that was asked for in each partition. A client does not repeat offsets that have not changed
-    /// (KIP-227).
+    /// The last fetch offset of each partition. In a fetch session, a client omits unchanged offsets (KIP-227).
     pub(crate) fetch_offsets: BoundedMap<PartitionKey, i64, MAX_PARTITIONS>,
 }
 
 impl Connection {
-    /// A connection of which only the ends are known.
-    pub(crate) fn new(ends: [Endpoint; 2], is_local: bool) -> Connection {
+    /// Creates a connection of which only the addresses are known.
+    pub(crate) fn new(endpoints: [Endpoint; 2], is_local: bool) -> Connection {
         Connection {
-            endpoints: ends,
+            endpoints,
             is_local,
             client: None,
             expected_client: None,
@@ -225,13 +233,13 @@ impl Connection {
             tls: TlsReader::default(),
             inside_tls: false,
             decryption: Default::default(),
-            released: None,
+            released_at: None,
             gaps: CaptureGaps::default(),
             retransmitted_at: None,
             closed_by: None,
             exchanges: InFlightRequests::default(),
             has_server_data: false,
-            has_answered: false,
+            has_matched_response: false,
             is_served: false,
             first_regular_response: None,
             first_leader_response: None,
@@ -248,12 +256,12 @@ impl Connection {
         }
     }
 
-    /// The client id of a request. If it has none, it is that of the request before.
+    /// The client id of a request. A request without one inherits that of the previous request.
     pub(crate) fn client_id(&self, request: PduId) -> Option<Name> {
         self.client_ids.at(request)?
     }
 
-    /// The client that sends a request from this side.
+    /// The client that has sent `request` from `side`.
     pub(crate) fn client_key(&self, side: Side, request: PduId) -> ClientKey {
         ClientKey {
             host: self.endpoints[side as usize].host,
@@ -261,33 +269,40 @@ impl Connection {
         }
     }
 
-    /// The address of the server.
+    /// The address of the server, or `None` if it is not known which side the server is.
     pub(crate) fn server(&self) -> Option<Endpoint> {
-        Some(self.endpoints[self.client.or(self.expected_client)?.other() as usize])
+        let client = self.client.or(self.expected_client)?;
+        Some(self.endpoints[client.other() as usize])
     }
 
-    /// The offset of the first PDU that starts in the segment. Call it only in the first pass; later passes use the recorded PDUs.
+    /// Advances the framing over `segment`. Returns the offset of the first PDU that starts in it, or `None` if none
+    /// does.
+    ///
+    /// Call this only in the first pass; later passes use the recorded PDUs.
     pub fn first_pdu(&mut self, sender: Side, segment: &Segment) -> Option<u32> {
         let from_client = self.client.map(|client| client == sender);
+        // Decrypted data has no TCP sequence number.
         if segment.sequence.is_none() {
-            (self.inside_tls, self.decryption[sender as usize]) = (true, DecryptionStatus::Working);
+            self.inside_tls = true;
+            self.decryption[sender as usize] = DecryptionStatus::Working;
         }
         self.flows[sender as usize].advance(segment, from_client, |id| self.exchanges.contains(id))
     }
 
-    /// In the first pass, releases a connection that was only found by its port, if a direction starts with bytes that cannot
-    /// be Kafka. After a request, a connection is never released. `from_client` is true if the port shows that the client sent
-    /// the segment.
+    /// Gives up a connection that was only found by its port, if a direction starts with bytes that cannot be Kafka.
+    ///
+    /// Call this only in the first pass. Once a request was seen, the connection is never released. `from_client` is
+    /// true if the ports show that the client sent the segment.
     pub(crate) fn release_if_foreign(&mut self, sender: Side, from_client: bool, frame: u32, segment: &Segment) {
-        let is_open = self.released.is_none() && self.client.is_none();
-        if is_open && self.flows[sender as usize].starts_with_other_protocol(segment, from_client) {
-            self.released = Some(frame);
+        let is_undecided = self.released_at.is_none() && self.client.is_none();
+        if is_undecided && self.flows[sender as usize].starts_with_other_protocol(segment, from_client) {
+            self.released_at = Some(frame);
         }
     }
 
-    /// Whether a connection that was found by its port still belongs to Kafka in this frame.
+    /// Whether a connection that was found by its port still counts as Kafka in `frame`.
     pub(crate) fn is_kafka_at(&self, frame: u32) -> bool {
-        self.released.is_none_or(|from| frame < from)
+        self.released_at.is_none_or(|released_at| frame < released_at)
     }
 
     /// Whether requests were decoded without TLS.
@@ -295,15 +310,21 @@ impl Connection {
         self.client.is_some() && !self.inside_tls
     }
 
-    /// What both sides have sent, if it is TLS that nobody has decrypted.
+    /// The TLS session, or `None` if the connection has no TLS or if requests were decrypted.
     pub(crate) fn undecrypted(&self) -> Option<&TlsSession> {
-        self.tls.session().filter(|_| self.client.is_none())
+        if self.client.is_some() {
+            return None;
+        }
+        self.tls.session()
     }
 
-    /// The same, if the capture lacks nothing of it.
+    /// The [undecrypted](Connection::undecrypted) TLS session, or `None` if the capture may lack a part of it.
     pub(crate) fn undecrypted_without_gaps(&self) -> Option<&TlsSession> {
-        self.undecrypted()
-            .filter(|exchange| !exchange.is_truncated && !self.gaps.may_hide_response())
+        let session = self.undecrypted()?;
+        if session.is_truncated || self.gaps.may_hide_response() {
+            return None;
+        }
+        Some(session)
     }
 
     /// Whether messages were decrypted, but only up to a gap.
@@ -311,42 +332,50 @@ impl Connection {
         self.inside_tls && self.decryption.contains(&DecryptionStatus::Stopped)
     }
 
-    /// Counts a request.
-    pub(crate) fn count_request(&mut self, api: (i16, i16), asked_at: Timestamp) {
-        self.first_request_at.get_or_insert(asked_at);
-        if is_workload_api(api.0) {
-            let requests = self.activity.map_or(1, |work| work.requests.saturating_add(1));
+    /// Counts a request with this API key and version.
+    pub(crate) fn count_request(&mut self, api: (i16, i16), sent_at: Timestamp) {
+        self.first_request_at.get_or_insert(sent_at);
+        let (key, _) = api;
+        if is_workload_api(key) {
+            let requests = self.activity.map_or(1, |activity| activity.requests.saturating_add(1));
             self.activity = Some(Activity {
                 requests,
                 api,
-                last_request_at: asked_at,
+                last_request_at: sent_at,
             });
         }
     }
 
-    /// Counts the response `id` to a request of this API, if that is known. Returns whether it is the first one that has a request.
-    pub(crate) fn count_response(&mut self, id: PduId, key: Option<i16>) -> bool {
-        self.is_served |= key != Some(API_VERSIONS_REQUEST.key);
-        if self.first_regular_response.is_none() && key.is_some_and(is_regular_api) {
-            self.first_regular_response = Some(id);
+    /// Counts a response. `key` is the API key of its request, or `None` if the request was not captured.
+    ///
+    /// Returns whether this is the first response on the connection that has a request.
+    pub(crate) fn count_response(&mut self, response: PduId, key: Option<i16>) -> bool {
+        if key != Some(API_VERSIONS_REQUEST.key) {
+            self.is_served = true;
         }
-        key.is_some() && !std::mem::replace(&mut self.has_answered, true)
+        let Some(key) = key else { return false };
+        if self.first_regular_response.is_none() && is_regular_api(key) {
+            self.first_regular_response = Some(response);
+        }
+
+        let is_first = !self.has_matched_response;
+        self.has_matched_response = true;
+        is_first
     }
 
-    /// Whether the server has taken any request of the client's work.
+    /// Whether the server has handled at least one workload request.
     pub(crate) fn has_worked(&self) -> bool {
-        self.is_served
-            && self
-                .activity
-                .is_some_and(|work| usize::from(work.requests) > self.exchanges.len())
+        let Some(activity) = self.activity else { return false };
+        self.is_served && usize::from(activity.requests) > self.exchanges.len()
     }
 
-    /// Whether a request is waiting and the server has answered only ApiVersions. A listener that requires SASL behaves like that.
+    /// Whether a request is in flight and the server has only responded to ApiVersions. A listener that requires SASL
+    /// behaves like this.
     pub(crate) fn is_stuck_after_api_versions(&self) -> bool {
         self.exchanges.has_seen_response() && !self.is_served && !self.exchanges.is_empty()
     }
 
-    /// How long the server may wait before it answers a request of this API.
+    /// The time for which the server may hold a request with this API key as a long poll.
     pub(crate) fn max_wait_of(&self, key: i16) -> TimeDelta {
         if key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key {
             self.fetch_config.max_wait
@@ -355,38 +384,44 @@ impl Connection {
         }
     }
 
-    /// Records the offset that is asked for in a partition.
+    /// Records the fetch offset of a partition in a Fetch request.
     pub(crate) fn record_fetch_offset(&mut self, partition: &FetchPartition) {
         *self.fetch_offsets.entry(partition.key()) = partition.offset;
     }
 
-    /// The high watermark in a response, less the offset that was asked for.
+    /// The high watermark of a partition in a Fetch response, minus the offset that the client fetched from.
+    ///
+    /// Returns `None` if either of them is unknown.
     pub(crate) fn lag(&self, partition: &FetchPartition) -> Option<i64> {
-        let asked = self
-            .fetch_offsets
-            .get(&partition.key())
-            .filter(|_| partition.offset >= 0)?;
-        Some(partition.offset.saturating_sub(*asked))
+        let high_watermark = partition.offset;
+        if high_watermark < 0 {
+            return None;
+        }
+        let fetch_offset = self.fetch_offsets.get(&partition.key())?;
+        Some(high_watermark.saturating_sub(*fetch_offset))
     }
 
-    /// A side has closed the connection (FIN or RST). Only the first call counts.
+    /// Records that a side has closed the connection (FIN or RST). Only the first side to close is remembered.
     pub fn close(&mut self, by: Side) {
         self.closed_by.get_or_insert(by);
         self.exchanges.shrink();
         self.latency.wire.shrink();
     }
 
-    /// Forgets what only later looks at its PDUs need, and all but `most_calls` calls. Returns the number of those whose response may
-    /// still come.
-    pub(crate) fn evict_history(&mut self, most_calls: usize) -> usize {
-        let lost = self.exchanges.evict_oldest(most_calls);
+    /// Evicts the data that only later passes need, and all but the newest `max_requests` in-flight requests.
+    ///
+    /// Returns the number of evicted requests whose response could still have been captured.
+    pub(crate) fn evict_history(&mut self, max_requests: usize) -> usize {
+        let evicted = self.exchanges.evict_oldest(max_requests);
         self.exchanges.shrink();
         self.latency.wire.shrink();
+
         let oldest = self.exchanges.requests().min().unwrap_or(PduId(u32::MAX));
-        self.client_ids.forget_before(oldest);
-        self.requesters.forget_before(oldest);
-        self.nodes.forget_before(oldest);
-        if self.has_server_data { lost } else { 0 }
+        self.client_ids.evict_before(oldest);
+        self.requesters.evict_before(oldest);
+        self.nodes.evict_before(oldest);
+
+        if self.has_server_data { evicted } else { 0 }
     }
 
     /// Whether a side has closed the connection.
@@ -394,24 +429,25 @@ impl Connection {
         self.closed_by.is_some()
     }
 
-    /// Which side closed the connection first: that of the requests or that of the responses. `None` if it is open, or if the
-    /// client is unknown.
+    /// The direction in which the connection was closed first: `Request` for the client, `Response` for the server.
+    ///
+    /// Returns `None` if the connection is open, or if it is not known which side the client is.
     pub(crate) fn closed_by(&self) -> Option<Direction> {
-        Some(if self.closed_by? == self.client? {
-            Direction::Request
+        if self.closed_by? == self.client? {
+            Some(Direction::Request)
         } else {
-            Direction::Response
-        })
+            Some(Direction::Response)
+        }
     }
 
-    /// Whether the capture has all that was sent on it, as far as is known.
+    /// Whether the capture has everything that was sent on the connection, as far as can be told.
     pub(crate) fn is_complete(&self) -> bool {
         !self.gaps.may_hide_response()
             && !self.has_stopped_decrypting()
             && self.flows.iter().all(|flow| !flow.has_skipped)
     }
 
-    /// Whether TCP has only seen segments from the client.
+    /// Whether only segments from the client were captured.
     pub(crate) fn is_one_sided(&self) -> bool {
         self.gaps.has_frames && self.gaps.is_one_sided() && !self.has_server_data
     }
@@ -420,36 +456,31 @@ impl Connection {
 /// All connections.
 #[derive(Debug)]
 pub(crate) struct Connections {
-    /// By their id.
+    /// The connections, by id.
     pub(crate) all: NumberedList<Connection>,
-    /// What stands for one that is forgotten: it is closed, and nothing else is known of it.
+    /// The stand-in for any evicted connection: closed, and with nothing else known.
     pub(crate) evicted: Connection,
 }
 
 impl Default for Connections {
     fn default() -> Connections {
-        let forgotten = Connection {
+        let evicted = Connection {
             closed_by: Some(Side::A),
             ..Connection::new([Endpoint::UNKNOWN; 2], false)
         };
         Connections {
             all: NumberedList::default(),
-            evicted: forgotten,
+            evicted,
         }
     }
 }
 
-/// Whether an API is neither the greeting nor the login, which a server answers to anybody.
+/// Whether an API is neither ApiVersions nor part of SASL authentication. A server responds to those for anybody.
 pub(crate) fn is_regular_api(key: i16) -> bool {
-    ![
-        API_VERSIONS_REQUEST.key,
-        SASL_HANDSHAKE_REQUEST.key,
-        SASL_AUTHENTICATE_REQUEST.key,
-    ]
-    .contains(&key)
+    key != API_VERSIONS_REQUEST.key && key != SASL_HANDSHAKE_REQUEST.key && key != SASL_AUTHENTICATE_REQUEST.key
 }
 
-/// Whether an API does more than to find the brokers and to log in.
+/// Whether an API does more than find the brokers and authenticate. Keys outside of 0 to 127 do not count.
 pub(crate) fn is_workload_api(key: i16) -> bool {
-    SEARCHES.checked_shr(key as u32).unwrap_or(1) & 1 == 0
+    (0..128).contains(&key) && (BOOTSTRAP_APIS >> key) & 1 == 0
 }

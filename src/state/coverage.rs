@@ -1,79 +1,92 @@
-//! What the capture covers, and what of it could not be read.
+//! The extent of a capture, and the parts of it that could not be analyzed.
 
 use super::connection::Connection;
 use crate::bytes::name::Endpoint;
 use crate::bytes::time::Timestamp;
 
-/// The extent of a capture.
+/// The extent of a capture, and counters for everything that could not be analyzed.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Coverage {
-    /// The time of the first frame, whatever is in it.
+    /// The time of the first frame, whatever its protocol.
     pub(crate) start: Timestamp,
     /// The number of frames.
     pub(crate) frames: u32,
-    /// The number of connections that nobody could decrypt, and the server of the first one.
+    /// The number of TLS connections that were not decrypted, and the server of the first one.
     pub(crate) encrypted: Option<(u64, Endpoint)>,
-    /// The number of requests whose API or version is unknown, and those of the first one.
+    /// The number of requests with an unknown API key or version, and the key and version of the first one.
     pub(crate) unknown_apis: Option<(u64, (i16, i16))>,
-    /// What the capture lacks of the connections that are forgotten.
+    /// The capture defects of the connections that were evicted.
     pub(crate) evicted_defects: CaptureDefects,
-    /// The number of connections that had to make room while they were used, or while a request waited.
+    /// The number of connections that were evicted while they were in use, or while a request was in flight.
     pub(crate) evicted_connections: u64,
-    /// The number of requests that had to make room before their response could come.
+    /// The number of requests that were evicted before their response could arrive.
     pub(crate) evicted_requests: u64,
-    /// The number of messages whose bytes had to make room before the last one came.
+    /// The number of messages whose bytes were evicted before reassembly was complete.
     pub(crate) evicted_messages: u64,
 }
 
-/// What the capture lacks of connections with messages.
+/// Counts the ways in which the capture is incomplete, over the connections that carry messages.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CaptureDefects {
-    /// The number of these connections.
+    /// The number of connections that carry messages.
     pub(crate) connections: u64,
-    /// The number of holes.
+    /// The number of gaps in their TCP streams.
     pub(crate) gaps: u64,
-    /// The number of connections with packets that are cut.
+    /// The number of connections with truncated packets.
     pub(crate) truncated: u64,
-    /// The number of connections that lack a direction.
+    /// The number of connections of which only one direction was captured.
     pub(crate) one_way: u64,
-    /// The number of connections that have both.
+    /// The number of connections of which both directions were captured.
     pub(crate) two_way: u64,
-    /// The number of encrypted connections that [`Coverage::encrypted`] lacks because no answer was seen, and the server of the first one.
+    /// The number of TLS connections that [`Coverage::encrypted`] does not count because no response was seen, and the
+    /// server of the first one.
     pub(crate) unanswered: Option<(u64, Endpoint)>,
 }
 
 impl CaptureDefects {
-    /// Adds a connection.
+    /// Adds the defects of one connection.
     pub(crate) fn add(&mut self, connection: &Connection) {
         if connection.first_request_at.is_some() || connection.has_server_data {
             let gaps = connection.gaps;
             self.connections += 1;
             self.gaps += u64::from(gaps.missing());
-            self.truncated += u64::from(gaps.is_truncated);
-            self.one_way += u64::from(gaps.lacks_direction());
-            self.two_way += u64::from(!gaps.is_one_sided());
+            if gaps.is_truncated {
+                self.truncated += 1;
+            }
+            if gaps.lacks_direction() {
+                self.one_way += 1;
+            }
+            if !gaps.is_one_sided() {
+                self.two_way += 1;
+            }
         }
-        if let Some(exchange) = connection.undecrypted().filter(|exchange| exchange.may_hide_messages()) {
-            self.unanswered
-                .get_or_insert((0, connection.endpoints[exchange.client.other() as usize]))
-                .0 += 1;
+
+        if let Some(session) = connection.undecrypted().filter(|session| session.may_hide_messages()) {
+            let server = connection.endpoints[session.client.other() as usize];
+            count_with_example(&mut self.unanswered, server);
         }
     }
 
-    /// Whether the whole capture has one direction only. It then lacks the refusals of connections, too.
+    /// Whether the whole capture has only one direction. Such a capture does not show refused connections either.
     pub(crate) const fn is_one_way(&self) -> bool {
         self.one_way > 0 && self.two_way == 0
     }
 }
 
 impl Coverage {
-    /// Counts a request whose API or version is unknown.
+    /// Counts a request whose API key or version is unknown.
     pub(crate) fn count_unknown(&mut self, api: (i16, i16)) {
-        self.unknown_apis.get_or_insert((0, api)).0 += 1;
+        count_with_example(&mut self.unknown_apis, api);
     }
 
-    /// Counts a connection that nobody could decrypt.
+    /// Counts a TLS connection that was not decrypted.
     pub(crate) fn count_encrypted(&mut self, server: Endpoint) {
-        self.encrypted.get_or_insert((0, server)).0 += 1;
+        count_with_example(&mut self.encrypted, server);
     }
+}
+
+/// Increments a counter that also remembers the first thing that it counted.
+fn count_with_example<T>(counter: &mut Option<(u64, T)>, example: T) {
+    let (count, _) = counter.get_or_insert((0, example));
+    *count += 1;
 }

@@ -1,4 +1,4 @@
-//! What is known of clients whose connections cannot be decrypted, and of the names that they may look for.
+//! The state of clients whose TLS connections cannot be decrypted, and of the host names that they may be resolving.
 
 use std::hash::BuildHasher;
 
@@ -9,125 +9,158 @@ use crate::bytes::name::{Endpoint, Name, NameTable, is_loopback};
 use crate::bytes::pdu::{ConnectionId, FrameRef};
 use crate::bytes::time::{TimeDelta, Timestamp};
 
-/// The maximum number of hosts, of servers, and of ways between them.
+/// The maximum number of hosts that are stored, of servers, and of pairs of both.
 const MAX_HOSTS: usize = 10_000;
-/// The maximum number of unknown names.
-const MAX_NAMES: usize = 1_000;
+/// The maximum number of failed DNS lookups that are stored.
+const MAX_LOOKUPS: usize = 1_000;
 
-/// A client has greeted the server, logged in and asked for the brokers within this number of requests.
+/// Within this many requests, a client has sent ApiVersions, authenticated and requested metadata.
 pub(crate) const MAX_BOOTSTRAP_REQUESTS: u32 = 10;
-/// It looks for a broker within this time after it has learned the address.
-const AT_ONCE: TimeDelta = TimeDelta::from_secs(1);
+/// A client resolves the name of a broker within this time after it has received the address.
+const MAX_LOOKUP_DELAY: TimeDelta = TimeDelta::from_secs(1);
+/// A resolver tries its next search domain within this time.
+const MAX_SEARCH_DOMAIN_DELAY: TimeDelta = TimeDelta::from_millis(500);
 
-/// The last time that the clients of a host may have learned where the brokers are.
+/// The last exchange in which the clients of a host may have received the addresses of the brokers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BootstrapContact {
     /// The address of the server.
     pub(crate) server: Endpoint,
-    /// The same, by the name that the client has asked for.
+    /// The address of the server, with the host name from the client's SNI if it sent one.
     pub(crate) server_by_name: Endpoint,
-    /// When it has last answered on a new connection; `None` if all connections began before the capture.
+    /// The time of the server's last response on a new connection; `None` if all connections predate the capture.
     pub(crate) opened_at: Option<Timestamp>,
-    /// That connection.
+    /// The connection of that response.
     pub(crate) connection: ConnectionId,
-    /// Whether the clients have gone on to another server, or to a second connection beside the first.
+    /// Whether the clients have moved on to another server, or opened a second connection while the first was open.
     pub(crate) has_moved_on: bool,
 }
 
-/// A name that a name server does not know.
+/// A host name that does not resolve, and that a broker may have advertised.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FailedLookup {
-    /// When it was first asked for.
-    pub(crate) first: Timestamp,
-    last: Timestamp,
-    /// The name, and the host that may have had it from a broker. `None` if it has nothing to do with Kafka.
-    pub(crate) suspect: Option<(Name, Name)>,
+pub(crate) struct SuspectName {
+    /// The name that does not resolve.
+    pub(crate) name: Name,
+    /// The host of the client that may have received the name from a broker.
+    pub(crate) client_host: Name,
 }
 
-/// All that is known.
+/// The DNS lookups of a name that does not exist.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FailedLookup {
+    /// The time of the first failure.
+    pub(crate) first: Timestamp,
+    /// The time of the last failure.
+    last: Timestamp,
+    /// The link to a Kafka client; `None` if the lookup has nothing to do with Kafka.
+    pub(crate) suspect: Option<SuspectName>,
+}
+
+/// The state of all clients whose connections cannot be decrypted.
 #[derive(Debug, Default)]
 pub(crate) struct EncryptedClients {
-    /// By the host of the clients.
+    /// The last contact of each client host.
     pub(crate) contacts: BoundedMap<Name, BootstrapContact, MAX_HOSTS>,
-    /// For each server that has answered, its address by the name that clients ask for.
+    /// For each server that has responded, its address with the host name that clients use.
     pub(crate) servers: BoundedMap<Endpoint, Endpoint, MAX_HOSTS>,
-    /// For a host and a server, the idle connection on which a request got lost, and when that showed.
+    /// For each client host and server, the idle connection on which a request was lost, and the frame that showed it.
     pub(crate) lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, FrameRef), MAX_HOSTS>,
-    /// For a host and a server, when a client has last closed a connection with an overdue request.
+    /// For each client host and server, the time at which a client last closed a connection with an overdue request.
     pub(crate) abandoned_at: BoundedMap<(Name, Endpoint), Timestamp, MAX_HOSTS>,
-    /// By a hash of the first label: a resolver tries a name with each of its search domains.
-    lookups: BoundedMap<u64, FailedLookup, MAX_NAMES>,
+    /// The failed lookups, by a hash of the first label, because a resolver tries a name with each search domain.
+    lookups: BoundedMap<u64, FailedLookup, MAX_LOOKUPS>,
 }
 
 impl EncryptedClients {
-    /// A server answers a host. `is_beside` tells whether the connection of the last contact is another one, and still open.
-    pub(crate) fn record_response(&mut self, host: Name, new: BootstrapContact, is_beside: bool) {
-        self.servers.insert(new.server, new.server_by_name);
-        let old = self.contacts.get_or_insert_with(host, || new);
-        let has_gone_on = old.has_moved_on || old.server != new.server || is_beside;
-        *old = BootstrapContact {
-            has_moved_on: has_gone_on,
-            ..if new.opened_at.is_some() { new } else { *old }
-        };
+    /// Records a response to a client on `host`.
+    ///
+    /// `is_parallel` is true if the previous contact was on another connection, and that connection is still open.
+    pub(crate) fn record_response(&mut self, host: Name, contact: BootstrapContact, is_parallel: bool) {
+        self.servers.insert(contact.server, contact.server_by_name);
+
+        let stored = self.contacts.get_or_insert_with(host, || contact);
+        let has_moved_on = stored.has_moved_on || stored.server != contact.server || is_parallel;
+        if contact.opened_at.is_some() {
+            *stored = contact;
+        }
+        stored.has_moved_on = has_moved_on;
     }
 
-    /// The last contact of a host. What goes to localhost comes from there, too, whatever address its machine has used before.
+    /// The last contact of a client host, or `None` if it has had none.
+    ///
+    /// A connection to localhost also comes from localhost, whichever address the machine used before. A loopback host
+    /// without a contact of its own therefore gets the latest contact of any host.
     pub(crate) fn contact_of(&self, host: Name, names: &NameTable) -> Option<&BootstrapContact> {
-        self.contacts.get(&host).or_else(|| {
-            self.contacts
-                .values()
-                .next_back()
-                .filter(|_| is_loopback(&names.bytes(host)))
-        })
+        if let Some(contact) = self.contacts.get(&host) {
+            return Some(contact);
+        }
+        let latest = self.contacts.values().next_back()?;
+        if is_loopback(&names.bytes(host)) {
+            Some(latest)
+        } else {
+            None
+        }
     }
 
-    /// The host that has just begun a connection. If `host` is `None`, it may be any.
+    /// Returns `host` if it has just had a response on a new connection. If `host` is `None`, the host with the latest
+    /// contact is checked.
     pub(crate) fn recently_connected_host(&self, host: Option<Name>, now: Timestamp) -> Option<Name> {
-        let host = host.or_else(|| Some(self.contacts.iter().next_back()?.0))?;
-        (now - self.contacts.get(&host)?.opened_at? <= AT_ONCE).then_some(host)
+        let host = match host {
+            Some(host) => host,
+            None => self.contacts.iter().next_back()?.0,
+        };
+        let opened_at = self.contacts.get(&host)?.opened_at?;
+        if now - opened_at <= MAX_LOOKUP_DELAY {
+            Some(host)
+        } else {
+            None
+        }
     }
 
-    /// A name server does not know a name. `suspect` is only asked the first time.
+    /// Records that a DNS server does not know `name`. `find_suspect` is only called for the first failure.
     pub(crate) fn record_nxdomain(
         &mut self,
         name: &[u8],
         now: Timestamp,
-        suspect: impl FnOnce(&Self) -> Option<(Name, Name)>,
+        find_suspect: impl FnOnce(&Self) -> Option<SuspectName>,
     ) -> FailedLookup {
-        let new = || FailedLookup {
-            first: now,
-            last: now,
-            suspect: suspect(self),
+        let key = lookup_key(name);
+        let lookup = match self.lookups.get(&key) {
+            Some(earlier) => FailedLookup { last: now, ..*earlier },
+            None => FailedLookup {
+                first: now,
+                last: now,
+                suspect: find_suspect(self),
+            },
         };
-        let lookup = FailedLookup {
-            last: now,
-            ..self.lookups.get(&key(name)).copied().unwrap_or_else(new)
-        };
-        self.lookups.insert(key(name), lookup);
+        self.lookups.insert(key, lookup);
         lookup
     }
 
-    /// A name server knows a name. Returns the suspect that this clears: the same name, with another search domain or none.
+    /// Records that `name` has resolved, and returns the suspect that this clears, if any.
+    ///
+    /// A suspect is cleared if `is_same_name` accepts it, or if the resolver has just retried it with another search
+    /// domain or with none.
     pub(crate) fn record_resolved(
         &mut self,
         name: &[u8],
         now: Timestamp,
-        is_it: impl Fn(Name) -> bool,
-    ) -> Option<(Name, Name)> {
-        const NEXT_DOMAIN: TimeDelta = TimeDelta::from_millis(500);
-        let lookup = self.lookups.get_mut(&key(name))?;
+        is_same_name: impl Fn(Name) -> bool,
+    ) -> Option<SuspectName> {
+        let lookup = self.lookups.get_mut(&lookup_key(name))?;
+        let is_next_search_domain = now - lookup.last <= MAX_SEARCH_DOMAIN_DELAY;
         lookup
             .suspect
-            .take_if(|(unknown, _)| is_it(*unknown) || now - lookup.last <= NEXT_DOMAIN)
+            .take_if(|suspect| is_same_name(suspect.name) || is_next_search_domain)
     }
 }
 
-/// What a name has before its first dot.
+/// The part of a host name before its first dot.
 pub(crate) fn first_label(name: &[u8]) -> &[u8] {
     name.split(|byte| *byte == b'.').next().unwrap_or(name)
 }
 
-fn key(name: &[u8]) -> u64 {
+fn lookup_key(name: &[u8]) -> u64 {
     FixedState::default().hash_one(first_label(name))
 }
 
@@ -136,23 +169,29 @@ mod tests {
     use super::*;
     use crate::bytes::name::NameKind;
 
-    #[test]
-    fn a_name_that_is_found_with_the_next_search_domain_is_no_suspect() {
-        let is_suspect_after = |found: &[u8], millis| {
-            let mut known = EncryptedClients::default();
-            let name = NameTable::default().intern(NameKind::Host, b"kafka-0.hl.shop");
-            known.record_nxdomain(b"kafka-0.hl.shop", Timestamp(0), |_| Some((name, name)));
-            known.record_resolved(found, Timestamp::from_millis(millis), |_| false);
-            known
-                .record_nxdomain(b"kafka-0.hl.shop", Timestamp::from_secs(9), |_| Some((name, name)))
-                .suspect
-                .is_some()
+    /// Whether a name that has failed is still a suspect after `resolved` has resolved, `millis` later.
+    fn is_suspect_after(resolved: &[u8], millis: i64) -> bool {
+        const FAILED: &[u8] = b"kafka-0.hl.shop";
+        let mut clients = EncryptedClients::default();
+        let name = NameTable::default().intern(NameKind::Host, FAILED);
+        let suspect = SuspectName {
+            name,
+            client_host: name,
         };
+
+        clients.record_nxdomain(FAILED, Timestamp(0), |_| Some(suspect));
+        clients.record_resolved(resolved, Timestamp::from_millis(millis), |_| false);
+        let lookup = clients.record_nxdomain(FAILED, Timestamp::from_secs(9), |_| Some(suspect));
+        lookup.suspect.is_some()
+    }
+
+    #[test]
+    fn a_name_that_resolves_with_the_next_search_domain_is_no_suspect() {
         assert!(!is_suspect_after(b"kafka-0.hl.svc", 20));
         assert!(is_suspect_after(b"kafka-1.hl.svc", 20), "that is another host");
         assert!(
             is_suspect_after(b"kafka-0.example.test", 5000),
-            "that is another search"
+            "that is another lookup"
         );
     }
 }

@@ -1,76 +1,88 @@
-//! Forgets what only later passes need, so that a capture of any size can be read in one pass.
+//! Evicts the data that only later passes need, so that a capture of any size can be read in one pass.
 
 use foldhash::HashSet;
 
 use super::State;
+use super::broker::Broker;
 use super::lags::FetchLags;
+use super::latency::Timings;
 use crate::bytes::pdu::{ConnectionId, PduId};
 
-/// The number of waiting calls that all connections share. Without responses in a capture, each request waits.
-const MAX_CALLS: usize = 50_000;
-/// The number that each connection may have all the same. Most clients have up to five in flight.
-const FEW_CALLS: usize = 8;
+/// The budget of in-flight requests that all connections share. In a capture without responses, every request stays in
+/// flight.
+const MAX_IN_FLIGHT: usize = 50_000;
+/// The number of in-flight requests that a connection may keep regardless of the budget. Most clients have up to five.
+const MIN_IN_FLIGHT_PER_CONNECTION: usize = 8;
 
 impl State {
-    /// Forgets the connections on which nothing will come any more, and what the others know of earlier PDUs.
-    pub(crate) fn evict_connections(&mut self, goes_on: impl Fn(ConnectionId) -> bool) {
-        let crowded = || {
-            self.connections()
-                .map(|connection| connection.exchanges.len())
-                .filter(|calls| *calls > FEW_CALLS)
-        };
-        let is_full = crowded().sum::<usize>() > MAX_CALLS;
-        let most = if is_full {
-            FEW_CALLS.max(MAX_CALLS / 2 / crowded().count())
-        } else {
-            usize::MAX
-        };
+    /// Evicts the connections for which `is_active` is false, and the history of the others.
+    pub(crate) fn evict_connections(&mut self, is_active: impl Fn(ConnectionId) -> bool) {
+        let max_requests = self.in_flight_limit();
         self.connections.all.retain(|id, connection| {
-            self.coverage.evicted_requests += connection.evict_history(most) as u64;
-            let stays = goes_on(ConnectionId(id));
-            if !stays {
+            self.coverage.evicted_requests += connection.evict_history(max_requests) as u64;
+            let keep = is_active(ConnectionId(id));
+            if !keep {
                 self.coverage.evicted_defects.add(connection);
             }
-            stays
+            keep
         });
     }
 
-    /// The PDUs whose frame, time, partner or findings a rule or a table may still look up. Others are only named as evidence, which a
-    /// protocol tree shows.
+    /// The number of in-flight requests that each connection may keep. Over budget, the busy connections share half of
+    /// the budget.
+    fn in_flight_limit(&self) -> usize {
+        let mut busy_connections = 0;
+        let mut busy_requests = 0;
+        for connection in self.connections() {
+            let in_flight = connection.exchanges.len();
+            if in_flight > MIN_IN_FLIGHT_PER_CONNECTION {
+                busy_connections += 1;
+                busy_requests += in_flight;
+            }
+        }
+
+        if busy_requests <= MAX_IN_FLIGHT {
+            return usize::MAX;
+        }
+        MIN_IN_FLIGHT_PER_CONNECTION.max(MAX_IN_FLIGHT / 2 / busy_connections)
+    }
+
+    /// The PDUs whose frame, time, partner or findings a rule or a table may still look up.
+    ///
+    /// Other PDUs are only cited as evidence, which only a protocol tree shows.
     pub(crate) fn referenced_pdus(&self) -> impl Iterator<Item = PduId> {
-        let of_brokers = self.brokers.values().flat_map(|broker| {
-            let attempt = broker.last_attempt;
-            let heartbeat = broker.heartbeat.map(|beat| beat.request);
-            let answers = [
-                broker.last_heartbeat_response.map(|(answer, _)| answer),
-                broker.shutdown_granted.map(|(_, answer)| answer),
-            ];
-            [attempt.map(|it| it.first), attempt.map(|it| it.request), heartbeat]
-                .into_iter()
-                .chain(answers)
-                .flatten()
-        });
+        let of_brokers = self.brokers.values().flat_map(pdus_of_broker);
+        let log_fetches = self.quorum_nodes.last_fetches().map(|fetch| fetch.request);
         let forwarded = self
             .clients
             .all
             .values()
             .filter_map(|client| Some(client.rejected_forward?.request));
-        let waiting = self
+        let in_flight = self
             .connections()
             .flat_map(|connection| connection.exchanges.requests());
-        of_brokers
-            .chain(self.quorum_nodes.last_fetches().map(|fetch| fetch.request))
-            .chain(forwarded)
-            .chain(waiting)
+        of_brokers.chain(log_fetches).chain(forwarded).chain(in_flight)
     }
 
-    /// Forgets all other PDUs than these.
+    /// Evicts all PDUs except `needed`, and all data that is only shown next to a PDU.
     pub(crate) fn evict_pdus(&mut self, needed: &HashSet<PduId>) {
         self.pdus.keep_only(needed);
         self.lags = FetchLags::default();
-        self.latency.timings = Default::default();
+        self.latency.timings = Timings::default();
         self.changes.evict_pdus();
         self.echoes.clear_responses();
         self.snapshots.forget_responses();
     }
+}
+
+/// The PDUs in the state of a broker that may still be looked up.
+fn pdus_of_broker(broker: &Broker) -> impl Iterator<Item = PduId> {
+    let pdus = [
+        broker.last_attempt.map(|attempt| attempt.first),
+        broker.last_attempt.map(|attempt| attempt.request),
+        broker.heartbeat.map(|heartbeat| heartbeat.request),
+        broker.last_heartbeat_response.map(|(response, _)| response),
+        broker.shutdown_granted.map(|(_, response)| response),
+    ];
+    pdus.into_iter().flatten()
 }

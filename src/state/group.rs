@@ -1,4 +1,4 @@
-//! What is known of groups of consumers: who belongs to them, how often their partitions were distributed anew, and how far they have read.
+//! The state of consumer groups: their members, their rebalances, and their consumer lag.
 
 use foldhash::HashSet;
 
@@ -13,115 +13,138 @@ use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchedPartition;
 use crate::facts::group::{MemberId, MemberTimeouts};
 
-/// The maximum number of groups.
+/// The maximum number of groups that are stored.
 const MAX_GROUPS: usize = 100_000;
-/// The maximum number of members of a group.
+/// The maximum number of members that are stored per group.
 const MAX_MEMBERS: usize = 20_000;
-/// The maximum number of partitions that a group reads.
+/// The maximum number of partitions that are stored per group.
 const MAX_PARTITIONS: usize = 100_000;
-
-/// The number of groups whose course is kept.
-const MAX_COURSES: usize = 1_000;
+/// The number of groups for which a [`GroupHistory`] is kept.
+const MAX_HISTORIES: usize = 1_000;
 
 /// All groups, by name.
 pub(crate) type Groups = BoundedMap<Name, ConsumerGroup, MAX_GROUPS>;
 
-/// A member of a group.
+/// A member of a consumer group.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GroupMember {
     /// The client.
     pub(crate) client: ClientKey,
-    /// Its `group.instance.id`.
+    /// The `group.instance.id` of a static member (KIP-345).
     pub(crate) instance_id: Option<Name>,
-    /// Its limits.
+    /// The session timeout and the maximum poll interval.
     pub(crate) timeouts: MemberTimeouts,
-    /// The request with which it has joined, or else the first one that was captured.
+    /// The request with which the member joined, or else its first captured request.
     pub(crate) first_request: PduId,
-    /// The time of that request.
+    /// The time of `first_request`.
     pub(crate) began: Timestamp,
-    /// Its last request.
+    /// The member's last request.
     pub(crate) last_request: PduRef,
-    /// The connection of that.
+    /// The connection of `last_request`.
     pub(crate) connection: ConnectionId,
-    /// The number of its partitions, and the response that has told it.
+    /// The number of assigned partitions, and the response with the assignment.
     pub(crate) assigned: Option<(u32, PduRef)>,
-    /// When it has first committed offsets, or last committed a higher one.
+    /// The response to the member's first commit, or to its last commit of a higher offset.
     pub(crate) last_advance: Option<PduRef>,
 }
 
 impl GroupMember {
-    /// Whether it has been silent for so long that the broker removes it.
+    /// Whether the member has been silent for its session timeout, so that the coordinator removes it.
     pub(crate) fn is_session_expired(&self, now: Timestamp) -> bool {
         now - self.last_request.time >= self.timeouts.session()
     }
 
-    /// Whether it is a member for longer than it may take until it calls `poll()`.
+    /// Whether the member has been in the group for at least `max.poll.interval.ms`.
     pub(crate) fn has_outlasted_poll_interval(&self, now: Timestamp) -> bool {
         now - self.began >= self.timeouts.max_poll_interval()
     }
 }
 
-/// How far a group has read a partition at some time.
+/// The position and lag of a consumer in a partition at one time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LagSample {
-    /// The time.
+    /// The time of the sample.
     pub(crate) time: Timestamp,
-    /// The next offset that it reads.
+    /// The next offset to consume.
     pub(crate) offset: i64,
-    /// The number of records after that.
+    /// The number of records from `offset` to the end of the partition.
     pub(crate) lag: i64,
 }
 
-/// How fast a group fetches a partition.
+impl LagSample {
+    /// The position of a consumer after it has received `fetched`.
+    pub(crate) fn of(fetched: &FetchedPartition, time: Timestamp) -> LagSample {
+        LagSample {
+            time,
+            offset: fetched.next_offset,
+            lag: fetched.lag(),
+        }
+    }
+}
+
+/// The development of consumer lag since it was last at its lowest.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LagTrend {
-    /// The last time that the lag was as small as it has ever been.
+    /// The latest sample with the lowest lag so far.
     pub(crate) best: LagSample,
-    /// The last time.
+    /// The latest sample.
     pub(crate) last: LagSample,
-    /// The largest lag between them.
+    /// The highest lag from `best` to `last`.
     peak: i64,
 }
 
 impl LagTrend {
-    /// The pace with one more position.
-    pub(super) fn after(before: Option<LagTrend>, now: LagSample) -> LagTrend {
-        match before.filter(|pace| pace.best.lag < now.lag) {
-            Some(LagTrend { best, peak, .. }) => LagTrend {
-                best,
-                last: now,
-                peak: peak.max(now.lag),
-            },
-            None => LagTrend {
-                best: now,
-                last: now,
-                peak: now.lag,
-            },
+    /// Starts a trend with one sample.
+    pub(super) fn new(sample: LagSample) -> LagTrend {
+        LagTrend {
+            best: sample,
+            last: sample,
+            peak: sample.lag,
         }
     }
 
-    /// Whether the lag still grows, and has done so for 10 s or is much. After a burst, it shrinks.
-    pub(crate) fn is_growing(&self) -> bool {
-        const LONG: TimeDelta = TimeDelta::from_secs(10);
-        /// For how long the consumer has to work on what was added. That is more than a batch in its hands.
-        const SOME: TimeDelta = TimeDelta::from_secs(3);
-        let LagTrend { best, last, peak } = *self;
-        let since = last.time - best.time;
-        let read = last.offset.saturating_sub(best.offset).max(1);
-        let has_grown = i128::from(last.lag - best.lag) * i128::from(since.0) >= i128::from(read) * i128::from(SOME.0);
-        last.lag >= peak - peak / 10 && ((since >= LONG && has_grown) || self.is_behind(last))
+    /// Returns `previous` with one more sample. The trend starts again unless the lag is above its lowest.
+    pub(super) fn after(previous: Option<LagTrend>, sample: LagSample) -> LagTrend {
+        match previous {
+            Some(trend) if trend.best.lag < sample.lag => LagTrend {
+                best: trend.best,
+                last: sample,
+                peak: trend.peak.max(sample.lag),
+            },
+            _ => LagTrend::new(sample),
+        }
     }
 
-    /// Whether the lag at this position has grown for some time, and is much.
-    pub(crate) fn is_behind(&self, now: LagSample) -> bool {
-        /// For how long a group must fall behind.
-        const LONG: TimeDelta = TimeDelta::from_secs(2);
-        /// How long it would need to catch up, if nothing were written any more.
-        const MUCH: TimeDelta = TimeDelta::from_secs(10);
-        let since = now.time - self.best.time;
-        let read = now.offset.saturating_sub(self.best.offset).max(1);
-        let is_much = i128::from(now.lag) * i128::from(since.0) >= i128::from(read) * i128::from(MUCH.0);
-        now.lag > self.best.lag && since >= LONG && is_much
+    /// Whether the lag is still growing, and either has grown for 10 s or is [large](LagTrend::is_behind).
+    pub(crate) fn is_growing(&self) -> bool {
+        const MIN_DURATION: TimeDelta = TimeDelta::from_secs(10);
+        /// The added lag must take this long to consume, which is more than one batch that is being processed.
+        const MIN_ADDED_WORK: TimeDelta = TimeDelta::from_secs(3);
+
+        // After a burst of records, the lag shrinks again.
+        let is_near_peak = self.last.lag >= self.peak - self.peak / 10;
+        let has_lasted = self.last.time - self.best.time >= MIN_DURATION;
+        let has_grown = self.takes_at_least(self.last.lag - self.best.lag, MIN_ADDED_WORK, self.last);
+        is_near_peak && ((has_lasted && has_grown) || self.is_behind(self.last))
+    }
+
+    /// Whether the lag in `sample` has been above its lowest for 2 s, and would take 10 s to consume.
+    pub(crate) fn is_behind(&self, sample: LagSample) -> bool {
+        const MIN_DURATION: TimeDelta = TimeDelta::from_secs(2);
+        /// The time that the consumer would need to catch up if nothing more were produced.
+        const MIN_CATCH_UP_TIME: TimeDelta = TimeDelta::from_secs(10);
+
+        sample.lag > self.best.lag
+            && sample.time - self.best.time >= MIN_DURATION
+            && self.takes_at_least(sample.lag, MIN_CATCH_UP_TIME, sample)
+    }
+
+    /// Whether consuming `records` takes at least `duration`, at the rate measured from `self.best` to `sample`.
+    fn takes_at_least(&self, records: i64, duration: TimeDelta, sample: LagSample) -> bool {
+        let elapsed = sample.time - self.best.time;
+        let consumed = sample.offset.saturating_sub(self.best.offset).max(1);
+        // This is `records / (consumed / elapsed) >= duration` without a division.
+        i128::from(records) * i128::from(elapsed.0) >= i128::from(consumed) * i128::from(duration.0)
     }
 }
 
@@ -130,137 +153,208 @@ impl LagTrend {
 pub(crate) struct CommittedOffset {
     /// The offset.
     pub(crate) offset: i64,
-    /// Who has committed it, and at which coordinator. Nobody has if it is from before the capture, or in a transaction.
+    /// The committing client and its coordinator; `None` if the commit predates the capture or is transactional.
     pub(crate) by: Option<(ClientKey, Endpoint)>,
 }
 
-/// How a group gets on in a partition.
+impl CommittedOffset {
+    /// Whether both commits are known to have gone to one coordinator. Groups in two clusters may share a name.
+    fn has_same_coordinator(&self, other: &CommittedOffset) -> bool {
+        match (self.by, other.by) {
+            (Some((_, coordinator)), Some((_, other_coordinator))) => coordinator == other_coordinator,
+            _ => false,
+        }
+    }
+}
+
+/// A series of messages of a group, and the client of the latest one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClientOccurrences {
+    /// The messages.
+    pub(crate) occurrences: Occurrences<PduRef>,
+    /// The client of the latest message.
+    pub(crate) client: ClientKey,
+}
+
+impl ClientOccurrences {
+    /// Returns `previous` with one more message, or starts a series if `previous` is `None`.
+    fn after(previous: Option<ClientOccurrences>, client: ClientKey, pdu: PduRef) -> ClientOccurrences {
+        let earlier = previous.map(|previous| previous.occurrences);
+        ClientOccurrences {
+            occurrences: Occurrences::after(earlier, pdu),
+            client,
+        }
+    }
+}
+
+/// The development of consumer lag, measured at the commits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CommitTrend {
+    /// The lag behind the committed offset.
+    pub(crate) trend: LagTrend,
+    /// The commits since the lag was at its lowest.
+    pub(crate) commits: Occurrences<PduRef>,
+}
+
+/// Consumers that have started at the same offset and received records, without committing beyond it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Restarts {
+    /// The offset, and the first Fetch response of each start.
+    pub(crate) starts: RepeatedOffset,
+    /// The consumer that started last.
+    pub(crate) client: ClientKey,
+}
+
+/// The progress of a group in one partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupProgress {
-    /// How fast it fetches.
+    /// The lag behind the fetch position.
     pub(crate) fetch_trend: Option<LagTrend>,
-    /// What it has committed.
+    /// The last committed offset.
     pub(crate) committed: Option<CommittedOffset>,
-    /// The commits of that offset while records waited.
+    /// The commits of that same offset while records were waiting.
     pub(crate) stalled_commits: Option<Box<Occurrences<PduRef>>>,
-    /// The responses to a client since it has got records beyond that offset.
-    pub(crate) uncommitted_backlog: Option<Box<(Occurrences<PduRef>, ClientKey)>>,
-    /// How often it has committed more, and for how long records have waited for that at most.
-    pub(crate) advances: (u32, TimeDelta),
-    /// How fast it commits.
-    pub(crate) commit_trend: Option<Box<(LagTrend, Occurrences<PduRef>)>>,
-    /// The commits of a lower offset than the one before, without long pauses between them.
+    /// The Fetch responses since a consumer received records beyond the committed offset.
+    pub(crate) uncommitted_backlog: Option<Box<ClientOccurrences>>,
+    /// The number of commits that advanced the offset.
+    pub(crate) advance_count: u32,
+    /// The longest time that fetched records have waited for such a commit.
+    pub(crate) longest_commit_delay: TimeDelta,
+    /// The lag behind the committed offset.
+    pub(crate) commit_trend: Option<Box<CommitTrend>>,
+    /// The latest run of commits that moved the offset backward, without long pauses.
     pub(crate) backward_commits: Option<Box<Occurrences<PduRef>>>,
-    /// The offset at which consumers have started and got records, as long as nothing beyond it is committed; and the last of them.
-    pub(crate) restarts: Option<Box<(RepeatedOffset, ClientKey)>>,
+    /// The consumers that have started at an offset beyond which nothing was committed yet.
+    pub(crate) restarts: Option<Box<Restarts>>,
 }
 
 impl GroupProgress {
     /// Records how far the group has fetched.
-    pub(crate) fn record_fetch_position(&mut self, now: LagSample) {
-        self.fetch_trend = Some(LagTrend::after(self.fetch_trend, now));
+    pub(crate) fn record_fetch_position(&mut self, sample: LagSample) {
+        self.fetch_trend = Some(LagTrend::after(self.fetch_trend, sample));
     }
 
-    /// Records a commit. `has_records` tells whether records wait from there on. Returns whether the group has advanced.
-    pub(crate) fn record_commit(&mut self, now: CommittedOffset, has_records: bool, seen: PduRef) -> bool {
-        const PAUSE: TimeDelta = TimeDelta::from_secs(60);
-        let before = self.committed.replace(now);
-        let stands = self
-            .stalled_commits
-            .take()
-            .filter(|_| before.is_some_and(|before| before.offset == now.offset));
-        self.stalled_commits =
-            (has_records && now.by.is_some()).then(|| Box::new(Occurrences::after(stands.as_deref().copied(), seen)));
-        self.restarts.take_if(|starts| starts.0.offset < now.offset);
-        // Groups in two clusters may have the same name.
-        let is_same_group =
-            |before: &CommittedOffset| before.by.zip(now.by).is_some_and(|(one, other)| one.1 == other.1);
-        if before
-            .filter(is_same_group)
-            .is_some_and(|before| before.offset > now.offset)
-        {
-            let earlier = self
-                .backward_commits
-                .as_deref()
-                .copied()
-                .filter(|it| seen.time - it.last.time <= PAUSE);
-            self.backward_commits = Some(Box::new(Occurrences::after(earlier, seen)));
+    /// Records a successful commit. `has_backlog` is true if there are records from the committed offset on.
+    ///
+    /// Returns whether the commit is the first one or advances the offset.
+    pub(crate) fn record_commit(&mut self, commit: CommittedOffset, has_backlog: bool, response: PduRef) -> bool {
+        let previous = self.committed.replace(commit);
+
+        if previous.is_none_or(|previous| previous.offset != commit.offset) {
+            self.stalled_commits = None;
         }
-        let has_advanced = before.is_none_or(|before| before.offset < now.offset);
+        if has_backlog && commit.by.is_some() {
+            let earlier = self.stalled_commits.as_deref().copied();
+            self.stalled_commits = Some(Box::new(Occurrences::after(earlier, response)));
+        } else {
+            self.stalled_commits = None;
+        }
+
+        self.restarts.take_if(|restarts| restarts.starts.offset < commit.offset);
+
+        if previous.is_some_and(|previous| previous.has_same_coordinator(&commit) && previous.offset > commit.offset) {
+            self.record_backward_commit(response);
+        }
+
+        let has_advanced = previous.is_none_or(|previous| previous.offset < commit.offset);
         if has_advanced {
-            self.advances(now.offset, has_records, seen);
+            self.record_advance(has_backlog, response);
+            self.update_commit_trend(commit.offset, response);
         }
         has_advanced
     }
 
-    fn advances(&mut self, offset: i64, has_records: bool, seen: PduRef) {
-        let waits = self.uncommitted_backlog.take();
-        let waited = waits
-            .as_ref()
-            .map_or(TimeDelta::ZERO, |waits| seen.time - waits.0.first.time);
-        self.advances = (self.advances.0.saturating_add(1), self.advances.1.max(waited));
-        self.uncommitted_backlog = waits
-            .filter(|_| has_records)
-            .map(|waits| Box::new((Occurrences::once(seen), waits.1)));
-        if let Some(lag) = self.lag() {
-            let before = self.commit_trend.as_deref().copied();
-            let pace = LagTrend::after(
-                before.map(|(pace, _)| pace),
-                LagSample {
-                    time: seen.time,
-                    offset,
-                    lag,
-                },
-            );
-            let since_best = before.map(|(_, seen)| seen).filter(|_| pace.best.time < seen.time);
-            self.commit_trend = Some(Box::new((pace, Occurrences::after(since_best, seen))));
+    fn record_backward_commit(&mut self, response: PduRef) {
+        const MAX_GAP: TimeDelta = TimeDelta::from_secs(60);
+        match self.backward_commits.as_deref_mut() {
+            Some(commits) if response.time - commits.last.time <= MAX_GAP => commits.record(response),
+            _ => self.backward_commits = Some(Box::new(Occurrences::once(response))),
         }
     }
 
-    /// A response brings a client the partition, and maybe records beyond the committed offset.
-    pub(crate) fn record_fetch_response(&mut self, data_end: Option<i64>, client: ClientKey, seen: PduRef) {
-        match &mut self.uncommitted_backlog {
-            Some(waits) => **waits = (Occurrences::after(Some(waits.0), seen), client),
-            None if self.committed.is_some_and(|it| data_end > Some(it.offset)) => {
-                self.uncommitted_backlog = Some(Box::new((Occurrences::once(seen), client)))
-            }
-            None => {}
+    /// Counts a commit that advances the offset, and restarts the wait of the records that are still uncommitted.
+    fn record_advance(&mut self, has_backlog: bool, response: PduRef) {
+        self.advance_count = self.advance_count.saturating_add(1);
+
+        let Some(mut backlog) = self.uncommitted_backlog.take() else {
+            return;
+        };
+        let delay = response.time - backlog.occurrences.first.time;
+        self.longest_commit_delay = self.longest_commit_delay.max(delay);
+        if has_backlog {
+            backlog.occurrences = Occurrences::once(response);
+            self.uncommitted_backlog = Some(backlog);
         }
     }
 
-    /// The number of records from the committed offset to the end. If none is known, it counts from what was fetched.
+    fn update_commit_trend(&mut self, offset: i64, response: PduRef) {
+        let Some(lag) = self.lag() else { return };
+        let previous = self.commit_trend.as_deref();
+        let sample = LagSample {
+            time: response.time,
+            offset,
+            lag,
+        };
+        let trend = LagTrend::after(previous.map(|previous| previous.trend), sample);
+
+        let commits_since_best = match previous {
+            Some(previous) if trend.best.time < response.time => Some(previous.commits),
+            _ => None,
+        };
+        let commits = Occurrences::after(commits_since_best, response);
+        self.commit_trend = Some(Box::new(CommitTrend { trend, commits }));
+    }
+
+    /// Records a Fetch response that contains the partition. `data_end` is the offset after its records, if it has any.
+    pub(crate) fn record_fetch_response(&mut self, data_end: Option<i64>, client: ClientKey, response: PduRef) {
+        if let Some(backlog) = &mut self.uncommitted_backlog {
+            backlog.occurrences.record(response);
+            backlog.client = client;
+        } else if self
+            .committed
+            .is_some_and(|committed| data_end > Some(committed.offset))
+        {
+            self.uncommitted_backlog = Some(Box::new(ClientOccurrences::after(None, client, response)));
+        }
+    }
+
+    /// The consumer lag in records: from the committed offset, or else the fetch position, to the end of the partition.
+    ///
+    /// Returns `None` if no Fetch response was captured.
     pub(crate) fn lag(&self) -> Option<i64> {
-        let LagSample { offset, lag, .. } = self.fetch_trend?.last;
-        Some(self.committed.map_or(lag, |committed| {
-            offset.saturating_add(lag).saturating_sub(committed.offset).max(0)
-        }))
+        let fetched = self.fetch_trend?.last;
+        let Some(committed) = self.committed else {
+            return Some(fetched.lag);
+        };
+        let end_offset = fetched.offset.saturating_add(fetched.lag);
+        Some(end_offset.saturating_sub(committed.offset).max(0))
     }
 }
 
-/// The partitions that the leader of a group has given to its members.
+/// The partitions that the leader of a group has assigned to the members.
 #[derive(Clone, Debug)]
 pub(crate) struct Assignment {
-    /// The leader, and its request.
+    /// The group leader, and its SyncGroup request.
     pub(crate) by: (ClientKey, PduRef),
-    /// The partitions.
+    /// The partitions of all members together.
     pub(crate) partitions: HashSet<TopicPartition>,
 }
 
-/// The state of a group. The least usual one is the greatest.
+/// The state of a group. The variants are ordered from the most usual to the least usual.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum GroupState {
-    /// It has no members.
+    /// The group has no members.
     Empty,
-    /// Its members have their partitions.
+    /// The members have their partitions.
     Stable,
-    /// Its partitions are being distributed.
+    /// The group is rebalancing.
     Rebalancing,
-    /// It is a streams application that lacks its source topics.
+    /// The group is a streams application whose source topics are missing.
     WaitingForTopics,
 }
 
 impl GroupState {
-    /// Its name.
+    /// The name of the state in tables.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             GroupState::Empty => "empty",
@@ -271,7 +365,7 @@ impl GroupState {
     }
 }
 
-/// The lag of a group at some time. The later one counts.
+/// The lag of a group in a time series, in records. Of two values in one interval, the later one is kept.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LagValue(pub(crate) i64);
 
@@ -281,162 +375,174 @@ impl Mergeable for LagValue {
     }
 }
 
-/// What a group has been over time. A later pass only finds the state of the end, so the first one keeps this.
+/// The state and lag of a group over time. The first pass records them, because later passes only see the final state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupHistory {
-    /// Its state after each message of a member.
+    /// The state after each message of a member.
     pub(crate) states: TimeSeries<StateSummary<GroupState>>,
-    /// Its lag after the first fetch or commit of each interval.
+    /// The lag after the first fetch or commit of each interval.
     pub(crate) lags: TimeSeries<LagValue>,
     /// The time of the last fetch or commit.
     pub(crate) last_consumed_at: Option<Timestamp>,
 }
 
-/// A group.
+/// The state of one consumer group.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ConsumerGroup {
-    /// The last generation. In the new protocol (KIP-848), this is the highest epoch of a member.
+    /// The latest generation. In the consumer protocol of KIP-848, this is the highest member epoch.
     pub(crate) generation: Option<i64>,
-    /// The client that has last joined it.
+    /// The client that joined last.
     pub(crate) last_joined: Option<ClientKey>,
-    /// If partitions are being distributed now: the messages that show it, and the client of the last one.
-    pub(crate) rebalance: Option<(Occurrences<PduRef>, ClientKey)>,
-    /// The last rebalances that a member had to go through, without long pauses between them, and the client of the last one.
-    pub(crate) rebalances: Option<(Occurrences<PduRef>, ClientKey)>,
-    /// What its leader has last distributed, if the capture has that.
+    /// The messages of the current rebalance; `None` if the group is not rebalancing.
+    pub(crate) rebalance: Option<ClientOccurrences>,
+    /// The latest run of rebalances that existing members had to go through, without long pauses.
+    pub(crate) rebalances: Option<ClientOccurrences>,
+    /// The last assignment of the group leader, if it was captured.
     pub(crate) assignment: Option<Box<Assignment>>,
     /// The topics that members have subscribed to since the last rebalance began.
     pub(crate) subscribed: BoundedMap<Name, (), MAX_PARTITIONS>,
-    /// When it has last committed a higher offset.
+    /// The time of the last commit that advanced an offset.
     pub(crate) advanced_at: Option<Timestamp>,
-    /// Whether it is a streams application that lacks its source topics.
+    /// Whether the group is a streams application whose source topics are missing.
     pub(crate) lacks_topics: bool,
-    /// Its members.
+    /// The members, by member id.
     pub(crate) members: BoundedMap<MemberId, GroupMember, MAX_MEMBERS>,
-    /// The partitions that it reads.
+    /// The progress in each partition that the group consumes.
     pub(crate) partitions: BoundedMap<TopicPartition, GroupProgress, MAX_PARTITIONS>,
-    /// Its course, unless there were too many groups when it came.
+    /// The state and lag over time; `None` if there were already too many groups when this one appeared.
     pub(crate) history: Option<Box<GroupHistory>>,
 }
 
-/// Records the state of a group after a message of a member.
-pub(crate) fn record_state(groups: &mut Groups, name: Name, now: Timestamp) {
-    let Some(group) = with_course(groups, name) else { return };
-    // Who asks to join an empty group is no member yet.
-    let is_joined = group.rebalance.is_some_and(|(seen, _)| seen.last.time == now);
-    let state = StateSummary::new(group.state(now).max(if is_joined {
-        GroupState::Rebalancing
-    } else {
-        GroupState::Empty
-    }));
-    group
-        .history
-        .iter_mut()
-        .for_each(|course| course.states.add(now, state));
-}
-
-/// Records its lag after a fetch or a commit. That is a sum over all partitions, so once in an interval is enough.
-pub(crate) fn record_lag(groups: &mut Groups, name: Name, now: Timestamp) {
-    let Some(group) = with_course(groups, name) else { return };
-    let lag = group
-        .history
-        .as_ref()
-        .filter(|course| !course.lags.has_value_at(now))
-        .and_then(|_| group.lag());
-    if let Some(course) = &mut group.history {
-        lag.into_iter().for_each(|lag| course.lags.add(now, LagValue(lag)));
-        course.last_consumed_at = Some(now);
-    }
-}
-
-fn with_course(groups: &mut Groups, name: Name) -> Option<&mut ConsumerGroup> {
-    let has_room = groups.len() <= MAX_COURSES;
-    let group = groups
-        .get_mut(&name)
-        .filter(|group| has_room || group.history.is_some())?;
-    group.history.get_or_insert_default();
-    Some(group)
-}
-
 impl ConsumerGroup {
-    /// Records its generation. Returns whether it has changed.
+    /// Records a generation. Returns whether it is higher than a previously known one, which means a rebalance.
     pub(crate) fn record_generation(&mut self, generation: i64) -> bool {
         let is_newer = self.generation.is_some_and(|known| generation > known);
         self.generation = self.generation.max(Some(generation));
         is_newer
     }
 
-    /// A message of a client shows that partitions are being distributed.
-    pub(crate) fn record_rebalancing(&mut self, client: ClientKey, seen: PduRef) {
-        self.rebalance = Some((
-            Occurrences::after(self.rebalance.map(|(before, _)| before), seen),
-            client,
-        ));
+    /// Records a message that shows that the group is rebalancing.
+    pub(crate) fn record_rebalancing(&mut self, client: ClientKey, pdu: PduRef) {
+        self.rebalance = Some(ClientOccurrences::after(self.rebalance, client, pdu));
     }
 
-    /// A member has a new generation.
-    pub(crate) fn count_rebalance(&mut self, client: ClientKey, seen: PduRef) {
-        /// A group that is left alone for so long is stable.
-        const CALM: TimeDelta = TimeDelta::from_secs(30);
-        let before = self
+    /// Counts a completed rebalance: an existing member has received a new generation.
+    pub(crate) fn count_rebalance(&mut self, client: ClientKey, response: PduRef) {
+        /// A group without a rebalance for this long is stable.
+        const MAX_GAP: TimeDelta = TimeDelta::from_secs(30);
+        let recent = self
             .rebalances
-            .map(|(before, _)| before)
-            .filter(|before| seen.time - before.last.time < CALM);
-        self.rebalances = Some((Occurrences::after(before, seen), client));
+            .filter(|earlier| response.time - earlier.occurrences.last.time < MAX_GAP);
+        self.rebalances = Some(ClientOccurrences::after(recent, client, response));
     }
 
-    /// Records that a member belongs to it. Returns whether this is new.
+    /// Adds a member, or updates the last request of a known one. Returns whether the member is new.
     pub(crate) fn record_member(&mut self, id: MemberId, member: GroupMember) -> bool {
-        let known = self
-            .members
-            .get_mut(&id)
-            .map(|known| (known.last_request, known.connection) = (member.last_request, member.connection));
-        if known.is_none() {
-            self.members.insert(id, member);
+        if let Some(known) = self.members.get_mut(&id) {
+            known.last_request = member.last_request;
+            known.connection = member.connection;
+            return false;
         }
-        known.is_none()
+        self.members.insert(id, member);
+        true
     }
 
-    /// The members that are not in the list of the broker, if it has sent one.
+    /// The members that are missing from the coordinator's member list. An empty `listed` means that it sent no list.
     pub(crate) fn unlisted_members(&self, listed: HashSet<MemberId>) -> impl Iterator<Item = (MemberId, &GroupMember)> {
-        let known = (!listed.is_empty()).then(|| self.members.iter());
-        known.into_iter().flatten().filter(move |(id, _)| !listed.contains(id))
+        let members = if listed.is_empty() {
+            None
+        } else {
+            Some(self.members.iter())
+        };
+        members
+            .into_iter()
+            .flatten()
+            .filter(move |(id, _)| !listed.contains(id))
     }
 
-    /// Its members, without those that have been silent for so long that the broker removes them.
+    /// The members whose session has not expired.
     pub(crate) fn live_members(&self, now: Timestamp) -> impl Iterator<Item = &GroupMember> {
         self.members
             .values()
             .filter(move |member| !member.is_session_expired(now))
     }
 
-    /// Its state.
+    /// The state of the group at `now`.
     pub(crate) fn state(&self, now: Timestamp) -> GroupState {
-        // Who was heard last is at the end.
-        match self.members.values().rfind(|member| !member.is_session_expired(now)) {
-            None => GroupState::Empty,
-            Some(_) if self.lacks_topics => GroupState::WaitingForTopics,
-            Some(_) if self.rebalance.is_some() => GroupState::Rebalancing,
-            Some(_) => GroupState::Stable,
+        // The most recently active members are at the end.
+        let has_live_member = self
+            .members
+            .values()
+            .rev()
+            .any(|member| !member.is_session_expired(now));
+        if !has_live_member {
+            GroupState::Empty
+        } else if self.lacks_topics {
+            GroupState::WaitingForTopics
+        } else if self.rebalance.is_some() {
+            GroupState::Rebalancing
+        } else {
+            GroupState::Stable
         }
     }
 
-    /// The number of records that it has not handled yet; `None` if nobody has seen it read.
+    /// The consumer lag of all partitions together, in records; `None` if no fetch of the group was captured.
     pub(crate) fn lag(&self) -> Option<i64> {
-        let lags = self.partitions.values().filter_map(GroupProgress::lag);
-        lags.reduce(i64::saturating_add)
+        self.partitions
+            .values()
+            .filter_map(GroupProgress::lag)
+            .reduce(i64::saturating_add)
     }
 }
 
-impl LagSample {
-    /// Where a reader is at this time.
-    pub(crate) fn of(fetched: &FetchedPartition, time: Timestamp) -> LagSample {
-        LagSample {
-            time,
-            offset: fetched.next_offset,
-            lag: fetched.lag(),
-        }
+/// Adds the state of a group to its history, after a message of a member.
+pub(crate) fn record_state(groups: &mut Groups, name: Name, now: Timestamp) {
+    let Some(group) = group_with_history(groups, name) else {
+        return;
+    };
+    let mut state = group.state(now);
+    // A client that asks to join an empty group is not a member yet, but has started a rebalance.
+    if group
+        .rebalance
+        .is_some_and(|rebalance| rebalance.occurrences.last.time == now)
+    {
+        state = state.max(GroupState::Rebalancing);
     }
+    if let Some(history) = &mut group.history {
+        history.states.add(now, StateSummary::new(state));
+    }
+}
+
+/// Adds the lag of a group to its history, after a fetch or a commit.
+pub(crate) fn record_lag(groups: &mut Groups, name: Name, now: Timestamp) {
+    let Some(group) = group_with_history(groups, name) else {
+        return;
+    };
+    // The lag is a sum over all partitions, so it is only computed once per interval.
+    let needs_sample = group
+        .history
+        .as_ref()
+        .is_some_and(|history| !history.lags.has_value_at(now));
+    let lag = if needs_sample { group.lag() } else { None };
+
+    let Some(history) = &mut group.history else { return };
+    if let Some(lag) = lag {
+        history.lags.add(now, LagValue(lag));
+    }
+    history.last_consumed_at = Some(now);
+}
+
+/// Returns a group after making sure that it has a history, or `None` if it is unknown or there are too many groups.
+fn group_with_history(groups: &mut Groups, name: Name) -> Option<&mut ConsumerGroup> {
+    let may_add_history = groups.len() <= MAX_HISTORIES;
+    let group = groups.get_mut(&name)?;
+    if group.history.is_none() {
+        if !may_add_history {
+            return None;
+        }
+        group.history = Some(Box::default());
+    }
+    Some(group)
 }
 
 #[cfg(test)]

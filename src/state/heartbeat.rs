@@ -1,29 +1,35 @@
-//! The heartbeats of a broker, and the session timeout: how long a controller waits for the next heartbeat before it fences the
-//! broker.
+//! The heartbeats of a broker, and the session timeout: how long a controller waits for the next heartbeat before it
+//! fences the broker.
 //!
-//! No message contains the session timeout (`broker.session.timeout.ms`), but the metadata log shows it. The controller fences a
-//! silent broker one session timeout after its last heartbeat. If a broker is silent and the log does not fence it, the timeout is
-//! longer than that silence.
+//! No message contains the session timeout (`broker.session.timeout.ms`), but the metadata log reveals it. The
+//! controller fences a silent broker one session timeout after its last heartbeat. If a broker is silent and the log
+//! does not fence it, the timeout is longer than that silence.
 
 use crate::bytes::time::{TimeDelta, Timestamp};
 
-/// The heartbeats of one broker.
+/// Within this time after the session timeout, the controller has fenced the broker and replicas have fetched the
+/// record.
+const FENCING_DELAY: TimeDelta = TimeDelta::from_secs(1);
+/// The captured metadata log counts as current for this long. Replicas fetch it at least twice per second.
+const MAX_LOG_AGE: TimeDelta = TimeDelta::from_secs(3);
+
+/// The heartbeats of one broker in one broker epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct HeartbeatHistory {
     /// The last heartbeat.
     pub(crate) last: Heartbeat,
-    /// The time of the last response without an error, and whether the broker was unfenced then.
-    answered: Option<(Timestamp, bool)>,
+    /// The time of the last successful response, if that response reported the broker as unfenced.
+    unfenced_at: Option<Timestamp>,
     /// The shortest time between two heartbeats of the unfenced broker. A starting broker sends them faster.
     interval: Option<TimeDelta>,
     /// The offset of the metadata record that fenced the broker after its last heartbeat.
-    fenced_at: Option<i64>,
+    fencing_offset: Option<i64>,
 }
 
-/// A heartbeat.
+/// One BrokerHeartbeat request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Heartbeat {
-    /// When it was sent.
+    /// The time of the request.
     pub(crate) time: Timestamp,
     /// The broker epoch. Each registration begins a new one.
     pub(crate) epoch: i64,
@@ -33,7 +39,15 @@ pub(crate) struct Heartbeat {
     pub(crate) is_leaving: bool,
 }
 
-/// Why a session has ended.
+impl Heartbeat {
+    /// Whether the metadata record at `offset` was written before this heartbeat. The broker epoch is the offset of the
+    /// registration record, so it also proves how far the log had grown.
+    pub(crate) fn is_newer_than_record(&self, offset: i64) -> bool {
+        offset <= self.offset.max(self.epoch)
+    }
+}
+
+/// The reason why the session of a broker has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SessionEnd {
     /// The metadata record at this offset fenced the broker.
@@ -43,91 +57,100 @@ pub(crate) enum SessionEnd {
 }
 
 impl HeartbeatHistory {
-    /// Starts with the first captured heartbeat.
+    /// Starts a history with the first captured heartbeat.
     pub(crate) fn new(first: Heartbeat) -> HeartbeatHistory {
         HeartbeatHistory {
             last: first,
-            answered: None,
+            unfenced_at: None,
             interval: None,
-            fenced_at: None,
+            fencing_offset: None,
         }
     }
 
-    /// Adds a heartbeat.
-    pub(crate) fn record_heartbeat(&mut self, beat: Heartbeat, timeout: &mut SessionTimeoutBounds) {
-        if beat.epoch != self.last.epoch {
-            *self = HeartbeatHistory::new(beat);
+    /// Records a heartbeat. If the broker has stayed unfenced since the previous one, this raises the lower bound of
+    /// `timeout`.
+    pub(crate) fn record_heartbeat(&mut self, heartbeat: Heartbeat, timeout: &mut SessionTimeoutBounds) {
+        if heartbeat.epoch != self.last.epoch {
+            *self = HeartbeatHistory::new(heartbeat);
             return;
         }
-        if let Some((answered_at, true)) = self
-            .answered
-            .filter(|_| self.fenced_at.is_none() && !self.last.is_leaving)
-        {
-            let pause = beat.time - self.last.time;
-            self.interval = Some(self.interval.map_or(pause, |known| known.min(pause)));
-            timeout.record_survived(timeout.unfenced_since(answered_at));
+
+        if let (Some(running_at), None) = (self.running_at(), self.fencing_offset) {
+            let pause = heartbeat.time - self.last.time;
+            self.interval = Some(self.interval.map_or(pause, |shortest| shortest.min(pause)));
+            timeout.record_survived(timeout.unfenced_since(running_at));
         }
-        self.last = beat;
-        self.fenced_at = None;
+        self.last = heartbeat;
+        self.fencing_offset = None;
     }
 
-    /// Adds a response without an error.
+    /// Records a successful heartbeat response.
     pub(crate) fn record_response(&mut self, time: Timestamp, is_unfenced: bool) {
-        self.answered = Some((time, is_unfenced));
+        self.unfenced_at = if is_unfenced { Some(time) } else { None };
     }
 
-    /// Adds a new metadata record that fences the broker. Records from before the last heartbeat are ignored.
+    /// Records a new metadata record that fences the broker. A record from before the last heartbeat is ignored.
     pub(crate) fn record_fencing(&mut self, offset: i64, now: Timestamp, timeout: &mut SessionTimeoutBounds) {
-        let was_unfenced = self.answered.is_some_and(|(_, is_unfenced)| is_unfenced) && !self.last.is_leaving;
+        let was_running = self.running_at().is_some();
         let silence = now - self.last.time;
-        let is_silent = self.interval.is_some_and(|interval| silence > interval * 2);
-        if was_unfenced && is_silent && offset > self.last.offset.max(self.last.epoch) {
-            self.fenced_at = Some(offset);
+        let has_missed_heartbeats = self.interval.is_some_and(|interval| silence > interval * 2);
+        if was_running && has_missed_heartbeats && !self.last.is_newer_than_record(offset) {
+            self.fencing_offset = Some(offset);
             timeout.record_fenced_after(silence);
         }
     }
 
-    /// Returns why the session has ended, if it has. `assumed` is the timeout if the capture does not show another one.
+    /// Returns why the session has ended, or `None` if it has not.
+    ///
+    /// `assumed` is the session timeout to use if the capture does not show another one.
     pub(crate) fn session_end(
         &self,
         now: Timestamp,
         timeout: &SessionTimeoutBounds,
         assumed: TimeDelta,
     ) -> Option<SessionEnd> {
-        if let Some(offset) = self.fenced_at {
+        if let Some(offset) = self.fencing_offset {
             return Some(SessionEnd::FencedInLog(offset));
         }
-        // If the capture has the metadata log up to now, the log would show that the broker is fenced.
-        let is_over = now > self.deadline(timeout, assumed) && !timeout.is_log_read(now);
-        is_over.then_some(SessionEnd::TimedOut(timeout.estimate(assumed)))
+        // If the capture has the metadata log up to now, the log would have shown the fencing.
+        if now <= self.deadline(timeout, assumed) || timeout.is_log_current(now) {
+            return None;
+        }
+        Some(SessionEnd::TimedOut(timeout.estimate(assumed)))
     }
 
-    /// Returns when the next heartbeat is overdue. The timeout is at least two heartbeat intervals.
+    /// Returns the time after which the next heartbeat is overdue. The timeout is at least two heartbeat intervals.
     pub(crate) fn deadline(&self, timeout: &SessionTimeoutBounds, assumed: TimeDelta) -> Timestamp {
-        let least = self.interval.unwrap_or(assumed) * 2;
-        self.last.time + timeout.estimate(assumed).max(least)
+        let two_intervals = self.interval.unwrap_or(assumed) * 2;
+        self.last.time + timeout.estimate(assumed).max(two_intervals)
     }
 
-    /// Returns how long an unfenced broker has been silent, counted from the last response to be on the safe side.
+    /// Returns how long the broker has been silent, counted from the last response to be on the safe side.
+    ///
+    /// Returns `None` if the broker was fenced or leaving anyway.
     pub(crate) fn silence(&self, now: Timestamp) -> Option<TimeDelta> {
-        let (answered_at, _) = self
-            .answered
-            .filter(|(_, is_unfenced)| *is_unfenced && !self.last.is_leaving)?;
-        Some(now - answered_at)
+        Some(now - self.running_at()?)
+    }
+
+    /// The time of the last response, if the broker was unfenced then and has not asked to leave.
+    fn running_at(&self) -> Option<Timestamp> {
+        if self.last.is_leaving { None } else { self.unfenced_at }
     }
 }
 
-/// What a capture shows about the session timeout of a cluster.
+/// The bounds that a capture puts on the broker session timeout of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SessionTimeoutBounds {
     /// The longest silence that did not end a session.
     at_least: TimeDelta,
     /// The shortest silence that ended a session.
     at_most: TimeDelta,
-    /// The last known end of the metadata log, and when a response contained it.
-    end: (i64, Timestamp),
+    /// The last known end offset of the metadata log.
+    log_end: i64,
+    /// The time of the response that reported `log_end`.
+    log_end_at: Timestamp,
     /// The last time at which the capture had the complete metadata log.
-    read_at: Timestamp,
+    log_complete_at: Timestamp,
 }
 
 impl Default for SessionTimeoutBounds {
@@ -135,20 +158,16 @@ impl Default for SessionTimeoutBounds {
         SessionTimeoutBounds {
             at_least: TimeDelta::ZERO,
             at_most: TimeDelta::MAX,
-            end: (-1, Timestamp::MIN),
-            read_at: Timestamp::MIN,
+            log_end: -1,
+            log_end_at: Timestamp::MIN,
+            log_complete_at: Timestamp::MIN,
         }
     }
 }
 
-/// A controller fences a broker soon after the timeout, and replicas read the record soon after that.
-const PROMPT: TimeDelta = TimeDelta::from_secs(1);
-/// Replicas fetch the metadata log at least twice per second.
-const LIVE: TimeDelta = TimeDelta::from_secs(3);
-
 impl SessionTimeoutBounds {
-    /// Returns the session timeout: `assumed`, unless the capture shows another one. If the timeout is only known to be longer
-    /// than that, this is [`TimeDelta::MAX`].
+    /// Returns the session timeout: `assumed`, unless the capture shows another one. If the timeout is only known to be
+    /// longer than `assumed`, this is [`TimeDelta::MAX`].
     pub(crate) fn estimate(&self, assumed: TimeDelta) -> TimeDelta {
         if self.at_least >= assumed {
             self.at_most
@@ -157,45 +176,47 @@ impl SessionTimeoutBounds {
         }
     }
 
-    /// A silence of this length did not end a session.
+    /// Records that a session has survived a silence of this length.
     pub(crate) fn record_survived(&mut self, silence: TimeDelta) {
         self.at_least = self.at_least.max(silence).min(self.at_most);
     }
 
-    /// A session had ended after a silence of this length.
+    /// Records that a session had ended after a silence of this length, at the latest.
     pub(crate) fn record_expired_within(&mut self, silence: TimeDelta) {
         self.at_most = self.at_most.min(silence);
         self.at_least = self.at_least.min(self.at_most);
     }
 
-    /// The metadata log fenced a broker after a silence of this length.
+    /// Records that the metadata log has fenced a broker after a silence of this length.
     pub(crate) fn record_fenced_after(&mut self, silence: TimeDelta) {
         self.record_expired_within(silence);
-        self.record_survived(silence - PROMPT);
+        self.record_survived(silence - FENCING_DELAY);
     }
 
-    /// A response of the leader contains the end of the metadata log.
+    /// Records the end offset of the metadata log in a response of the leader.
     pub(crate) fn record_log_end(&mut self, offset: i64, now: Timestamp) {
-        if offset >= self.end.0 {
-            self.end = (offset, now);
+        if offset >= self.log_end {
+            self.log_end = offset;
+            self.log_end_at = now;
         }
     }
 
-    /// A replica fetches from this offset, so it has read all records before it.
+    /// Records that a replica fetches from `offset`, and so has received all records before it.
     pub(crate) fn record_fetch_offset(&mut self, offset: i64) {
-        if offset >= self.end.0 {
-            self.read_at = self.read_at.max(self.end.1);
+        if offset >= self.log_end {
+            self.log_complete_at = self.log_complete_at.max(self.log_end_at);
         }
     }
 
-    /// Returns whether the capture has the complete metadata log up to now.
-    fn is_log_read(&self, now: Timestamp) -> bool {
-        now - self.read_at <= LIVE
+    /// Whether the capture has the complete metadata log up to `now`.
+    fn is_log_current(&self, now: Timestamp) -> bool {
+        now - self.log_complete_at <= MAX_LOG_AGE
     }
 
-    /// Returns how long a broker was silent without being fenced, according to the metadata log.
-    pub(crate) fn unfenced_since(&self, began: Timestamp) -> TimeDelta {
-        self.read_at - began - PROMPT
+    /// Returns for how long after `start` the metadata log proves that a broker was not fenced. The result is negative
+    /// if the captured log does not reach that far.
+    pub(crate) fn unfenced_since(&self, start: Timestamp) -> TimeDelta {
+        self.log_complete_at - start - FENCING_DELAY
     }
 }
 
@@ -203,13 +224,13 @@ impl SessionTimeoutBounds {
 mod tests {
     use super::*;
 
-    const S: TimeDelta = TimeDelta::from_secs(1);
+    const SECOND: TimeDelta = TimeDelta::from_secs(1);
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_secs(second)
     }
 
-    fn beat(second: i64) -> Heartbeat {
+    fn heartbeat_at(second: i64) -> Heartbeat {
         Heartbeat {
             time: at(second),
             epoch: 7,
@@ -218,23 +239,23 @@ mod tests {
         }
     }
 
-    /// A broker that is at work and sends a heartbeat every so many seconds, until this one.
-    fn alive(every: i64, until: i64, timeout: &mut SessionTimeoutBounds) -> HeartbeatHistory {
-        let mut pulse = HeartbeatHistory::new(beat(0));
+    /// The history of an unfenced broker that has sent a heartbeat every `every` seconds, up to second `until`.
+    fn running_broker(every: i64, until: i64, timeout: &mut SessionTimeoutBounds) -> HeartbeatHistory {
+        let mut history = HeartbeatHistory::new(heartbeat_at(0));
         for second in (0..=until).step_by(every as usize) {
-            pulse.record_heartbeat(beat(second), timeout);
-            pulse.record_response(at(second), true);
+            history.record_heartbeat(heartbeat_at(second), timeout);
+            history.record_response(at(second), true);
         }
-        pulse
+        history
     }
 
     #[test]
     fn a_broker_that_is_silent_too_long_is_likely_fenced() {
         let mut timeout = SessionTimeoutBounds::default();
-        let pulse = alive(2, 20, &mut timeout);
+        let history = running_broker(2, 20, &mut timeout);
         assert_eq!(
-            [29, 30].map(|now| pulse.session_end(at(now), &timeout, S * 9)),
-            [None, Some(SessionEnd::TimedOut(S * 9))]
+            [29, 30].map(|now| history.session_end(at(now), &timeout, SECOND * 9)),
+            [None, Some(SessionEnd::TimedOut(SECOND * 9))]
         );
     }
 
@@ -242,13 +263,13 @@ mod tests {
     fn a_broker_with_rare_heartbeats_is_not_fenced() {
         let mut timeout = SessionTimeoutBounds::default();
         assert_eq!(
-            HeartbeatHistory::new(beat(0)).session_end(at(10), &timeout, S * 9),
+            HeartbeatHistory::new(heartbeat_at(0)).session_end(at(10), &timeout, SECOND * 9),
             None,
-            "how often it does is not known yet"
+            "the heartbeat interval is not known yet"
         );
-        let pulse = alive(10, 40, &mut timeout);
+        let history = running_broker(10, 40, &mut timeout);
         assert_eq!(
-            [50, 60, 61].map(|now| pulse.session_end(at(now), &timeout, S * 9).is_some()),
+            [50, 60, 61].map(|now| history.session_end(at(now), &timeout, SECOND * 9).is_some()),
             [false, false, true]
         );
     }
@@ -256,86 +277,86 @@ mod tests {
     #[test]
     fn the_log_reveals_the_session_timeout() {
         let mut timeout = SessionTimeoutBounds::default();
-        let mut pulse = alive(2, 20, &mut timeout);
-        pulse.record_fencing(99, at(38), &mut timeout);
+        let mut history = running_broker(2, 20, &mut timeout);
+        history.record_fencing(99, at(38), &mut timeout);
         assert_eq!(
-            pulse.session_end(at(28), &timeout, S * 9),
+            history.session_end(at(28), &timeout, SECOND * 9),
             None,
             "an old record that is read late"
         );
-        pulse.record_fencing(101, at(38), &mut timeout);
+        history.record_fencing(101, at(38), &mut timeout);
         assert_eq!(
-            pulse.session_end(at(38), &timeout, S * 9),
+            history.session_end(at(38), &timeout, SECOND * 9),
             Some(SessionEnd::FencedInLog(101))
         );
-        assert_eq!(timeout.estimate(S * 9), S * 18);
-        pulse.record_heartbeat(beat(40), &mut timeout);
+        assert_eq!(timeout.estimate(SECOND * 9), SECOND * 18);
+        history.record_heartbeat(heartbeat_at(40), &mut timeout);
         assert_eq!(
-            [50, 59].map(|now| pulse.session_end(at(now), &timeout, S * 9)),
-            [None, Some(SessionEnd::TimedOut(S * 18))]
+            [50, 59].map(|now| history.session_end(at(now), &timeout, SECOND * 9)),
+            [None, Some(SessionEnd::TimedOut(SECOND * 18))]
         );
     }
 
     #[test]
     fn the_log_can_disprove_a_timeout() {
         let mut timeout = SessionTimeoutBounds::default();
-        let mut pulse = alive(2, 20, &mut timeout);
+        let mut history = running_broker(2, 20, &mut timeout);
         timeout.record_log_end(200, at(34));
         timeout.record_fetch_offset(200);
-        assert_eq!(pulse.session_end(at(35), &timeout, S * 9), None);
-        pulse.record_heartbeat(beat(35), &mut timeout);
-        assert_eq!(timeout.estimate(S * 9), TimeDelta::MAX, "it is longer than 13 s");
+        assert_eq!(history.session_end(at(35), &timeout, SECOND * 9), None);
+        history.record_heartbeat(heartbeat_at(35), &mut timeout);
+        assert_eq!(timeout.estimate(SECOND * 9), TimeDelta::MAX, "it is longer than 13 s");
     }
 
     #[test]
     fn a_requested_fence_does_not_reveal_the_timeout() {
         let mut timeout = SessionTimeoutBounds::default();
-        let mut pulse = alive(2, 20, &mut timeout);
-        pulse.record_heartbeat(
+        let mut history = running_broker(2, 20, &mut timeout);
+        history.record_heartbeat(
             Heartbeat {
                 is_leaving: true,
-                ..beat(22)
+                ..heartbeat_at(22)
             },
             &mut timeout,
         );
-        pulse.record_fencing(101, at(27), &mut timeout);
-        assert_eq!(timeout.estimate(S * 9), S * 9);
+        history.record_fencing(101, at(27), &mut timeout);
+        assert_eq!(timeout.estimate(SECOND * 9), SECOND * 9);
     }
 
     #[test]
     fn assumptions_hold_until_the_capture_disproves_them() {
         let mut timeout = SessionTimeoutBounds::default();
-        assert_eq!(timeout.estimate(S * 9), S * 9);
-        timeout.record_survived(S * 8);
-        timeout.record_expired_within(S * 16);
-        assert_eq!(timeout.estimate(S * 9), S * 9, "it fits both");
-        timeout.record_survived(S * 12);
-        assert_eq!(timeout.estimate(S * 9), S * 16);
-        timeout.record_expired_within(S * 6);
+        assert_eq!(timeout.estimate(SECOND * 9), SECOND * 9);
+        timeout.record_survived(SECOND * 8);
+        timeout.record_expired_within(SECOND * 16);
+        assert_eq!(timeout.estimate(SECOND * 9), SECOND * 9, "it fits both");
+        timeout.record_survived(SECOND * 12);
+        assert_eq!(timeout.estimate(SECOND * 9), SECOND * 16);
+        timeout.record_expired_within(SECOND * 6);
         assert_eq!(
-            timeout.estimate(S * 9),
-            S * 6,
-            "the end of a session is seen, its life is guessed"
+            timeout.estimate(SECOND * 9),
+            SECOND * 6,
+            "an observed expiry outweighs an inferred survival"
         );
     }
 
     #[test]
     fn a_longer_wait_alone_sets_no_limit() {
         let mut timeout = SessionTimeoutBounds::default();
-        timeout.record_survived(S * 30);
-        assert_eq!(timeout.estimate(S * 9), TimeDelta::MAX);
-        timeout.record_fenced_after(S * 45);
-        assert_eq!(timeout.estimate(S * 9), S * 45);
+        timeout.record_survived(SECOND * 30);
+        assert_eq!(timeout.estimate(SECOND * 9), TimeDelta::MAX);
+        timeout.record_fenced_after(SECOND * 45);
+        assert_eq!(timeout.estimate(SECOND * 9), SECOND * 45);
     }
 
     #[test]
     fn fencing_reveals_the_session_timeout() {
         let mut timeout = SessionTimeoutBounds::default();
-        timeout.record_fenced_after(S * 18);
-        assert_eq!(timeout.estimate(S * 9), S * 18);
+        timeout.record_fenced_after(SECOND * 18);
+        assert_eq!(timeout.estimate(SECOND * 9), SECOND * 18);
         let mut timeout = SessionTimeoutBounds::default();
         timeout.record_fenced_after(TimeDelta::from_millis(9050));
-        assert_eq!(timeout.estimate(S * 9), S * 9);
+        assert_eq!(timeout.estimate(SECOND * 9), SECOND * 9);
     }
 
     #[test]
@@ -346,6 +367,6 @@ mod tests {
         timeout.record_fetch_offset(90);
         assert!(timeout.unfenced_since(at(0)) < TimeDelta::ZERO, "the replica is behind");
         timeout.record_fetch_offset(100);
-        assert_eq!(timeout.unfenced_since(at(5)), S * 14);
+        assert_eq!(timeout.unfenced_since(at(5)), SECOND * 14);
     }
 }

@@ -1,31 +1,50 @@
-//! How far the reader of each partition in a Fetch response is behind. Later passes show it.
+//! The lag of each partition in each Fetch response. The first pass computes it, so that later passes can show it.
 
 use crate::bytes::cursor::SearchCursor;
 use crate::bytes::pdu::PduId;
 
-/// The lags in all responses.
+/// The lag of one partition in one Fetch response.
+#[derive(Clone, Copy, Debug)]
+struct FetchLag {
+    response: PduId,
+    /// The byte offset of the partition's high watermark in the response. This identifies the partition.
+    position: u32,
+    /// The high watermark minus the fetch offset.
+    lag: i64,
+}
+
+impl FetchLag {
+    fn key(&self) -> (PduId, u32) {
+        (self.response, self.position)
+    }
+}
+
+/// The lags in all Fetch responses.
 #[derive(Debug, Default)]
 pub(crate) struct FetchLags {
-    /// The response, the place of the high watermark in it, and the lag. In the order of the capture.
-    all: Vec<(PduId, u32, i64)>,
-    /// Where the last search ended.
-    place: SearchCursor,
+    /// The lags in capture order, which is also the order of their keys.
+    entries: Vec<FetchLag>,
+    /// The position at which the last search in `entries` ended.
+    cursor: SearchCursor,
 }
 
 impl FetchLags {
-    /// Adds a partition of the newest response.
-    pub(crate) fn add(&mut self, response: PduId, at: u32, lag: i64) {
-        self.all.push((response, at, lag));
+    /// Adds the lag of a partition of the newest response. `position` is the byte offset of its high watermark.
+    pub(crate) fn add(&mut self, response: PduId, position: u32, lag: i64) {
+        self.entries.push(FetchLag {
+            response,
+            position,
+            lag,
+        });
     }
 
-    /// The lag of the partition whose high watermark is at this place of a response.
-    pub(crate) fn get(&self, response: PduId, at: u32) -> Option<i64> {
-        let place = self
-            .place
-            .partition_point(&self.all, |(of, known, _)| (*of, *known) < (response, at));
-        self.all
-            .get(place)
-            .filter(|(of, known, _)| (*of, *known) == (response, at))
-            .map(|(.., lag)| *lag)
+    /// The lag, in records, of the partition whose high watermark is at byte `position` of `response`.
+    ///
+    /// Returns `None` if the fetch offset was not captured.
+    pub(crate) fn get(&self, response: PduId, position: u32) -> Option<i64> {
+        let key = (response, position);
+        let index = self.cursor.partition_point(&self.entries, |entry| entry.key() < key);
+        let entry = self.entries.get(index)?;
+        if entry.key() == key { Some(entry.lag) } else { None }
     }
 }

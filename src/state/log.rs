@@ -1,8 +1,8 @@
 //! The content of a cluster's metadata log, as far as it was captured.
 //!
-//! Several nodes read the same log, so a record may be captured many times. Each record is processed once, in the order of the
-//! offsets. A node that reads old records later changes nothing. The records of a snapshot describe the state at its end, so
-//! they all count as the last record before the end offset.
+//! Several nodes fetch the same log, so a record may be captured many times. Each record is applied once, in offset
+//! order, and a node that fetches old records later changes nothing. The records of a snapshot describe the state at
+//! its end, so they all count as the last record before the end offset.
 
 use super::broker::BrokerStatus;
 use crate::bytes::bounded::BoundedMap;
@@ -13,78 +13,98 @@ use crate::facts::log::{LogEntry, LogRecord};
 use crate::facts::registration::RegistrationOrigin;
 use crate::facts::versions::MAX_FEATURES;
 
-/// The state of a broker according to the log.
+/// The maximum number of brokers that are stored per cluster.
+const MAX_BROKERS: usize = 100_000;
+
+/// The state of a broker according to the metadata log.
 #[derive(Clone, Debug)]
 pub struct LoggedBroker {
-    /// Its incarnation id.
+    /// The incarnation id.
     pub(crate) incarnation: [u8; 16],
-    /// Its epoch.
+    /// The broker epoch.
     pub epoch: i64,
-    /// Its first listener, and the PDU with its registration.
+    /// The first listener of the broker, and the PDU with its registration record.
     pub(crate) registered: (RegistrationOrigin, PduId),
-    /// Whether it is fenced.
+    /// Whether the broker is fenced.
     pub(crate) fenced: bool,
-    /// Whether it is shutting down.
+    /// Whether the broker is in controlled shutdown.
     pub(crate) shutting_down: bool,
-    /// Whether it was unregistered.
+    /// Whether the broker was unregistered.
     pub unregistered: bool,
     /// The offset of the last record about the broker.
     pub(crate) offset: i64,
-    /// The PDU with that record.
+    /// The PDU with the last record about the broker.
     pub pdu: PduId,
 }
 
-/// The maximum number of brokers per cluster.
-const MAX_BROKERS: usize = 100_000;
+impl LoggedBroker {
+    /// The status that the records add up to.
+    pub(crate) fn status(&self) -> BrokerStatus {
+        if self.unregistered {
+            BrokerStatus::Gone
+        } else if self.shutting_down {
+            BrokerStatus::ShuttingDown
+        } else if self.fenced {
+            BrokerStatus::Fenced
+        } else {
+            BrokerStatus::Running
+        }
+    }
+}
 
-/// How far a metadata log has been learned. Several replicas read the same records.
+/// The position up to which a metadata log has been applied. Several replicas fetch the same records.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LogProgress {
-    /// The offset after the last learned record.
-    next: i64,
-    /// The connection of that record if it was part of a snapshot. All records of a snapshot count as the same offset, so more of
-    /// them may follow.
-    snapshot: Option<ConnectionId>,
+    /// The offset after the last applied record.
+    next_offset: i64,
+    /// The connection of the last applied record, if that was part of a snapshot. All records of a snapshot count as
+    /// the same offset, so more of them may follow.
+    snapshot_connection: Option<ConnectionId>,
 }
 
 impl LogProgress {
-    /// Returns whether a record is new.
+    /// Whether a record has not been applied yet.
     pub(crate) fn is_new(&self, entry: &LogEntry, connection: ConnectionId) -> bool {
-        let goes_on = entry.in_snapshot && self.snapshot == Some(connection);
-        entry.offset >= self.next || (goes_on && entry.offset.checked_add(1) == Some(self.next))
+        if entry.offset >= self.next_offset {
+            return true;
+        }
+        // The record may continue the snapshot that is being applied.
+        entry.in_snapshot
+            && self.snapshot_connection == Some(connection)
+            && entry.offset.checked_add(1) == Some(self.next_offset)
     }
 
-    /// Learns a record if it is new. Returns whether it is.
+    /// Moves past a record if it is new. Returns whether it was.
     pub(crate) fn advance(&mut self, entry: &LogEntry, connection: ConnectionId) -> bool {
-        let is_new = self.is_new(entry, connection);
-        if is_new {
-            self.snapshot = entry.in_snapshot.then_some(connection);
-            self.next = entry.offset.saturating_add(1);
+        if !self.is_new(entry, connection) {
+            return false;
         }
-        is_new
+        self.snapshot_connection = if entry.in_snapshot { Some(connection) } else { None };
+        self.next_offset = entry.offset.saturating_add(1);
+        true
     }
 }
 
 /// The content of a cluster's metadata log.
 #[derive(Debug, Default)]
 pub struct MetadataLog {
-    /// Which records have been learned.
+    /// The position up to which records have been applied.
     pub(crate) progress: LogProgress,
-    /// The offset from which on changes of partitions are new.
+    /// The offset from which ISR changes have not been applied yet.
     pub(crate) next_isr_offset: i64,
-    /// Brokers by their ids.
+    /// The registered brokers, by id.
     pub brokers: BoundedMap<i32, LoggedBroker, MAX_BROKERS>,
     /// The finalized level of each feature, and the PDU with the record.
     pub feature_levels: BoundedMap<Name, (i16, PduId), MAX_FEATURES>,
-    /// The record that says that the migration from ZooKeeper waits for brokers, and its time.
+    /// The PDU, and its time, with the record that says that the migration from ZooKeeper is waiting for brokers.
     pub(crate) waits_for_migration: Option<(PduId, Timestamp)>,
 }
 
 impl MetadataLog {
-    /// Processes a record.
-    pub(crate) fn apply(&mut self, entry: &LogEntry, connection: ConnectionId, seen: PduId) {
+    /// Applies a record in `pdu`. A record that is not new only fills in a broker or feature that is still unknown.
+    pub(crate) fn apply(&mut self, entry: &LogEntry, connection: ConnectionId, pdu: PduId) {
         let is_new = self.progress.advance(entry, connection);
-        match &entry.record {
+        match entry.record {
             LogRecord::Registered {
                 broker,
                 incarnation,
@@ -93,63 +113,52 @@ impl MetadataLog {
                 fenced,
                 ..
             } => {
+                if !is_new && self.brokers.get(&broker).is_some() {
+                    return;
+                }
+                let origin = RegistrationOrigin {
+                    listener,
+                    sender: Endpoint::UNKNOWN,
+                };
                 let logged = LoggedBroker {
-                    incarnation: *incarnation,
-                    epoch: *epoch,
-                    registered: (
-                        RegistrationOrigin {
-                            listener: *listener,
-                            sender: Endpoint::UNKNOWN,
-                        },
-                        seen,
-                    ),
-                    fenced: *fenced,
+                    incarnation,
+                    epoch,
+                    registered: (origin, pdu),
+                    fenced,
                     shutting_down: false,
                     unregistered: false,
                     offset: entry.offset,
-                    pdu: seen,
+                    pdu,
                 };
-                // An old record is still useful if nothing is known about the broker.
-                if is_new || self.brokers.get(broker).is_none() {
-                    self.brokers.insert(*broker, logged);
-                }
+                self.brokers.insert(broker, logged);
             }
-            LogRecord::Fenced { broker, fenced } if is_new => self.change(*broker, entry.offset, seen, |known| {
-                known.fenced = *fenced;
-                known.shutting_down = known.shutting_down && *fenced;
-            }),
+            LogRecord::Fenced { broker, fenced } if is_new => {
+                self.update_broker(broker, entry.offset, pdu, |logged| {
+                    logged.fenced = fenced;
+                    if !fenced {
+                        logged.shutting_down = false;
+                    }
+                });
+            }
             LogRecord::ShuttingDown { broker } if is_new => {
-                self.change(*broker, entry.offset, seen, |known| known.shutting_down = true);
+                self.update_broker(broker, entry.offset, pdu, |logged| logged.shutting_down = true);
             }
             LogRecord::Unregistered { broker } if is_new => {
-                self.change(*broker, entry.offset, seen, |known| known.unregistered = true);
+                self.update_broker(broker, entry.offset, pdu, |logged| logged.unregistered = true);
             }
-            LogRecord::FeatureLevel { feature, level } if is_new || self.feature_levels.get(feature).is_none() => {
-                self.feature_levels.insert(*feature, (*level, seen));
+            LogRecord::FeatureLevel { feature, level } if is_new || self.feature_levels.get(&feature).is_none() => {
+                self.feature_levels.insert(feature, (level, pdu));
             }
             _ => {}
         }
     }
 
-    fn change(&mut self, broker: i32, offset: i64, seen: PduId, change: impl FnOnce(&mut LoggedBroker)) {
-        if let Some(known) = self.brokers.get_mut(&broker) {
-            change(known);
-            known.offset = offset;
-            known.pdu = seen;
-        }
-    }
-}
-
-impl LoggedBroker {
-    /// The state of the broker.
-    pub(crate) fn status(&self) -> BrokerStatus {
-        match self {
-            LoggedBroker { unregistered: true, .. } => BrokerStatus::Gone,
-            LoggedBroker {
-                shutting_down: true, ..
-            } => BrokerStatus::ShuttingDown,
-            LoggedBroker { fenced: true, .. } => BrokerStatus::Fenced,
-            _ => BrokerStatus::Running,
+    /// Applies the record at `offset` to a broker, if its registration is known.
+    fn update_broker(&mut self, broker: i32, offset: i64, pdu: PduId, update: impl FnOnce(&mut LoggedBroker)) {
+        if let Some(logged) = self.brokers.get_mut(&broker) {
+            update(logged);
+            logged.offset = offset;
+            logged.pdu = pdu;
         }
     }
 }
@@ -159,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_that_is_read_late_was_written_when_its_controller_says() {
+    fn a_record_that_is_fetched_late_keeps_the_timestamp_of_its_controller() {
         let entry = |time_ms| LogEntry {
             record: LogRecord::Fenced {
                 broker: 1,

@@ -1,8 +1,10 @@
-//! The state: everything that was learned from the capture and that rules need. There is a file for each kind of thing, and
-//! [`learn`] updates them from messages.
+//! The state of clusters, brokers, clients and connections: everything from earlier messages that the rules need.
 //!
-//! The first pass fills it, PDU by PDU. What rules need is kept in bounded maps, and does not grow with the number of messages. Only what
-//! later passes show again does: a few bytes for each PDU, and each connection. A host without later passes lets it forget those (`past.rs`).
+//! There is one module for each kind of entity, and `update` applies messages to them.
+//!
+//! The first pass fills the state, PDU by PDU. The data for the rules is kept in bounded maps, and does not grow with
+//! the number of messages. Only the data that later passes show again does grow: a few bytes for each PDU, and each
+//! connection. A caller that makes no later passes can evict that data (see `eviction`).
 
 pub(crate) mod advertised;
 pub(crate) mod broker;
@@ -65,163 +67,186 @@ use crate::state::replicas::ReplicaSets;
 use crate::state::server::Servers;
 use crate::state::topic::{ConsumedTopics, FailingTopics};
 
-/// The maximum number of brokers. The largest clusters have some hundreds, and each takes much memory.
+/// The maximum number of brokers that are stored. The largest clusters have some hundreds, and each takes much memory.
 const MAX_BROKERS: usize = 5_000;
-/// The maximum number of clusters. If heartbeats do not reveal theirs, each connection counts as one.
+/// The maximum number of clusters that are stored. If heartbeats do not reveal their cluster, each connection counts as
+/// one.
 const MAX_CLUSTERS: usize = 10_000;
 
 /// Kafka's default of `broker.session.timeout.ms`.
 pub(crate) const DEFAULT_SESSION_TIMEOUT: TimeDelta = TimeDelta::from_secs(9);
 
+/// The most recent broker registration that any controller has accepted.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LastRegistration {
+    /// The cluster id in the request.
+    pub(crate) cluster: Name,
+    /// The broker id.
+    pub(crate) broker: i32,
+    /// The BrokerRegistration request.
+    pub(crate) request: PduId,
+}
+
 /// The last known state of all clusters, brokers, clients and connections.
 #[derive(Debug, Default)]
 pub struct State {
-    /// The session timeout of brokers (`broker.session.timeout.ms`), if the user has set one. The capture may show another one.
+    /// The `broker.session.timeout.ms` that the user has configured, if any. The capture may show another one.
     pub assumed_timeout: Option<TimeDelta>,
-    /// Where the user expects Kafka.
+    /// The ports on which the user expects Kafka.
     pub(crate) ports: Ports,
     /// The time of the last frame.
     pub(crate) now: Timestamp,
-    /// What the capture covers.
+    /// The extent of the capture, and the parts that could not be analyzed.
     pub(crate) coverage: Coverage,
-    /// All names.
+    /// The interned names of hosts, clients, topics and so on.
     pub names: NameTable,
-    /// All PDUs.
+    /// The index of all PDUs.
     pub pdus: PduIndex,
-    /// All TCP connections.
+    /// All TCP streams, including those that carry no Kafka message.
     pub(crate) streams: TcpStreams,
+    /// The connections with Kafka messages or TLS records.
     connections: Connections,
-    /// Snapshots that are being fetched.
+    /// The metadata snapshots that are being fetched.
     pub(crate) snapshots: SnapshotReassembler,
-    /// Secrets that a server may repeat.
+    /// The secrets in requests that a server may repeat in its response.
     pub(crate) echoes: EchoedSecrets,
-    /// How far readers are behind.
+    /// The lag of each partition in each Fetch response.
     pub(crate) lags: FetchLags,
-    /// Where the time of clients goes.
+    /// The latency measurements.
     pub(crate) latency: LatencyState,
-    /// The addresses at which Kafka listens.
+    /// The addresses at which Kafka listens, or at which clients look for it.
     pub servers: Servers,
-    /// The addresses at which clients find the brokers.
+    /// The addresses that brokers advertise to clients.
     pub advertised: AdvertisedListeners,
     /// The clients of brokers.
     pub(crate) clients: Clients,
-    /// Those whose connections cannot be decrypted.
+    /// The clients whose connections cannot be decrypted.
     pub(crate) encrypted: EncryptedClients,
-    /// The groups of consumers.
+    /// The consumer groups.
     pub(crate) groups: Groups,
-    /// What consumers read.
+    /// The partitions that each client consumes.
     pub(crate) consumed: ConsumedPartitions,
-    /// What producers write.
+    /// The partitions that each client produces to.
     pub(crate) produced: ProducedPartitions,
-    /// The partitions that have become shorter.
+    /// The partitions whose log was truncated.
     pub(crate) truncations: Truncations,
-    /// The replicas of partitions.
+    /// The replicas and the ISR of each partition.
     pub(crate) replicas: ReplicaSets,
-    /// The topics that clients cannot use.
+    /// The topics that have a persistent error in Metadata responses.
     pub(crate) failing_topics: FailingTopics,
-    /// The topics that consumers have read.
+    /// The topics that any consumer has fetched.
     pub(crate) consumed_topics: ConsumedTopics,
-    /// When a message has last hinted that a topic was deleted. Its offsets may then start anew.
+    /// The time of the last message that hinted at a deleted topic. A recreated topic starts again at offset 0.
     pub(crate) topic_deleted_at: Timestamp,
-    /// The processes of brokers.
+    /// The broker processes.
     pub(crate) processes: BrokerProcesses,
-    /// The brokers, by cluster and id.
+    /// The brokers, by cluster and broker id.
     pub brokers: BoundedMap<(Name, i32), Broker, MAX_BROKERS>,
-    /// Brokers whose heartbeats do not reveal their cluster.
+    /// The placeholder clusters of brokers whose heartbeats do not reveal their cluster, by broker id.
     placeholder_clusters: BoundedMap<i32, PlaceholderClusters, MAX_BROKERS>,
-    /// Nodes that read the metadata log; `None` if it is known what they are.
+    /// The nodes that fetch the metadata log, by `node.id`. The value is `None` once a node is known to be a broker or
+    /// a controller.
     log_readers: BoundedMap<i32, Option<LogReader>, MAX_BROKERS>,
-    /// The nodes that read the metadata log.
+    /// The voters and observers of all quorums.
     pub(crate) quorum_nodes: QuorumNodes,
     /// The quorum of each cluster.
     pub quorums: Quorums,
-    /// When a controller has last answered a request to the quorum.
+    /// The time at which a controller last responded to a quorum request.
     pub(crate) last_quorum_response_at: Option<Timestamp>,
-    /// What the brokers of each cluster share.
+    /// The state that the brokers of each cluster share.
     pub(crate) clusters: BoundedMap<Name, Cluster, MAX_CLUSTERS>,
-    /// Who answers their registrations and heartbeats.
+    /// For each cluster, the controllers that respond to registrations and heartbeats.
     pub(crate) controllers: BoundedMap<Name, Controllers, MAX_CLUSTERS>,
-    /// For each cluster, the session timeout that the capture shows.
+    /// For each cluster, the bounds that the capture puts on the session timeout.
     timeouts: BoundedMap<Name, SessionTimeoutBounds, MAX_CLUSTERS>,
     /// The metadata log of each cluster.
     logs: BoundedMap<Name, MetadataLog, MAX_CLUSTERS>,
-    /// The last accepted registration of all: cluster, broker and request.
-    last_registration: Option<(Name, i32, PduId)>,
-    /// What has changed.
+    /// The most recent accepted registration in any cluster.
+    last_registration: Option<LastRegistration>,
+    /// The state changes, for the timeline.
     pub changes: Changes,
 }
 
+/// Connections and clients.
 impl State {
-    /// Adds a connection between two addresses, those of sides A and B. Without IP, there are none.
-    pub fn add_connection(&mut self, ends: Option<[SocketAddr; 2]>) -> ConnectionId {
-        let is_local = ends.is_some_and(|[a, b]| a.ip() == b.ip() || (a.ip().is_loopback() && b.ip().is_loopback()));
-        let ends = ends.map_or([Endpoint::UNKNOWN; 2], |ends| ends.map(|end| self.names.endpoint(end)));
-        ConnectionId(self.connections.all.push(Connection::new(ends, is_local)))
+    /// Adds a connection between the addresses of sides A and B. `addresses` is `None` if the capture has no IP layer.
+    pub fn add_connection(&mut self, addresses: Option<[SocketAddr; 2]>) -> ConnectionId {
+        let connection = match addresses {
+            Some([a, b]) => {
+                let is_local = a.ip() == b.ip() || (a.ip().is_loopback() && b.ip().is_loopback());
+                Connection::new([self.names.endpoint(a), self.names.endpoint(b)], is_local)
+            }
+            None => Connection::new([Endpoint::UNKNOWN; 2], false),
+        };
+        ConnectionId(self.connections.all.push(connection))
     }
 
-    /// A connection that [`connect`](State::connect) has added.
+    /// The connection with this id. For an evicted connection, this is a closed stand-in.
     pub fn connection(&self, id: ConnectionId) -> &Connection {
         self.connections.all.get(id.0).unwrap_or(&self.connections.evicted)
     }
 
-    /// The same, to update it.
+    /// The connection with this id, for updating.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the connection was evicted.
     pub fn connection_mut(&mut self, id: ConnectionId) -> &mut Connection {
-        self.connection_and_latency_mut(id).0
+        let (connection, _) = self.connection_and_latency_mut(id);
+        connection
     }
 
-    /// The same, with what its time is added to.
+    /// Borrows a connection and the latency state at the same time. Panics if the connection was evicted.
     pub(crate) fn connection_and_latency_mut(&mut self, id: ConnectionId) -> (&mut Connection, &mut LatencyState) {
-        (
-            self.connections
-                .all
-                .get_mut(id.0)
-                .expect("nothing comes on a connection that is forgotten"),
-            &mut self.latency,
-        )
+        let connection = self
+            .connections
+            .all
+            .get_mut(id.0)
+            .expect("an evicted connection gets no more data");
+        (connection, &mut self.latency)
     }
 
-    /// All connections.
+    /// All connections that were not evicted.
     pub(crate) fn connections(&self) -> impl Iterator<Item = &Connection> {
         self.connections.all.values()
     }
 
-    /// The server of a TLS connection, by the name that its client has asked for (SNI), if it has.
-    pub(crate) fn server_by_sni(&self, server: Endpoint, exchange: &TlsSession) -> Endpoint {
-        let host = exchange
-            .host
-            .as_deref()
-            .map(|host| self.names.intern(NameKind::Host, host.as_bytes()));
-        Endpoint {
-            host: host.filter(|host| host.is_known()).unwrap_or(server.host),
-            ..server
+    /// Returns `server` with the host name from the client's SNI, or unchanged if there is none.
+    pub(crate) fn server_by_sni(&self, server: Endpoint, session: &TlsSession) -> Endpoint {
+        let Some(sni) = session.host.as_deref() else {
+            return server;
+        };
+        let host = self.names.intern(NameKind::Host, sni.as_bytes());
+        if host.is_known() {
+            Endpoint { host, ..server }
+        } else {
+            server
         }
     }
 
-    /// A client sends a request on a connection for the first time.
-    pub(crate) fn record_client_connection(&mut self, client: ClientKey, id: ConnectionId) {
-        let Client {
-            connections,
-            connected_at,
-            ..
-        } = self.clients.all.entry(client);
-        if connections.len() == client::MAX_CONNECTIONS {
+    /// Records that a client has sent its first request on a connection.
+    pub(crate) fn record_client_connection(&mut self, key: ClientKey, id: ConnectionId) {
+        let client = self.clients.all.entry(key);
+        if client.connections.len() == client::MAX_CONNECTIONS {
             let is_closed = |id: &ConnectionId| self.connections.all.get(id.0).is_none_or(Connection::is_closed);
-            connections.remove(connections.iter().rposition(is_closed).unwrap_or(connections.len() - 1));
+            let oldest_closed = client.connections.iter().rposition(is_closed);
+            let oldest = client.connections.len() - 1;
+            client.connections.remove(oldest_closed.unwrap_or(oldest));
         }
-        connections.insert(0, id);
-        *connected_at = self.now;
+        client.connections.insert(0, id);
+        client.connected_at = self.now;
     }
 
-    /// The last connections of a client.
-    pub(crate) fn connections_of(&self, client: ClientKey) -> impl Iterator<Item = &Connection> {
-        self.clients
-            .get(client)
-            .into_iter()
-            .flat_map(|client| &client.connections)
-            .map(|id| self.connection(*id))
+    /// The most recent connections of a client, newest first.
+    pub(crate) fn connections_of(&self, key: ClientKey) -> impl Iterator<Item = &Connection> {
+        let ids: &[ConnectionId] = match self.clients.get(key) {
+            Some(client) => &client.connections,
+            None => &[],
+        };
+        ids.iter().map(|id| self.connection(*id))
     }
 
-    /// The library of a client.
+    /// The library of a client. An unknown client counts as the Java client.
     pub(crate) fn library_of(&self, client: ClientKey) -> Library {
         self.clients
             .get(client)
@@ -229,7 +254,7 @@ impl State {
             .unwrap_or_default()
     }
 
-    /// What a client does on its last connections.
+    /// The most recent connections on which a client has sent workload requests, each with those requests.
     pub(crate) fn activity_of<'a>(&'a self, client: &'a Client) -> impl Iterator<Item = (&'a Connection, Activity)> {
         client
             .connections
@@ -238,62 +263,28 @@ impl State {
             .filter_map(|connection| Some((connection, connection.activity?)))
     }
 
-    /// What the capture lacks of all connections.
+    /// The capture defects of all connections, including evicted ones.
     pub(crate) fn capture_defects(&self) -> CaptureDefects {
-        let mut lacking = self.coverage.evicted_defects;
-        self.connections().for_each(|connection| lacking.add(connection));
-        lacking
+        let mut defects = self.coverage.evicted_defects;
+        for connection in self.connections() {
+            defects.add(connection);
+        }
+        defects
     }
+}
 
-    /// What had to make room for newer things, with the number of each.
+/// Eviction counters.
+impl State {
+    /// The number of evicted entries of each kind, with the name of the kind in the report.
     pub fn evictions(&self) -> [(&'static str, u64); 11] {
-        let in_groups = self
-            .groups
-            .values()
-            .map(|group| group.members.evictions() + group.partitions.evictions());
-        let offsets = self
-            .connections()
-            .map(|connection| connection.fetch_offsets.evictions());
-        let partitions = self.consumed.evictions()
-            + self.produced.evictions()
-            + self.truncations.evictions()
-            + self.replicas.evicted();
-        let in_logs = self
-            .logs
-            .values()
-            .map(|log| log.brokers.evictions() + log.feature_levels.evictions());
-        let directories = self.clusters.values().map(|cluster| cluster.directories.evictions());
-        let nodes = [
-            self.brokers.evictions(),
-            self.processes.evicted(),
-            self.quorum_nodes.evicted(),
-            self.quorums.evicted(),
-            self.placeholder_clusters.evictions(),
-            self.log_readers.evictions(),
-        ];
-        let clusters = [
-            self.clusters.evictions(),
-            self.controllers.evictions(),
-            self.timeouts.evictions(),
-            self.logs.evictions(),
-        ];
         [
             ("names", self.names.evictions()),
             ("servers", self.servers.all.evictions() + self.advertised.evicted()),
             ("clients", self.clients.evicted() + self.latency.breakdowns.evictions()),
-            (
-                "groups or their members",
-                self.groups.evictions() + in_groups.sum::<u64>(),
-            ),
-            (
-                "topics or partitions",
-                self.failing_topics.evictions() + offsets.sum::<u64>() + partitions,
-            ),
-            ("brokers or nodes", nodes.iter().sum()),
-            (
-                "clusters or their metadata",
-                clusters.into_iter().chain(in_logs).chain(directories).sum(),
-            ),
+            ("groups or their members", self.group_evictions()),
+            ("topics or partitions", self.partition_evictions()),
+            ("brokers or nodes", self.node_evictions()),
+            ("clusters or their metadata", self.cluster_evictions()),
             ("events", self.changes.evicted()),
             ("connections at a time", self.coverage.evicted_connections),
             ("waiting requests", self.coverage.evicted_requests),
@@ -301,157 +292,226 @@ impl State {
         ]
     }
 
-    /// What is known about a broker.
+    fn group_evictions(&self) -> u64 {
+        let mut count = self.groups.evictions();
+        for group in self.groups.values() {
+            count += group.members.evictions() + group.partitions.evictions();
+        }
+        count
+    }
+
+    fn partition_evictions(&self) -> u64 {
+        let mut count = self.failing_topics.evictions()
+            + self.consumed.evictions()
+            + self.produced.evictions()
+            + self.truncations.evictions()
+            + self.replicas.evicted();
+        for connection in self.connections() {
+            count += connection.fetch_offsets.evictions();
+        }
+        count
+    }
+
+    fn node_evictions(&self) -> u64 {
+        self.brokers.evictions()
+            + self.processes.evicted()
+            + self.quorum_nodes.evicted()
+            + self.quorums.evicted()
+            + self.placeholder_clusters.evictions()
+            + self.log_readers.evictions()
+    }
+
+    fn cluster_evictions(&self) -> u64 {
+        let mut count = self.clusters.evictions()
+            + self.controllers.evictions()
+            + self.timeouts.evictions()
+            + self.logs.evictions();
+        for log in self.logs.values() {
+            count += log.brokers.evictions() + log.feature_levels.evictions();
+        }
+        for cluster in self.clusters.values() {
+            count += cluster.directories.evictions();
+        }
+        count
+    }
+}
+
+/// Brokers and their session timeouts.
+impl State {
+    /// The state of a broker, or `None` if it has neither registered nor sent a heartbeat in `cluster`.
     pub fn broker(&self, cluster: Name, id: i32) -> Option<&Broker> {
         self.brokers.get(&(cluster, id))
     }
 
-    /// The same. If its heartbeats do not reveal its cluster, it is what its last connection shows.
+    /// Like [`State::broker`], but if `cluster` is a placeholder, returns the state on the broker's latest connection.
     pub(crate) fn latest_broker(&self, cluster: Name, id: i32) -> Option<&Broker> {
-        let newest = self
-            .placeholder_clusters
-            .get(&id)
-            .filter(|_| self.known_cluster_id(cluster).is_none());
-        self.broker(newest.map_or(cluster, |known| known.newest), id)
+        match self.placeholder_clusters.get(&id) {
+            Some(placeholders) if self.is_placeholder(cluster) => self.broker(placeholders.newest, id),
+            _ => self.broker(cluster, id),
+        }
     }
 
-    /// Finds the broker in a metadata record, as it is known from its heartbeats. If their cluster is unknown, they belong to
-    /// the only one.
+    /// The key in [`State::brokers`] of the broker that a record in the metadata log of `cluster` names.
+    ///
+    /// Heartbeats of an unknown cluster are assumed to belong to the only quorum, if there is only one. Returns `None`
+    /// if no matching broker has sent a registration or heartbeat.
     pub(crate) fn broker_key_for_log(&self, cluster: Name, id: i32) -> Option<(Name, i32)> {
-        let nameless = || {
-            self.placeholder_clusters
-                .get(&id)
-                .filter(|known| known.is_only && self.quorums.only_cluster().is_some())
-        };
-        let known = self
-            .broker(cluster, id)
-            .map(|_| cluster)
-            .or_else(|| Some(nameless()?.newest))?;
-        Some((known, id))
+        if self.broker(cluster, id).is_some() {
+            return Some((cluster, id));
+        }
+        let placeholders = self.placeholder_clusters.get(&id)?;
+        if placeholders.is_only && self.quorums.only_cluster().is_some() {
+            return Some((placeholders.newest, id));
+        }
+        None
     }
 
-    /// A cluster, if this is its id and not a placeholder.
-    pub(crate) fn known_cluster_id(&self, cluster: Name) -> Option<Name> {
-        // See `cluster_of_heartbeats`.
-        (!matches!(*self.names.bytes(cluster), [] | [0xff, ..])).then_some(cluster)
+    /// The most recent accepted registration in any cluster.
+    pub(crate) fn last_registration(&self) -> Option<LastRegistration> {
+        self.last_registration
     }
 
-    /// Whether the nodes in the capture name different clusters.
-    pub(crate) fn has_several_clusters(&self) -> bool {
-        let of_quorums = self
-            .quorums
-            .clusters()
-            .filter_map(|(cluster, _)| self.known_cluster_id(cluster));
-        let mut all = self.processes.first_clusters.iter().copied().chain(of_quorums);
-        all.next().is_some_and(|first| all.any(|other| other != first))
-    }
-
-    /// Whether two clusters may be the same, because the id of one is unknown.
-    fn may_be_one(&self, one: Name, other: Name) -> bool {
-        [one, other]
-            .into_iter()
-            .any(|cluster| self.known_cluster_id(cluster).is_none())
-    }
-
-    /// The cluster whose quorum a broker belongs to. If its cluster is unknown, it is the only one.
-    pub(crate) fn quorum_of(&self, cluster: Name) -> Option<Name> {
-        let only = || {
-            self.quorums
-                .only_cluster()
-                .filter(|only| self.may_be_one(cluster, *only))
-        };
-        self.quorums.get(cluster).map(|_| cluster).or_else(only)
-    }
-
-    /// The last known leader of a cluster's quorum, unless the quorum is known to have no leader now.
-    pub(crate) fn last_leader(&self, cluster: Name) -> Option<Leader> {
-        let quorum = self.quorums.get(self.quorum_of(cluster)?)?;
-        quorum.leader().filter(|_| quorum.leaderless().is_none())
-    }
-
-    /// The session timeout of a cluster, as far as it is known.
+    /// The best estimate of a cluster's `broker.session.timeout.ms`.
     pub(crate) fn session_timeout_of(&self, cluster: Name) -> TimeDelta {
         self.timeout_bounds(cluster).estimate(self.assumed_session_timeout())
     }
 
-    /// The last accepted registration: cluster, broker and request.
-    pub(crate) fn last_registration(&self) -> Option<(Name, i32, PduId)> {
-        self.last_registration
-    }
-
-    /// The cluster of a client, if its id is known.
-    pub(crate) fn cluster_of_client(&self, client: Requester) -> Option<Name> {
-        match client {
-            Requester::Broker(process) => self.processes.get(process)?.cluster,
-            Requester::Node(member) => self.known_cluster_id(self.quorum_nodes.get(member)?.cluster),
+    /// The bounds on a cluster's session timeout. A cluster without bounds of its own uses those of the only cluster
+    /// that has some, if the two may be the same.
+    pub(crate) fn timeout_bounds(&self, cluster: Name) -> SessionTimeoutBounds {
+        if let Some(bounds) = self.timeouts.get(&cluster) {
+            return *bounds;
+        }
+        match self.timeouts.single_entry() {
+            Some((only, bounds)) if self.may_be_same_cluster(cluster, only) => *bounds,
+            _ => SessionTimeoutBounds::default(),
         }
     }
 
-    /// What is known about the session timeout of a cluster. If the cluster is unknown, it is the only one.
-    pub(crate) fn timeout_bounds(&self, cluster: Name) -> SessionTimeoutBounds {
-        let only = || {
-            self.timeouts
-                .single_entry()
-                .filter(|(only, _)| self.may_be_one(cluster, *only))
-                .map(|(_, timeout)| timeout)
-        };
-        self.timeouts.get(&cluster).or_else(only).copied().unwrap_or_default()
-    }
-
-    /// The session timeout, unless the capture shows another one.
+    /// The session timeout to use unless the capture shows another one: the user's setting, or Kafka's default.
     pub(crate) fn assumed_session_timeout(&self) -> TimeDelta {
         self.assumed_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT)
     }
 
-    /// Updates what is known about the session timeout of a cluster.
-    fn update_timeout_bounds(&mut self, cluster: Name, change: impl FnOnce(&mut SessionTimeoutBounds)) {
-        let mut known = self.timeout_bounds(cluster);
-        change(&mut known);
-        *self.timeouts.entry(cluster) = known;
+    /// Updates the bounds on a cluster's session timeout.
+    fn update_timeout_bounds(&mut self, cluster: Name, update: impl FnOnce(&mut SessionTimeoutBounds)) {
+        let mut bounds = self.timeout_bounds(cluster);
+        update(&mut bounds);
+        *self.timeouts.entry(cluster) = bounds;
     }
 
-    /// The metadata log of a cluster.
-    pub fn log(&self, cluster: Name) -> Option<&MetadataLog> {
-        self.logs.get(&cluster)
+    /// Whether the node with this `node.id` is known to be a broker or a controller.
+    pub(crate) fn is_identified(&self, node: i32) -> bool {
+        matches!(self.log_readers.get(&node), Some(None))
     }
 
-    /// The cluster of a message without cluster id: the one in an earlier message on the connection, or else the cluster of all
-    /// registrations so far, if there is only one.
-    pub(crate) fn cluster_of(&self, connection: ConnectionId) -> Option<Name> {
-        let only = self
-            .last_registration
-            .filter(|_| self.clusters.len() == 1)
-            .map(|(cluster, ..)| cluster);
-        self.connection(connection).session.cluster.or(only)
+    /// A node that fetches the metadata log, or `None` if its messages or the log show what kind of node it is.
+    pub(crate) fn unidentified_log_reader(&self, node: i32) -> Option<LogReader> {
+        let reader = (*self.log_readers.get(&node)?)?;
+        let is_registered = self.logs.values().any(|log| log.brokers.get(&node).is_some());
+        if is_registered { None } else { Some(reader) }
     }
+}
 
-    /// The cluster whose metadata log is read on a connection. If no cluster id is known, all connections count as the same
-    /// cluster, because most captures contain only one.
-    pub fn cluster_of_log(&self, connection: ConnectionId) -> Name {
-        self.cluster_of(connection).unwrap_or_else(|| self.unknown_cluster())
-    }
-
-    /// The cluster of the heartbeats on a connection. If the registration was not captured, it is a placeholder that is different for each
-    /// connection. That cannot be a real cluster id, because it is not valid UTF-8.
-    pub(crate) fn cluster_of_heartbeats(&self, connection: ConnectionId) -> Name {
-        let [a, b, c, d] = connection.0.to_be_bytes();
-        self.cluster_of(connection)
-            .unwrap_or_else(|| self.names.intern(NameKind::Cluster, &[0xff, a, b, c, d]))
-    }
-
+/// Clusters. Many messages have no cluster id, so a placeholder stands in for it until it is known.
+impl State {
     /// The placeholder for a cluster whose id is not known yet.
     pub fn unknown_cluster(&self) -> Name {
         self.names.intern(NameKind::Cluster, b"")
     }
 
-    /// Whether a node has identified itself as a broker or controller.
-    pub(crate) fn is_identified(&self, node: i32) -> bool {
-        matches!(self.log_readers.get(&node), Some(None))
+    /// Whether `cluster` is a placeholder from [`State::unknown_cluster`] or [`State::cluster_of_heartbeats`].
+    fn is_placeholder(&self, cluster: Name) -> bool {
+        matches!(*self.names.bytes(cluster), [] | [0xff, ..])
     }
 
-    /// A node that reads the metadata log, if neither its messages nor the log show what it is.
-    pub(crate) fn unidentified_log_reader(&self, node: i32) -> Option<LogReader> {
-        let is_logged = || self.logs.values().any(|log| log.brokers.get(&node).is_some());
-        self.log_readers.get(&node).copied().flatten().filter(|_| !is_logged())
+    /// Returns `cluster` if it is a real cluster id, or `None` if it is a placeholder.
+    pub(crate) fn known_cluster_id(&self, cluster: Name) -> Option<Name> {
+        if self.is_placeholder(cluster) {
+            None
+        } else {
+            Some(cluster)
+        }
+    }
+
+    /// Whether two different cluster names may mean the same cluster, because one of them is a placeholder.
+    fn may_be_same_cluster(&self, one: Name, other: Name) -> bool {
+        self.is_placeholder(one) || self.is_placeholder(other)
+    }
+
+    /// Whether the nodes in the capture use more than one cluster id.
+    pub(crate) fn has_several_clusters(&self) -> bool {
+        let of_brokers = self.processes.first_clusters.iter().copied();
+        let of_quorums = self
+            .quorums
+            .clusters()
+            .filter_map(|(cluster, _)| self.known_cluster_id(cluster));
+        let mut ids = of_brokers.chain(of_quorums);
+        let Some(first) = ids.next() else { return false };
+        ids.any(|other| other != first)
+    }
+
+    /// The cluster under which the quorum of a broker in `cluster` is stored: `cluster` itself, or else the only
+    /// cluster with a quorum if the two may be the same. Returns `None` if there is no such quorum.
+    pub(crate) fn quorum_of(&self, cluster: Name) -> Option<Name> {
+        if self.quorums.get(cluster).is_some() {
+            return Some(cluster);
+        }
+        self.quorums
+            .only_cluster()
+            .filter(|only| self.may_be_same_cluster(cluster, *only))
+    }
+
+    /// The last known leader of a cluster's quorum, or `None` if there was none or the quorum has no leader now.
+    pub(crate) fn last_leader(&self, cluster: Name) -> Option<Leader> {
+        let quorum = self.quorums.get(self.quorum_of(cluster)?)?;
+        if quorum.leaderless().is_some() {
+            return None;
+        }
+        quorum.leader()
+    }
+
+    /// The cluster id of a broker or quorum node, or `None` if it is not known.
+    pub(crate) fn cluster_of_client(&self, client: Requester) -> Option<Name> {
+        match client {
+            Requester::Broker(process) => self.processes.get(process)?.cluster,
+            Requester::Node(node) => self.known_cluster_id(self.quorum_nodes.get(node)?.cluster),
+        }
+    }
+
+    /// The metadata log of a cluster, or `None` if none of it was captured.
+    pub fn log(&self, cluster: Name) -> Option<&MetadataLog> {
+        self.logs.get(&cluster)
+    }
+
+    /// The cluster of a message without a cluster id: that of an earlier message on the connection, or else the cluster
+    /// of all registrations so far. Returns `None` if there were no registrations, or some in several clusters.
+    pub(crate) fn cluster_of(&self, connection: ConnectionId) -> Option<Name> {
+        if let Some(cluster) = self.connection(connection).session.cluster {
+            return Some(cluster);
+        }
+        if self.clusters.len() != 1 {
+            return None;
+        }
+        Some(self.last_registration?.cluster)
+    }
+
+    /// The cluster whose metadata log is fetched on a connection. If no cluster id is known, all connections count as
+    /// the same cluster, because most captures contain only one.
+    pub fn cluster_of_log(&self, connection: ConnectionId) -> Name {
+        self.cluster_of(connection).unwrap_or_else(|| self.unknown_cluster())
+    }
+
+    /// The cluster of the heartbeats on a connection.
+    ///
+    /// If the registration was not captured, this is a placeholder that is different for each connection. The
+    /// placeholder cannot collide with a real cluster id, because it is not valid UTF-8.
+    pub(crate) fn cluster_of_heartbeats(&self, connection: ConnectionId) -> Name {
+        if let Some(cluster) = self.cluster_of(connection) {
+            return cluster;
+        }
+        let mut placeholder = [0xff; 5];
+        placeholder[1..].copy_from_slice(&connection.0.to_be_bytes());
+        self.names.intern(NameKind::Cluster, &placeholder)
     }
 }

@@ -1,4 +1,4 @@
-//! How consumers get on in the partitions that they read, and where producers have written.
+//! The progress of each consumer and producer in each partition.
 
 use super::group::{LagSample, LagTrend};
 use super::occurrences::RepeatedOffset;
@@ -12,250 +12,321 @@ use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::{FetchedPartition, PartitionKey};
 
-/// The maximum number of pairs of a client and a partition that it reads, and of those in which it writes.
+/// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
 const MAX_PAIRS: usize = 200_000;
 
-/// What each client reads.
+/// The partitions that each client consumes.
 pub(crate) type ConsumedPartitions = BoundedMap<(ClientKey, TopicPartition), ConsumedPartition, MAX_PAIRS>;
-/// What each client writes.
+/// The partitions that each client produces to.
 pub(crate) type ProducedPartitions = BoundedMap<(ClientKey, TopicPartition), ProducedPartition, MAX_PAIRS>;
-
-/// The partitions that have become shorter.
+/// The partitions whose log was truncated.
 pub(crate) type Truncations = BoundedMap<TopicPartition, Truncation, MAX_PAIRS>;
 
-/// A partition ends before offsets that a client has read or written.
+/// Evidence that a partition ends before offsets that a client had already consumed or produced.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Truncation {
     /// The client.
     pub(crate) client: ClientKey,
-    /// The offset up to which the partition has reached at least.
+    /// The offset that the log had reached at least, before the truncation.
     pub(crate) from: i64,
-    /// The offset at which it has ended afterwards.
+    /// The offset at which the log ended afterwards.
     pub(crate) to: i64,
-    /// The response that shows it.
+    /// The response that shows the truncation.
     pub(crate) response: PduRef,
 }
 
-/// A client that writes to a partition.
+/// A successful append to a partition, according to a Produce response.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LastAppend {
+    /// The base offset of the appended records.
+    pub(crate) offset: i64,
+    /// The broker that appended them.
+    pub(crate) server: Endpoint,
+    /// The time of the response.
+    pub(crate) time: Timestamp,
+}
+
+/// The start of a producer's transaction in a partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TransactionStart {
+    /// The `transactional.id`.
+    pub(crate) transactional_id: Name,
+    /// The offset of the first record of the transaction.
+    pub(crate) first_offset: i64,
+    /// The Produce response with that offset.
+    pub(crate) response: PduId,
+}
+
+/// The progress of one producer in one partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProducedPartition {
-    /// The offset of its first record in the capture.
+    /// The offset of the producer's first record in the capture.
     pub(crate) first_offset: i64,
-    /// The response that tells it.
+    /// The Produce response with `first_offset`.
     pub(crate) first_response: PduRef,
-    /// The timestamp of that record, if it is so old that it is deleted soon.
+    /// The timestamp of the first records, if it is so old that retention will delete them soon.
     pub(crate) expired_timestamp: Option<Timestamp>,
-    /// The offset in the last response, its server, and its time.
-    pub(crate) last: (i64, Endpoint, Timestamp),
-    /// The first offset of the partition in the last response.
+    /// The producer's last append.
+    pub(crate) last: LastAppend,
+    /// The log start offset in the last response.
     pub(crate) log_start_offset: Option<i64>,
-    /// Its last transaction there: the transactional id, the offset of the first record, and the response that tells it.
-    pub(crate) transaction: Option<(Name, i64, PduId)>,
+    /// The producer's last transaction in the partition.
+    pub(crate) transaction: Option<TransactionStart>,
 }
 
 impl ProducedPartition {
-    /// Whether a new leader gives an offset once more. Several producers may be one client, and their responses may overtake each other.
-    pub(crate) fn is_truncated_by(&self, offset: i64, server: Endpoint, now: Timestamp) -> bool {
-        let (last, before, at) = self.last;
-        (1..=last).contains(&offset) && server != before && now - at >= TimeDelta::from_secs(2)
+    /// Whether `append` shows that a new leader assigns an offset for the second time.
+    pub(crate) fn is_truncated_by(&self, append: LastAppend) -> bool {
+        /// Several producers may count as one client, and their responses may overtake each other by less than this.
+        const MAX_REORDERING: TimeDelta = TimeDelta::from_secs(2);
+        (1..=self.last.offset).contains(&append.offset)
+            && append.server != self.last.server
+            && append.time - self.last.time >= MAX_REORDERING
     }
 }
 
-/// A consumer has asked where its group stands in a partition, and has not fetched since.
+/// A consumer has fetched its group's committed offset for a partition, and has not fetched records since.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingResume {
     /// The group.
     pub(crate) group: Name,
-    /// The offset that the group has committed, if it has one.
+    /// The committed offset; `None` if the group has none.
     pub(crate) committed: Option<i64>,
-    /// Whether it has then asked for the end of the partition.
+    /// Whether the consumer has since asked for the latest offset with ListOffsets.
     pub(crate) has_sought_end: bool,
 }
 
-/// What the last response has said of a partition.
+/// The last Fetch response that contained a partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LastFetch {
-    /// Its connection, and the partition there.
-    pub(crate) on: (ConnectionId, PartitionKey),
+    /// The connection of the response.
+    pub(crate) connection: ConnectionId,
+    /// The key of the partition on that connection.
+    pub(crate) key: PartitionKey,
     /// The response.
     pub(crate) response: PduRef,
-    asked: i64,
-    /// The offset after the records that it has brought.
+    /// The offset that the consumer fetched from.
+    fetch_offset: i64,
+    /// The offset after the records in the response.
     pub(crate) next_offset: i64,
     /// The offset up to which the consumer may read.
     pub(crate) end_offset: i64,
 }
 
 impl LastFetch {
-    /// Whether the consumer has gone back, because the same partition ends before what it has read. A new leader may only tell a lower
-    /// end for a moment, but the consumer then stays where it is.
+    /// Whether the consumer has moved back because the same partition now ends before records that it has consumed.
+    ///
+    /// A new leader may report a lower high watermark for a moment, but the consumer then stays where it is.
     pub(crate) fn is_truncated_by(&self, fetched: &FetchedPartition) -> bool {
-        fetched.key == self.on.1
+        fetched.key == self.key
             && fetched.open_transaction_offset.is_none()
             && self.next_offset <= self.end_offset
             && (fetched.fetch_offset.max(1)..self.next_offset).contains(&fetched.end_offset)
     }
+
+    /// Whether a fetch from `fetch_offset` on `connection` goes back to records that this response has delivered.
+    fn is_rewound_by(&self, fetch_offset: i64, connection: ConnectionId) -> bool {
+        // A tool that reads the same records on every run uses a new connection each time, and gets beyond the first
+        // response.
+        fetch_offset < self.next_offset && (self.connection == connection || self.fetch_offset == fetch_offset)
+    }
 }
 
-/// Why a consumer may fail on a record.
+/// A property of a record that may make a consumer fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordDefect {
-    /// The checksum of its batch is wrong.
+    /// The CRC of the record's batch is wrong.
     Corrupt,
-    /// Its value lacks the prefix of a Schema Registry, although others have it.
+    /// The value lacks the Schema Registry prefix, although other values have it.
     NoSchema,
-    /// Its batch has a compression that not all libraries know.
+    /// The batch uses a compression codec that not every client library supports.
     Compressed(Codec),
 }
 
-/// A client that reads a partition.
+/// The backlog that a consumer has found at each fetch, since it last kept up.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BacklogTrend {
+    /// The development of the backlog.
+    pub(crate) trend: LagTrend,
+    /// The number of fetches since the consumer last kept up.
+    pub(crate) fetches: u32,
+}
+
+/// The progress of one consumer in one partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ConsumedPartition {
-    /// The group whose offset it has last asked for.
+    /// The group whose committed offset the consumer last fetched.
     pub(crate) group: Option<Name>,
-    /// Set if it is about to start.
+    /// Set if the consumer is about to start.
     pub(crate) resuming: Option<PendingResume>,
-    /// The first offset of the partition, if it has started there because its group had no offset; and the response.
+    /// The log start offset and the first response, if the consumer started there because its group had no committed
+    /// offset (`auto.offset.reset=earliest`).
     pub(crate) reset_to_earliest: Option<(i64, PduRef)>,
     /// The last response.
     pub(crate) last: Option<LastFetch>,
-    /// The offset up to which it was first allowed to read.
+    /// The offset up to which the consumer could read at its first response.
     pub(crate) first_end_offset: i64,
-    /// The records that wait each time it fetches, since it has last kept up; and the number of those times.
-    pub(crate) backlog_trend: Option<Box<(LagTrend, u32)>>,
-    /// The offset after the last record that the application was sent.
+    /// The backlog at each fetch; `None` if there has never been one.
+    pub(crate) backlog_trend: Option<Box<BacklogTrend>>,
+    /// The offset after the last record that was delivered for the application.
     data_end: i64,
-    /// The offset that it has last gone back to, and the responses that have brought that record once more.
+    /// The offset that the consumer last moved back to, and the responses that delivered that record again.
     pub(crate) rewinds: Option<Box<RepeatedOffset>>,
-    /// The first offset of a transaction that is open, and the responses that say so.
+    /// The first offset of an open transaction (the last stable offset), and the responses that report it.
     pub(crate) open_transaction: Option<Box<RepeatedOffset>>,
-    /// For how long earlier transactions were open at most.
+    /// The longest time for which an earlier transaction was open.
     pub(crate) longest_transaction: TimeDelta,
-    /// The offset and the flaw of a batch, from the last time that it has started or gone back.
-    odd_batch: Option<(i64, RecordDefect)>,
-    /// Whether a value has had the prefix of a Schema Registry.
+    /// The offset and defect of a batch that was delivered when the consumer last started or moved back.
+    defective_batch: Option<(i64, RecordDefect)>,
+    /// Whether any value has had the Schema Registry prefix.
     has_schemas: bool,
-    /// The offset of a record whose value lacks it: the first one since the consumer has started, or has committed beyond the last one.
-    without_schema: Option<i64>,
+    /// The offset of the first value without that prefix since the consumer started, or committed beyond the last one.
+    first_without_schema: Option<i64>,
 }
 
 impl ConsumedPartition {
-    /// A response brings something of the partition, if only its end.
-    pub(crate) fn record_fetch(&mut self, fetched: &FetchedPartition, connection: ConnectionId, seen: PduRef) {
-        let asked = fetched.fetch_offset;
+    /// Records a Fetch response that contains the partition, with or without records.
+    pub(crate) fn record_fetch(&mut self, fetched: &FetchedPartition, connection: ConnectionId, response: PduRef) {
+        let fetch_offset = fetched.fetch_offset;
+        let is_first = self.last.is_none();
+        if is_first {
+            self.first_end_offset = fetched.end_offset;
+        }
+
         let resuming = self.resuming.take();
-        let starts = resuming.is_some();
-        self.first_end_offset = if self.last.is_some() {
-            self.first_end_offset
-        } else {
-            fetched.end_offset
-        };
-        self.group = resuming.map(|it| it.group).or(self.group);
-        if resuming.is_some_and(|it| it.committed.is_none() && !it.has_sought_end)
-            && fetched.log_start_offset == Some(asked)
-            && self.last.is_none()
-        {
-            self.reset_to_earliest = Some((asked, seen));
+        if let Some(resuming) = resuming {
+            self.group = Some(resuming.group);
+            let has_no_offset = resuming.committed.is_none() && !resuming.has_sought_end;
+            if is_first && has_no_offset && fetched.log_start_offset == Some(fetch_offset) {
+                self.reset_to_earliest = Some((fetch_offset, response));
+            }
         }
-        // Tools that read the same records at each run have a new connection each time, and get beyond the first response.
-        let is_again = |last: LastFetch| asked < last.next_offset && (last.on.0 == connection || last.asked == asked);
-        let rewinds = !starts && fetched.data_end.is_some() && self.last.is_some_and(is_again);
-        if rewinds {
-            self.rewinds = Some(Box::new(RepeatedOffset::after(
-                self.rewinds.as_deref().copied(),
-                asked,
-                seen,
-            )));
-        }
+
         if let Some(data_end) = fetched.data_end {
-            let is_start = starts || rewinds || self.last.is_none();
-            self.look_for_schemas(fetched, is_start);
+            let is_rewind = resuming.is_none()
+                && self
+                    .last
+                    .is_some_and(|last| last.is_rewound_by(fetch_offset, connection));
+            if is_rewind {
+                let earlier = self.rewinds.as_deref().copied();
+                self.rewinds = Some(Box::new(RepeatedOffset::after(earlier, fetch_offset, response)));
+            }
+
+            let is_start = is_first || resuming.is_some() || is_rewind;
+            self.check_schema_prefixes(fetched, is_start);
             if is_start {
-                self.odd_batch = odd_batch(fetched);
+                self.defective_batch = find_defective_batch(fetched);
             }
             self.data_end = data_end;
         }
-        if let Some(over) = self
-            .open_transaction
-            .take_if(|open| Some(open.offset) != fetched.open_transaction_offset)
-        {
-            self.longest_transaction = self.longest_transaction.max(seen.time - over.occurrences.first.time);
-        }
-        if let Some(offset) = fetched.open_transaction_offset {
-            let now = RepeatedOffset::after(self.open_transaction.as_deref().copied(), offset, seen);
-            **self.open_transaction.get_or_insert_with(|| Box::new(now)) = now;
-        }
+
+        self.update_open_transaction(fetched.open_transaction_offset, response);
         self.last = Some(LastFetch {
-            on: (connection, fetched.key),
-            response: seen,
-            asked,
+            connection,
+            key: fetched.key,
+            response,
+            fetch_offset,
             next_offset: fetched.next_offset,
             end_offset: fetched.end_offset,
         });
     }
 
-    /// Records what has waited for a fetch. With the default limits, a slow consumer leaves nothing behind for long: it gets ever more at a
-    /// time, and pauses ever longer.
+    /// Follows the oldest open transaction. `first_offset` is its first offset, or `None` if no transaction is open.
+    fn update_open_transaction(&mut self, first_offset: Option<i64>, response: PduRef) {
+        if let Some(open) = &mut self.open_transaction {
+            if Some(open.offset) == first_offset {
+                open.occurrences.record(response);
+                return;
+            }
+            let was_open_for = response.time - open.occurrences.first.time;
+            self.longest_transaction = self.longest_transaction.max(was_open_for);
+        }
+        self.open_transaction = first_offset.map(|offset| Box::new(RepeatedOffset::after(None, offset, response)));
+    }
+
+    /// Records the backlog that was waiting for a fetch. `has_paused` is true if the consumer paused before the fetch.
+    ///
+    /// With the default fetch limits, a slow consumer leaves nothing behind for a long time: it just gets more with
+    /// each fetch, and pauses for longer.
     pub(crate) fn update_backlog_trend(&mut self, fetched: &FetchedPartition, time: Timestamp, has_paused: bool) {
-        let now = LagSample {
+        let waiting = fetched.end_offset.saturating_sub(fetched.fetch_offset).max(0);
+        let sample = LagSample {
             time,
             offset: fetched.fetch_offset,
-            lag: fetched.end_offset.saturating_sub(fetched.fetch_offset).max(0),
+            lag: waiting,
         };
-        let gets_more = |pace: &LagTrend| has_paused && now.lag - now.lag / 6 > pace.last.lag;
-        match self.backlog_trend.as_deref_mut() {
-            Some((pace, times)) if fetched.lag() > 0 || gets_more(pace) => {
-                (*pace, *times) = (LagTrend::after(Some(*pace), now), times.saturating_add(1))
+        let leaves_records = fetched.lag() > 0;
+        let restarted = BacklogTrend {
+            trend: LagTrend::new(sample),
+            fetches: 1,
+        };
+
+        let Some(backlog) = self.backlog_trend.as_deref_mut() else {
+            if leaves_records || (has_paused && waiting > 0) {
+                self.backlog_trend = Some(Box::new(restarted));
             }
-            Some(known) => *known = (LagTrend::after(None, now), 1),
-            None => {
-                self.backlog_trend = (fetched.lag() > 0 || (has_paused && now.lag > 0))
-                    .then(|| Box::new((LagTrend::after(None, now), 1)))
-            }
+            return;
+        };
+
+        let gets_more_than_before = has_paused && waiting - waiting / 6 > backlog.trend.last.lag;
+        if leaves_records || gets_more_than_before {
+            backlog.trend = LagTrend::after(Some(backlog.trend), sample);
+            backlog.fetches = backlog.fetches.saturating_add(1);
+        } else {
+            *backlog = restarted;
         }
     }
 
-    /// Most topics have no schemas, so there only the records at a start are read. Only those are decompressed.
-    fn look_for_schemas(&mut self, fetched: &FetchedPartition, is_start: bool) {
-        /// The number of batches that are decompressed.
-        const FEW: usize = 16;
-        if !is_start && (!self.has_schemas || self.without_schema.is_some()) {
+    /// Looks for values with and without the Schema Registry prefix.
+    ///
+    /// Most topics have no schemas, so their records are only inspected when the consumer starts. Batches are also only
+    /// decompressed then.
+    fn check_schema_prefixes(&mut self, fetched: &FetchedPartition, is_start: bool) {
+        const MAX_DECOMPRESSED_BATCHES: usize = 16;
+        let is_searching = self.has_schemas && self.first_without_schema.is_none();
+        if !is_start && !is_searching {
             return;
         }
+
         let mut buffer = Vec::new();
-        let mut found = None;
-        for (place, batch) in records::batch_headers(fetched.batches).enumerate() {
-            batch.visit_values((is_start && place < FEW).then_some(&mut buffer), |offset, value| {
-                self.has_schemas = self.has_schemas || schema_registry::schema_id(value).is_some();
-                found = found.or(
-                    (offset >= fetched.fetch_offset && schema_registry::split_prefix(value).is_none())
-                        .then_some(offset),
-                );
-                !self.has_schemas || found.is_none()
+        let mut first_without_schema = None;
+        for (index, batch) in records::batch_headers(fetched.batches).enumerate() {
+            let may_decompress = is_start && index < MAX_DECOMPRESSED_BATCHES;
+            let decompression_buffer = if may_decompress { Some(&mut buffer) } else { None };
+            batch.visit_values(decompression_buffer, |offset, value| {
+                if !self.has_schemas {
+                    self.has_schemas = schema_registry::schema_id(value).is_some();
+                }
+                if offset >= fetched.fetch_offset && schema_registry::split_prefix(value).is_none() {
+                    first_without_schema.get_or_insert(offset);
+                }
+                // Continue until values of both kinds have been seen.
+                !self.has_schemas || first_without_schema.is_none()
             });
         }
-        self.without_schema = found;
+        self.first_without_schema = first_without_schema;
     }
 
-    /// Its group has committed an offset.
+    /// Records that the consumer has committed `offset`. Defects before that offset evidently did not stop it.
     pub(crate) fn record_commit(&mut self, offset: i64) {
-        self.without_schema.take_if(|odd| *odd < offset);
-        self.odd_batch.take_if(|(odd, _)| *odd < offset);
+        self.first_without_schema
+            .take_if(|defect_offset| *defect_offset < offset);
+        self.defective_batch
+            .take_if(|(defect_offset, _)| *defect_offset < offset);
     }
 
-    /// The offset of a record on which the consumer may fail, and why.
+    /// The offset of a record on which the consumer may fail, and its most serious defect; `None` if there is none.
     pub(crate) fn defect(&self) -> Option<(i64, RecordDefect)> {
-        let of_record = self
-            .without_schema
-            .filter(|_| self.has_schemas)
-            .map(|offset| (offset, RecordDefect::NoSchema));
-        self.odd_batch
-            .filter(|(_, flaw)| *flaw == RecordDefect::Corrupt)
-            .or(of_record)
-            .or(self.odd_batch)
+        if matches!(self.defective_batch, Some((_, RecordDefect::Corrupt))) {
+            return self.defective_batch;
+        }
+        match self.first_without_schema {
+            Some(offset) if self.has_schemas => Some((offset, RecordDefect::NoSchema)),
+            _ => self.defective_batch,
+        }
     }
 
-    /// Whether records for the application wait from an offset on. The marker at the end of a transaction is none.
+    /// Whether there are records for the application from `offset` on. Transaction markers do not count.
     pub(crate) fn has_records_from(&self, offset: i64) -> bool {
         self.data_end > offset
             || self
@@ -264,16 +335,17 @@ impl ConsumedPartition {
     }
 }
 
-/// The first batch that is corrupt, or else the first one of all if not each library can decompress it.
-fn odd_batch(fetched: &FetchedPartition) -> Option<(i64, RecordDefect)> {
-    let batches = || records::batch_headers(fetched.batches).filter(|batch| batch.next_offset > fetched.fetch_offset);
-    let corrupt = batches()
-        .find(|batch| batch.is_corrupt())
-        .map(|batch| (batch.base_offset.max(fetched.fetch_offset), RecordDefect::Corrupt));
-    corrupt.or_else(|| {
-        Some((
-            fetched.fetch_offset,
-            RecordDefect::Compressed(batches().next()?.codec().filter(|codec| *codec != Codec::Gzip)?),
-        ))
-    })
+/// Returns the first corrupt batch, or else the first batch if not every client library can decompress it.
+fn find_defective_batch(fetched: &FetchedPartition) -> Option<(i64, RecordDefect)> {
+    let fetch_offset = fetched.fetch_offset;
+    let batches = || records::batch_headers(fetched.batches).filter(|batch| batch.next_offset > fetch_offset);
+    if let Some(corrupt) = batches().find(|batch| batch.is_corrupt()) {
+        return Some((corrupt.base_offset.max(fetch_offset), RecordDefect::Corrupt));
+    }
+
+    let codec = batches().next()?.codec()?;
+    if codec == Codec::Gzip {
+        return None;
+    }
+    Some((fetch_offset, RecordDefect::Compressed(codec)))
 }

@@ -1,54 +1,54 @@
-//! The state of each quorum: its leaders, votes, and how far each node has read the metadata log. The facts come from many
-//! kinds of messages.
+//! The state of each KRaft quorum (KIP-595): its leaders, its votes, and how far each node has fetched the metadata log.
 //!
-//! The size depends on the number of nodes, up to a limit, not on the number of messages.
+//! The size of this state depends on the number of nodes, up to a limit, and not on the number of messages.
 
 use std::collections::VecDeque;
 
 use smallvec::SmallVec;
 
-use super::changes::Change;
+use super::changes::{Change, ElectionRound};
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::Name;
 use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::quorum::{Vote, VoterChange};
 
-/// A node fetches the log at least twice per second, because the leader responds after 500 ms at the latest. A pause of this
-/// length is not normal.
+/// An abnormally long pause between two fetches. A node fetches the log at least twice per second, because the leader
+/// responds after 500 ms at the latest.
 pub(crate) const LONG_FETCH_PAUSE: TimeDelta = TimeDelta::from_secs(8);
-
-/// An administrator who removes a controller usually stops it within this time.
-const STOPPED: TimeDelta = TimeDelta::from_secs(5);
-
-/// More refused votes than this are not normal for an election.
-const MANY_REFUSALS: u32 = 4;
+/// An administrator who removes a controller from the voters usually stops it within this time.
+const STOP_AFTER_REMOVAL: TimeDelta = TimeDelta::from_secs(5);
+/// A normal election has fewer rejected votes than this.
+const MANY_REJECTED_VOTES: u32 = 4;
+/// The number of times that two processes with one `node.id` must show. Once is not enough, because packets may be
+/// captured out of order.
+const REQUIRED_DUPLICATE_PROOFS: u8 = 2;
 
 /// The maximum number of clusters.
 const MAX_QUORUMS: usize = 1000;
 /// The maximum number of nodes in all clusters: controllers, and brokers as observers.
 const MAX_NODES: usize = 100_000;
-/// The number of leaders that are stored per cluster. Older ones are removed.
+/// The number of leaders that are stored per cluster. Older ones are evicted.
 const MAX_LEADERS: usize = 64;
 /// The maximum number of voters per cluster.
 const MAX_VOTERS: usize = 64;
-/// The maximum number of clusters whose voters are searched. Captures have one or two.
-const SEARCHED: usize = 8;
+/// The maximum number of clusters whose voters are searched. Real captures have one or two.
+const MAX_SEARCHED_CLUSTERS: usize = 8;
 
-/// The leader of an epoch, and the message that says so.
+/// The leader of an epoch, and the message that names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Leader {
-    /// The epoch.
+    /// The leader epoch.
     pub epoch: i32,
-    /// The node.
+    /// The `node.id` of the leader.
     pub node: i32,
-    /// The message.
+    /// The message that names the leader.
     pub(crate) pdu: PduId,
-    /// When it was sent.
+    /// The time of that message.
     pub(crate) began: Timestamp,
 }
 
-/// The result of processing a message that names a leader.
+/// The result of comparing the leader in a message with the known leaders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LeaderUpdate {
     /// The leader is already known, or there is a later one.
@@ -62,26 +62,26 @@ pub(crate) enum LeaderUpdate {
 /// The role of a node in the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QuorumRole {
-    /// It reads the log. It is unknown whether it is a voter.
+    /// A node that fetches the log, and may or may not be a voter.
     Replica,
-    /// It reads the log and is not a voter, like all brokers.
+    /// A node that fetches the log and is not a voter, like every broker.
     Observer,
-    /// It is a voter, but there is no leader.
+    /// A voter, while there is no leader.
     Voter,
-    /// It is a voter and follows the leader.
+    /// A voter that follows the leader.
     Follower,
-    /// It requests votes.
+    /// A node that requests votes.
     Candidate,
-    /// It is the leader.
+    /// The leader.
     Leader,
-    /// It was the leader and has resigned.
+    /// The former leader, after it has resigned.
     Resigned,
-    /// It is a second process with the same `node.id`.
+    /// A second process with the same `node.id`.
     Duplicate,
 }
 
 impl QuorumRole {
-    /// Its name.
+    /// The name of the role in tables.
     pub(crate) fn name(self) -> &'static str {
         match self {
             QuorumRole::Replica => "replica",
@@ -96,28 +96,38 @@ impl QuorumRole {
     }
 }
 
-/// The progress of a node in the log.
+/// The progress of a node in fetching the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct NodeProgress {
-    /// The last requested offset.
+    /// The last fetch offset.
     pub(crate) offset: i64,
-    /// The first request for this offset.
+    /// The first request with this offset.
     pub(crate) since: PduId,
     /// The last request.
     pub(crate) last: PduId,
-    /// When that was sent.
+    /// The time of the last request.
     pub(crate) last_at: Timestamp,
-    /// The time of the successful response to the last request; `None` while it waits.
+    /// The time of the successful response to the last request; `None` while the request is in flight.
     pub(crate) response_at: Option<Timestamp>,
-    /// The first request for this offset after the log had grown, and its time.
+    /// The first request with this offset after the log had grown beyond it, and its time.
     pub(crate) behind: Option<(PduId, Timestamp)>,
-    /// The number of successful responses since then.
+    /// The number of successful responses since the request in `behind`, or else since the offset last changed.
     pub(crate) responses: u32,
-    /// The end of the log at the time of the last request.
-    end_then: Option<i64>,
+    /// The high watermark at the time of the last request.
+    high_watermark: Option<i64>,
 }
 
-/// A Fetch request for the metadata log. Its correlation id identifies the process: each process counts up over all connections.
+impl NodeProgress {
+    /// The high watermark at the node's last request, and the current one. Returns `None` unless the log has grown.
+    pub(crate) fn growth(&self, quorum: &Quorum) -> Option<(i64, i64)> {
+        let then = self.high_watermark?;
+        let now = quorum.high_watermark?;
+        if now > then { Some((then, now)) } else { None }
+    }
+}
+
+/// A Fetch request for the metadata log. Its correlation id identifies the process, because each process uses one
+/// counter for all its connections.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogFetch {
     /// The connection.
@@ -128,124 +138,177 @@ pub(crate) struct LogFetch {
     pub(crate) request: PduId,
 }
 
-/// The last two connections on which a node has read the metadata log.
+/// The last Fetch requests of a `node.id` on its last two connections. They reveal restarts and duplicate processes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LastLogFetches {
+    /// The last request.
     last: Option<LogFetch>,
-    before: Option<LogFetch>,
-    /// How often they proved to belong to two processes.
-    doubles: u8,
+    /// The last request on another connection than that of `last`.
+    on_previous_connection: Option<LogFetch>,
+    /// The number of times that the two connections proved to belong to two processes.
+    duplicate_proofs: u8,
     /// The correlation id of the first request in the capture.
-    first: Option<i32>,
+    first_correlation_id: Option<i32>,
 }
 
-/// One proof is not enough, because packets may be captured out of order.
-const DOUBLES: u8 = 2;
-
 impl LastLogFetches {
-    /// The last request of another process, if there are two: both connections are used in turn, and the correlation id goes
-    /// back.
-    fn other_process(&self, turn: LogFetch) -> Option<LogFetch> {
-        let returns = self.before.is_some_and(|before| before.connection == turn.connection);
-        self.last
-            .filter(|last| returns && last.connection != turn.connection && turn.correlation_id < last.correlation_id)
+    /// The last request of another process, if `fetch` shows that there are two: the connections are used in turn, and
+    /// the correlation id goes back.
+    fn fetch_of_other_process(&self, fetch: LogFetch) -> Option<LogFetch> {
+        let previous = self.on_previous_connection?;
+        let last = self.last?;
+        let has_switched_back = previous.connection == fetch.connection && last.connection != fetch.connection;
+        if has_switched_back && fetch.correlation_id < last.correlation_id {
+            Some(last)
+        } else {
+            None
+        }
     }
 
-    /// The same, but only when it should be reported.
-    pub(crate) fn newly_proven_duplicate(&self, turn: LogFetch) -> Option<LogFetch> {
-        self.other_process(turn).filter(|_| self.doubles + 1 == DOUBLES)
+    /// The last request of another process with the same `node.id`, if `fetch` completes the proof that there are two.
+    pub(crate) fn newly_proven_duplicate(&self, fetch: LogFetch) -> Option<LogFetch> {
+        if self.duplicate_proofs + 1 != REQUIRED_DUPLICATE_PROOFS {
+            return None;
+        }
+        self.fetch_of_other_process(fetch)
     }
 
-    /// The last request of one of two processes, if there are two.
+    /// The last request, if two processes are proven to use this `node.id`.
     pub(crate) fn proof_of_two_processes(&self) -> Option<PduId> {
-        self.last.filter(|_| self.doubles == DOUBLES).map(|last| last.request)
+        if self.duplicate_proofs != REQUIRED_DUPLICATE_PROOFS {
+            return None;
+        }
+        Some(self.last?.request)
     }
 
     /// Whether the node was running before the capture began.
     pub(crate) fn started_before_capture(&self) -> bool {
-        const FEW: i32 = 20;
-        self.first.is_some_and(|first| first > FEW)
+        /// A new process sends its first Fetch request within this many requests.
+        const MAX_STARTUP_REQUESTS: i32 = 20;
+        self.first_correlation_id.is_some_and(|id| id > MAX_STARTUP_REQUESTS)
     }
 
-    /// Whether a request comes from a new process, which counts from the start again on a new connection.
-    pub(crate) fn is_restart(&self, turn: LogFetch) -> bool {
-        let is_new = |last: &LogFetch| last.connection != turn.connection && turn.correlation_id <= last.correlation_id;
-        self.last.as_ref().is_some_and(is_new)
+    /// Whether `fetch` comes from a new process: it is on a new connection, and the correlation id has started again.
+    pub(crate) fn is_restart(&self, fetch: LogFetch) -> bool {
+        self.last
+            .is_some_and(|last| last.connection != fetch.connection && fetch.correlation_id <= last.correlation_id)
     }
 
-    fn take(&mut self, turn: LogFetch) {
-        self.first.get_or_insert(turn.correlation_id);
-        if self.other_process(turn).is_some() {
-            self.doubles = (self.doubles + 1).min(DOUBLES);
+    fn record(&mut self, fetch: LogFetch) {
+        self.first_correlation_id.get_or_insert(fetch.correlation_id);
+        if self.fetch_of_other_process(fetch).is_some() {
+            self.duplicate_proofs = (self.duplicate_proofs + 1).min(REQUIRED_DUPLICATE_PROOFS);
         }
-        if self.last.is_some_and(|last| last.connection != turn.connection) {
-            self.before = self.last;
+        if self.last.is_some_and(|last| last.connection != fetch.connection) {
+            self.on_previous_connection = self.last;
         }
-        self.last = Some(turn);
+        self.last = Some(fetch);
     }
 }
 
-/// What is known about a node.
+/// The votes that a candidate has received in one round.
+#[derive(Clone, Copy, Debug)]
+struct GrantedVotes {
+    epoch: i32,
+    pre_vote: bool,
+    count: u32,
+}
+
+/// A vote that one voter has denied to a candidate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct DeniedVote {
+    voter: i32,
+    epoch: i32,
+    pre_vote: bool,
+}
+
+/// A snapshot that a node is fetching (KIP-630).
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SnapshotFetch {
+    /// The end offset of the snapshot.
+    pub(crate) end_offset: i64,
+    /// The first FetchSnapshot request.
+    pub(crate) first_request: PduId,
+    /// The time of `first_request`.
+    pub(crate) began: Timestamp,
+}
+
+/// The ControllerRegistration requests of a controller that have not succeeded.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ControllerRegistrations {
+    /// The first request.
+    pub(crate) first: PduId,
+    /// The number of requests.
+    pub(crate) attempts: u32,
+    /// The error code in the last response; `None` if there was no response.
+    pub(crate) last_error: Option<i64>,
+}
+
+/// The state of one node of a quorum.
 #[derive(Clone, Debug)]
 pub struct NodeState {
-    /// Whether it requests votes and has not read the log since.
+    /// Whether the node has requested votes, and has neither fetched nor become the leader since.
     is_candidate: bool,
-    /// The last known epoch of the node.
+    /// The last known epoch of the node; -1 if none is known.
     pub(crate) epoch: i32,
-    /// The end of its log, if known.
+    /// The log end offset of the node, if it is known.
     pub log_end_offset: Option<i64>,
-    /// Its last message.
+    /// The node's last message.
     pub(crate) last_pdu: PduId,
-    /// The time of that message.
+    /// The time of `last_pdu`.
     pub(crate) last_seen_at: Timestamp,
-    /// Its progress in the log.
+    /// The progress in fetching the log.
     pub(crate) progress: Option<NodeProgress>,
-    /// The connections on which it reads the log.
+    /// The last Fetch requests.
     pub(crate) fetches: LastLogFetches,
-    /// The leader that it was last told of, and has not asked since.
+    /// The leader that the node was last redirected to, and has not fetched from since.
     pub(crate) redirected_to: Option<i32>,
-    /// The leader that it was told of just before its process ended.
+    /// The leader that the node was redirected to just before its process ended.
     pub(crate) stopped_after_redirect_to: Option<i32>,
-    /// The last vote that it requested (without pre-votes): epoch and request.
+    /// The epoch and the request of the node's last candidacy. Pre-votes do not count.
     pub(crate) candidacy: Option<(i32, PduId)>,
-    /// The votes that it received in one epoch: the epoch, whether they are pre-votes, and their number.
-    votes: (i32, bool, u32),
-    /// The last refused vote of each voter: the voter, the epoch, and whether it was a pre-vote.
-    refused: SmallVec<[(i32, i32, bool); 4]>,
-    /// Refusals by voters that follow another leader, since the node last read the log or received a vote.
+    /// The votes that the node has received in its latest successful round.
+    granted_votes: GrantedVotes,
+    /// The last vote that each voter has denied to the node.
+    denied_votes: SmallVec<[DeniedVote; 4]>,
+    /// The votes rejected by voters that follow another leader, since the node last fetched or received a vote.
     pub(crate) rejected_votes: Option<RejectedVotes>,
-    /// The last epoch in which it stopped being the leader.
-    gave_up: i32,
-    /// The last epoch that it ended with an EndQuorumEpoch request.
-    ended: i32,
-    /// The snapshot that it is fetching: the end offset, the first request and its time.
-    pub(crate) snapshot: Option<(i64, PduId, Timestamp)>,
-    /// How often it has requested the beginning of that snapshot.
+    /// The last epoch in which the node stopped being the leader without announcing it.
+    stepped_down_epoch: i32,
+    /// The last epoch that the node ended with an EndQuorumEpoch request.
+    ended_epoch: i32,
+    /// The snapshot that the node is fetching.
+    pub(crate) snapshot: Option<SnapshotFetch>,
+    /// The number of times that the node has requested the start of that snapshot.
     pub(crate) snapshot_starts: u32,
-    /// The request that removed it from the voters, and the time of the response.
+    /// The request that removed the node from the voters, and the time of its response.
     pub(crate) removed: Option<(PduId, Timestamp)>,
-    /// Failed attempts of a controller to register: the first one, their number, and the last error.
-    pub(crate) registering: Option<(PduId, u32, Option<i64>)>,
+    /// The unsuccessful attempts of the node to register as a controller.
+    pub(crate) registering: Option<ControllerRegistrations>,
 }
 
 impl NodeState {
-    fn new(seen: PduId, seen_at: Timestamp) -> NodeState {
+    fn new(pdu: PduId, time: Timestamp) -> NodeState {
         NodeState {
             is_candidate: false,
             epoch: -1,
             log_end_offset: None,
-            last_pdu: seen,
-            last_seen_at: seen_at,
+            last_pdu: pdu,
+            last_seen_at: time,
             progress: None,
             fetches: LastLogFetches::default(),
             redirected_to: None,
             stopped_after_redirect_to: None,
             candidacy: None,
-            votes: (-1, false, 0),
-            refused: SmallVec::new(),
+            granted_votes: GrantedVotes {
+                epoch: -1,
+                pre_vote: false,
+                count: 0,
+            },
+            denied_votes: SmallVec::new(),
             rejected_votes: None,
-            gave_up: -1,
-            ended: -1,
+            stepped_down_epoch: -1,
+            ended_epoch: -1,
             snapshot: None,
             snapshot_starts: 0,
             removed: None,
@@ -253,184 +316,212 @@ impl NodeState {
         }
     }
 
-    /// Whether it is still running a while after its removal from the voters.
+    /// Whether a message at `now` means that the node was not stopped after its removal from the voters.
     pub(crate) fn is_running_after_removal(&self, now: Timestamp) -> bool {
-        self.removed.is_some_and(|(_, removed_at)| now - removed_at >= STOPPED)
+        self.removed
+            .is_some_and(|(_, removed_at)| now - removed_at >= STOP_AFTER_REMOVAL)
     }
 
-    /// Whether it has resigned in an epoch.
+    /// Whether the node has given up its leadership in `epoch` or later, with or without announcing it.
     pub(crate) fn has_resigned(&self, epoch: i32) -> bool {
-        self.gave_up >= epoch || self.ended >= epoch
+        self.stepped_down_epoch >= epoch || self.has_ended_epoch(epoch)
     }
 
-    /// The number of records that it had not read yet when it last fetched. After that, the log may have grown without it.
-    pub fn lag(&self) -> Option<i64> {
-        let NodeProgress { offset, end_then, .. } = self.progress?;
-        end_then.map(|end| end.saturating_sub(offset).max(0))
-    }
-
-    /// Whether it has announced its resignation in an epoch.
+    /// Whether the node has sent an EndQuorumEpoch request for `epoch` or a later one.
     pub(crate) fn has_ended_epoch(&self, epoch: i32) -> bool {
-        self.ended >= epoch
+        self.ended_epoch >= epoch
     }
 
-    /// Records the epoch of the node.
-    fn reach_epoch(&mut self, epoch: i32) {
+    /// The number of records that the node was behind at its last fetch. The log may have grown further since.
+    ///
+    /// Returns `None` if the node has not fetched, or if the high watermark was unknown then.
+    pub fn lag(&self) -> Option<i64> {
+        let progress = self.progress?;
+        Some(progress.high_watermark?.saturating_sub(progress.offset).max(0))
+    }
+
+    fn raise_epoch(&mut self, epoch: i32) {
         self.epoch = self.epoch.max(epoch);
     }
 
-    /// Whether this vote was refused before.
+    /// Whether the same voter has rejected this same vote before.
     pub(crate) fn was_rejected(&self, vote: &Vote) -> bool {
-        vote.voter
-            .is_some_and(|voter| self.refused.contains(&(voter, vote.epoch, vote.pre_vote)))
+        let Some(voter) = vote.voter else { return false };
+        self.denied_votes.contains(&DeniedVote {
+            voter,
+            epoch: vote.epoch,
+            pre_vote: vote.pre_vote,
+        })
     }
 
-    /// The number of votes in an epoch, without its own.
+    /// The number of votes or pre-votes that the node has received in `epoch`, without its own.
     pub(crate) fn votes(&self, epoch: i32, pre_vote: bool) -> u32 {
-        let (of, pre, votes) = self.votes;
-        if (of, pre) == (epoch, pre_vote) { votes } else { 0 }
+        let granted = self.granted_votes;
+        if granted.epoch == epoch && granted.pre_vote == pre_vote {
+            granted.count
+        } else {
+            0
+        }
     }
 
-    /// How long the node has requested the same offset with successful responses, although the log is longer.
+    /// The time for which the node has fetched the same offset successfully, although the log is longer.
+    ///
+    /// Returns `None` if the node is not behind, or has had at most one response since it fell behind.
     pub(crate) fn stalled_for(&self, now: Timestamp) -> Option<TimeDelta> {
-        let reading = self.progress.filter(|reading| reading.responses > 1)?;
-        reading.behind.map(|(_, began)| now - began)
+        let progress = self.progress.filter(|progress| progress.responses > 1)?;
+        let (_, behind_since) = progress.behind?;
+        Some(now - behind_since)
     }
 }
 
-/// Votes that a node requests although the voters have another leader.
+/// The votes that a node has requested in vain, because the voters follow another leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RejectedVotes {
-    /// The first refused request.
+    /// The first rejected request.
     pub(crate) since: PduId,
-    /// The time of the first refusal.
+    /// The time of the first rejection.
     pub(crate) began: Timestamp,
-    /// The number of refusals.
+    /// The number of rejections.
     pub(crate) count: u32,
 }
 
 impl RejectedVotes {
-    /// Whether the refusals have lasted so long that they should be reported.
+    /// Whether there have been enough rejections, over a long enough time, to report them.
     pub(crate) fn is_long(&self, now: Timestamp) -> bool {
-        self.count >= MANY_REFUSALS && now - self.began >= LONG_FETCH_PAUSE
+        self.count >= MANY_REJECTED_VOTES && now - self.began >= LONG_FETCH_PAUSE
     }
 }
 
-/// A period without a leader.
+/// A period in which a quorum has no leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LeaderlessPeriod {
-    /// The first message that shows it.
+    /// The first message that shows that there is no leader.
     pub(crate) since: PduId,
     /// The time of that message.
     pub(crate) began: Timestamp,
     /// The first known epoch without a leader.
     pub(crate) first_epoch: i32,
-    /// The last one.
+    /// The last known epoch without a leader.
     pub(crate) last_epoch: i32,
+}
+
+/// A leader that has given up its leadership.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Resignation {
+    /// The `node.id` of the former leader.
+    pub(crate) node: i32,
+    /// The epoch in which it was the leader.
+    pub(crate) epoch: i32,
+    /// Whether it has sent EndQuorumEpoch. Otherwise, it has only responded to a fetch with NOT_LEADER_OR_FOLLOWER.
+    pub(crate) is_announced: bool,
 }
 
 /// The state of a quorum as a whole.
 #[derive(Clone, Debug, Default)]
 pub struct Quorum {
+    /// The most recent leaders, sorted by epoch.
     leaders: VecDeque<Leader>,
-    changes: u32,
+    /// The number of times that the leadership has moved to another node.
+    leader_changes: u32,
     /// The highest known high watermark.
-    end: Option<i64>,
-    /// The voters, and the message with their ids.
+    high_watermark: Option<i64>,
+    /// The ids of the voters; empty while they are unknown.
     voters: SmallVec<[i32; 8]>,
-    voters_seen: Option<PduId>,
-    /// Nodes that take part in elections. Only needed while the voters are unknown.
+    /// The message that lists the voters.
+    voters_pdu: Option<PduId>,
+    /// The nodes that have taken part in elections. Only needed while the voters are unknown.
     electors: SmallVec<[i32; 8]>,
     leaderless: Option<LeaderlessPeriod>,
-    /// The first answer of a controller that failed with UNKNOWN_SERVER_ERROR while there was no leader.
+    /// The first response with UNKNOWN_SERVER_ERROR while no leader was known.
     pub(crate) first_server_error: Option<PduId>,
 }
 
 impl Quorum {
-    /// Compares a leader with the known ones, without an update.
+    /// Compares `leader` with the known leaders, without recording it.
     pub(crate) fn compare_leader(&self, leader: Leader) -> LeaderUpdate {
-        match self.leaders.back() {
-            Some(newest) if newest.epoch >= leader.epoch => match self.leader_of(leader.epoch) {
-                Some(known) if known.node != leader.node => LeaderUpdate::Conflict(known),
-                _ => LeaderUpdate::Known,
-            },
-            _ => LeaderUpdate::New,
+        if self.leader().is_none_or(|newest| newest.epoch < leader.epoch) {
+            return LeaderUpdate::New;
+        }
+        match self.leader_of(leader.epoch) {
+            Some(known) if known.node != leader.node => LeaderUpdate::Conflict(known),
+            _ => LeaderUpdate::Known,
         }
     }
 
-    /// Processes a message that names a leader.
+    /// Records the leader that a message names as the current one.
     pub(crate) fn record_leader(&mut self, leader: Leader) -> LeaderUpdate {
-        let news = self.compare_leader(leader);
-        let newest = self.leader();
-        if news == LeaderUpdate::New {
-            self.changes += u32::from(newest.is_some_and(|newest| newest.node != leader.node));
+        let update = self.compare_leader(leader);
+        if update == LeaderUpdate::New {
+            if self.leader().is_some_and(|previous| previous.node != leader.node) {
+                self.leader_changes += 1;
+            }
             self.end_leaderless(leader.epoch);
         }
         self.record_past_leader(leader);
-        news
+        update
     }
 
-    /// Adds a former leader, if it is unknown when it was the leader.
+    /// Adds the leader of an epoch to the history, unless that epoch has one. This does not count as a leader change.
     pub(crate) fn record_past_leader(&mut self, leader: Leader) {
-        let Err(place) = self.leaders.binary_search_by_key(&leader.epoch, |known| known.epoch) else {
+        let Err(index) = self.leaders.binary_search_by_key(&leader.epoch, |known| known.epoch) else {
             return;
         };
         if self.leaders.len() < MAX_LEADERS {
-            self.leaders.insert(place, leader);
-        } else if let Some(place) = place.checked_sub(1) {
+            self.leaders.insert(index, leader);
+        } else if index > 0 {
             self.leaders.pop_front();
-            self.leaders.insert(place, leader);
+            self.leaders.insert(index - 1, leader);
         }
     }
 
-    /// The last known leader.
+    /// The leader of the highest known epoch, or `None` if no message has named a leader.
     pub(crate) fn leader(&self) -> Option<Leader> {
         self.leaders.back().copied()
     }
 
-    /// The leader of an epoch.
+    /// The leader of `epoch`, or `None` if it is unknown or was evicted.
     pub(crate) fn leader_of(&self, epoch: i32) -> Option<Leader> {
-        let place = self.leaders.binary_search_by_key(&epoch, |leader| leader.epoch).ok()?;
-        self.leaders.get(place).copied()
+        let index = self.leaders.binary_search_by_key(&epoch, |leader| leader.epoch).ok()?;
+        self.leaders.get(index).copied()
     }
 
-    /// The stored leaders, by epoch.
+    /// The stored leaders, sorted by epoch.
     pub fn leaders(&self) -> impl DoubleEndedIterator<Item = Leader> + Clone {
         self.leaders.iter().copied()
     }
 
-    /// The number of changes of leader.
+    /// The number of times that the leadership has moved to another node.
     pub(crate) fn leader_changes(&self) -> u32 {
-        self.changes
+        self.leader_changes
     }
 
-    /// Records that the log has reached an offset.
+    /// Records a high watermark. A negative one means "unknown", and is ignored.
     pub(crate) fn record_high_watermark(&mut self, offset: i64) {
         if offset >= 0 {
-            self.end = self.end.max(Some(offset));
+            self.high_watermark = self.high_watermark.max(Some(offset));
         }
     }
 
-    /// The highest known high watermark.
+    /// The highest known high watermark, or `None` if no response has had one.
     pub(crate) fn high_watermark(&self) -> Option<i64> {
-        self.end
+        self.high_watermark
     }
 
-    /// The known voters, and the message with their ids.
+    /// The ids of the voters, and the message that lists them. The list is empty while the voters are unknown.
     pub fn voters(&self) -> (&[i32], Option<PduId>) {
-        (&self.voters, self.voters_seen)
+        (&self.voters, self.voters_pdu)
     }
 
-    /// Whether no node has ever requested a vote, and no voters are known.
+    /// Whether no voters are known and no node has taken part in an election.
     pub(crate) fn lacks_voters(&self) -> bool {
         self.voters.is_empty() && self.electors.is_empty()
     }
 
-    /// Sets the voters.
-    pub(crate) fn set_voters(&mut self, voters: impl Iterator<Item = i32>, seen: PduId) {
+    /// Replaces the voters with those that `pdu` lists.
+    pub(crate) fn set_voters(&mut self, voters: impl Iterator<Item = i32>, pdu: PduId) {
         self.voters.clear();
         self.voters.extend(voters.take(MAX_VOTERS));
-        self.voters_seen = Some(seen);
+        self.voters_pdu = Some(pdu);
     }
 
     /// Records that a node takes part in elections.
@@ -440,50 +531,56 @@ impl Quorum {
         }
     }
 
-    /// Whether a node is a voter, if that is known.
+    /// Whether a node is a voter, or `None` if that is unknown.
     fn has_voter(&self, node: i32) -> Option<bool> {
-        match &self.voters[..] {
-            [] => self.electors.contains(&node).then_some(true),
-            voters => Some(voters.contains(&node)),
+        if !self.voters.is_empty() {
+            return Some(self.voters.contains(&node));
+        }
+        if self.electors.contains(&node) {
+            Some(true)
+        } else {
+            None
         }
     }
 
-    /// Adds or removes a voter. Does nothing if the voters are unknown.
+    /// Adds or removes a voter (KIP-853). Does nothing while the voters are unknown.
     pub(crate) fn apply_voter_change(&mut self, node: i32, change: VoterChange) {
+        if self.voters.is_empty() {
+            return;
+        }
         match change {
-            VoterChange::Add
-                if !self.voters.is_empty() && !self.voters.contains(&node) && self.voters.len() < MAX_VOTERS =>
-            {
-                self.voters.push(node);
+            VoterChange::Add => {
+                if !self.voters.contains(&node) && self.voters.len() < MAX_VOTERS {
+                    self.voters.push(node);
+                }
             }
             VoterChange::Remove => self.voters.retain(|voter| *voter != node),
-            VoterChange::Add | VoterChange::Update => {}
+            VoterChange::Update => {}
         }
     }
 
-    /// The current period without a leader.
+    /// The current period without a leader, or `None` if the quorum is not known to lack one.
     pub(crate) fn leaderless(&self) -> Option<LeaderlessPeriod> {
         self.leaderless
     }
 
-    /// Processes a message that shows that an epoch has no leader. Ignored for earlier epochs.
-    pub(crate) fn record_no_leader(&mut self, epoch: i32, since: PduId, began: Timestamp) {
+    /// Records a message that shows that `epoch` has no leader. Ignored if a later epoch is known to have one.
+    pub(crate) fn record_no_leader(&mut self, epoch: i32, pdu: PduId, time: Timestamp) {
         if self.leader().is_some_and(|newest| newest.epoch > epoch) {
             return;
         }
-        let new = LeaderlessPeriod {
-            since,
-            began,
+        let period = self.leaderless.get_or_insert(LeaderlessPeriod {
+            since: pdu,
+            began: time,
             first_epoch: epoch,
             last_epoch: epoch,
-        };
-        let known = self.leaderless.get_or_insert(new);
-        known.last_epoch = known.last_epoch.max(epoch);
+        });
+        period.last_epoch = period.last_epoch.max(epoch);
     }
 
-    /// Ends the period without a leader.
+    /// Ends the period without a leader because `epoch` has one, unless a later epoch has begun without one.
     pub(crate) fn end_leaderless(&mut self, epoch: i32) {
-        self.leaderless = self.leaderless.filter(|known| known.last_epoch > epoch);
+        self.leaderless.take_if(|period| period.last_epoch <= epoch);
     }
 }
 
@@ -495,39 +592,38 @@ pub struct Quorums {
 }
 
 impl Quorums {
-    /// The quorum of a cluster, to update it.
+    /// The quorum of a cluster, or `None` if no quorum message of that cluster was captured.
+    pub fn get(&self, cluster: Name) -> Option<&Quorum> {
+        self.quorums.get(&cluster)
+    }
+
+    /// The quorum of a cluster, for updating. An empty one is added if there is none.
     pub fn get_or_insert(&mut self, cluster: Name) -> &mut Quorum {
         self.quorums.entry(cluster)
     }
 
-    /// A node, to update it.
-    pub(crate) fn node_mut(&mut self, cluster: Name, node: i32, seen: PduId, seen_at: Timestamp) -> &mut NodeState {
+    /// The state of a node, or `None` if no message has named it.
+    pub fn node(&self, cluster: Name, node: i32) -> Option<&NodeState> {
+        self.nodes.get(&(cluster, node))
+    }
+
+    /// The state of a node, for updating. A new node is added with `pdu` as its last message.
+    pub(crate) fn node_mut(&mut self, cluster: Name, node: i32, pdu: PduId, time: Timestamp) -> &mut NodeState {
         self.nodes
-            .get_or_insert_with((cluster, node), || NodeState::new(seen, seen_at))
+            .get_or_insert_with((cluster, node), || NodeState::new(pdu, time))
     }
 
-    /// Records that a node has sent a message.
-    pub(crate) fn record_message(
-        &mut self,
-        cluster: Name,
-        node: i32,
-        seen: PduId,
-        seen_at: Timestamp,
-    ) -> &mut NodeState {
-        let known = self.node_mut(cluster, node, seen, seen_at);
-        known.last_pdu = seen;
-        known.last_seen_at = seen_at;
-        known
+    /// Records that a node has sent `pdu`, and returns the node.
+    pub(crate) fn record_message(&mut self, cluster: Name, node: i32, pdu: PduId, time: Timestamp) -> &mut NodeState {
+        let sender = self.node_mut(cluster, node, pdu, time);
+        sender.last_pdu = pdu;
+        sender.last_seen_at = time;
+        sender
     }
 
-    /// The number of quorums and nodes that had to make room.
+    /// The number of quorums and nodes that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.quorums.evictions() + self.nodes.evictions()
-    }
-
-    /// The quorum of a cluster.
-    pub fn get(&self, cluster: Name) -> Option<&Quorum> {
-        self.quorums.get(&cluster)
     }
 
     /// All quorums with their clusters, in no particular order.
@@ -535,14 +631,16 @@ impl Quorums {
         self.quorums.iter()
     }
 
-    /// The only known cluster.
+    /// The cluster, if exactly one is known.
     pub fn only_cluster(&self) -> Option<Name> {
-        Some(self.quorums.single_entry()?.0)
+        let (cluster, _) = self.quorums.single_entry()?;
+        Some(cluster)
     }
 
-    /// Assigns what was learned before any cluster id was known to `cluster`, if it is the first one. Returns whether it is.
-    pub(crate) fn assign_cluster_id(&mut self, unnamed: Name, cluster: Name) -> bool {
-        if self.only_cluster() != Some(unnamed) || cluster == unnamed || !cluster.is_known() {
+    /// Moves everything that is stored under `placeholder` to `cluster`, if that is the first cluster id in the
+    /// capture. Returns whether it was.
+    pub(crate) fn assign_cluster_id(&mut self, placeholder: Name, cluster: Name) -> bool {
+        if self.only_cluster() != Some(placeholder) || cluster == placeholder || !cluster.is_known() {
             return false;
         }
         self.quorums.map_keys(|_| cluster);
@@ -550,35 +648,40 @@ impl Quorums {
         true
     }
 
-    /// What is known about a node.
-    pub fn node(&self, cluster: Name, node: i32) -> Option<&NodeState> {
-        self.nodes.get(&(cluster, node))
-    }
-
-    /// Whether a voter may still be starting: one has not been seen yet, or the voters are unknown. Also true if there are too many
-    /// clusters to look.
+    /// Whether a voter may still be starting: one has not been seen yet, or the voters are unknown. Also true if there
+    /// are too many clusters to search.
     pub(crate) fn awaits_voter(&self) -> bool {
-        let is_complete = |(cluster, quorum): (Name, &Quorum)| {
-            !quorum.voters.is_empty() && quorum.voters.iter().all(|voter| self.node(cluster, *voter).is_some())
-        };
-        self.quorums.len() > SEARCHED || !self.clusters().all(is_complete)
+        if self.quorums.len() > MAX_SEARCHED_CLUSTERS {
+            return true;
+        }
+        self.clusters().any(|(cluster, quorum)| {
+            quorum.voters.is_empty() || quorum.voters.iter().any(|voter| self.node(cluster, *voter).is_none())
+        })
     }
 
-    /// The role of a node. Who leads is decided by the quorum, not by the node: after an election or without a majority, a former
-    /// leader may never say that it has resigned.
+    /// The role of a node.
+    ///
+    /// The state of the quorum decides who leads, not that of the node: after an election or without a majority, a
+    /// former leader may never announce that it has resigned.
     pub fn role(&self, cluster: Name, node: i32) -> QuorumRole {
         let Some(quorum) = self.get(cluster) else {
             return QuorumRole::Replica;
         };
-        let known = self.node(cluster, node);
+        let node_state = self.node(cluster, node);
         let has_leader = quorum.leaderless.is_none();
-        match quorum.leader().filter(|leader| leader.node == node) {
-            Some(_) if has_leader => return QuorumRole::Leader,
-            Some(led) if known.is_some_and(|known| known.has_resigned(led.epoch)) => return QuorumRole::Resigned,
-            _ => {}
+
+        if let Some(leader) = quorum.leader().filter(|leader| leader.node == node) {
+            if has_leader {
+                return QuorumRole::Leader;
+            }
+            if node_state.is_some_and(|state| state.has_resigned(leader.epoch)) {
+                return QuorumRole::Resigned;
+            }
+        }
+        if node_state.is_some_and(|state| state.is_candidate) {
+            return QuorumRole::Candidate;
         }
         match quorum.has_voter(node) {
-            _ if known.is_some_and(|known| known.is_candidate) => QuorumRole::Candidate,
             Some(true) if has_leader => QuorumRole::Follower,
             Some(true) => QuorumRole::Voter,
             Some(false) => QuorumRole::Observer,
@@ -586,180 +689,184 @@ impl Quorums {
         }
     }
 
-    /// Processes a message that names a leader.
+    /// Records the leader that a message names. Returns the change, or `None` if the leader is not new.
     pub(crate) fn record_leader(&mut self, cluster: Name, leader: Leader) -> Option<Change> {
-        let Leader {
-            node,
-            epoch,
-            pdu: seen,
-            began,
-        } = leader;
         let quorum = self.get_or_insert(cluster);
-        let before = quorum
-            .leader()
-            .map(|before| before.node)
-            .filter(|before| *before != node);
+        let previous = quorum.leader().map(|previous| previous.node);
         if quorum.record_leader(leader) != LeaderUpdate::New {
             return None;
         }
-        quorum.record_elector(node);
-        let known = self.node_mut(cluster, node, seen, began);
-        known.is_candidate = false;
-        known.reach_epoch(epoch);
-        Some(Change::LeaderElected { node, epoch, before })
+        quorum.record_elector(leader.node);
+
+        let winner = self.node_mut(cluster, leader.node, leader.pdu, leader.began);
+        winner.is_candidate = false;
+        winner.raise_epoch(leader.epoch);
+
+        let before = previous.filter(|previous| *previous != leader.node);
+        Some(Change::LeaderElected {
+            node: leader.node,
+            epoch: leader.epoch,
+            before,
+        })
     }
 
-    /// Records that a leader has resigned, or is no longer the leader.
+    /// Records that a leader has resigned. Returns the change, or `None` if the last known leader is another one.
     pub(crate) fn record_resignation(
         &mut self,
         cluster: Name,
-        (node, epoch): (i32, i32),
-        says_so: bool,
-        seen: PduId,
-        seen_at: Timestamp,
+        resignation: Resignation,
+        pdu: PduId,
+        time: Timestamp,
     ) -> Option<Change> {
-        let known = self.record_message(cluster, node, seen, seen_at);
-        known.reach_epoch(epoch);
-        *if says_so { &mut known.ended } else { &mut known.gave_up } = epoch;
+        let Resignation { node, epoch, .. } = resignation;
+        let former_leader = self.record_message(cluster, node, pdu, time);
+        former_leader.raise_epoch(epoch);
+        if resignation.is_announced {
+            former_leader.ended_epoch = epoch;
+        } else {
+            former_leader.stepped_down_epoch = epoch;
+        }
+
         let quorum = self.get_or_insert(cluster);
-        quorum
+        if quorum
             .leader()
-            .is_none_or(|leader| (leader.node, leader.epoch) == (node, epoch))
-            .then(|| {
-                quorum.record_no_leader(epoch, seen, seen_at);
-                Change::LeaderResigned { node }
-            })
+            .is_some_and(|leader| leader.node != node || leader.epoch != epoch)
+        {
+            return None;
+        }
+        quorum.record_no_leader(epoch, pdu, time);
+        Some(Change::LeaderResigned { node })
     }
 
-    /// Records a request for a vote.
-    pub(crate) fn record_vote_request(
-        &mut self,
-        cluster: Name,
-        vote: Vote,
-        seen: PduId,
-        seen_at: Timestamp,
-    ) -> Option<Change> {
-        let known = self.record_message(cluster, vote.candidate, seen, seen_at);
-        known.log_end_offset = Some(vote.last_offset);
-        known.is_candidate = true;
-        known.reach_epoch(vote.epoch);
+    /// Records a Vote request, and returns the change.
+    pub(crate) fn record_vote_request(&mut self, cluster: Name, vote: Vote, request: PduId, time: Timestamp) -> Change {
+        let candidate = self.record_message(cluster, vote.candidate, request, time);
+        candidate.log_end_offset = Some(vote.last_offset);
+        candidate.is_candidate = true;
+        candidate.raise_epoch(vote.epoch);
         if !vote.pre_vote {
-            known.candidacy = Some((vote.epoch, seen));
+            candidate.candidacy = Some((vote.epoch, request));
         }
+
         let quorum = self.get_or_insert(cluster);
-        quorum.record_no_leader(vote.epoch, seen, seen_at);
-        [Some(vote.candidate), vote.voter]
-            .into_iter()
-            .flatten()
-            .for_each(|node| quorum.record_elector(node));
-        Some(Change::VoteRequested(vote.into()))
+        quorum.record_no_leader(vote.epoch, request, time);
+        quorum.record_elector(vote.candidate);
+        if let Some(voter) = vote.voter {
+            quorum.record_elector(voter);
+        }
+        Change::VoteRequested(ElectionRound::from(vote))
     }
 
     /// Records a granted vote.
     pub(crate) fn record_vote_granted(&mut self, cluster: Name, vote: Vote) {
-        let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else {
+        let Some(candidate) = self.nodes.get_mut(&(cluster, vote.candidate)) else {
             return;
         };
-        known.rejected_votes = None;
-        let before = known.votes(vote.epoch, vote.pre_vote);
-        known.votes = (vote.epoch, vote.pre_vote, before.saturating_add(1));
+        candidate.rejected_votes = None;
+        candidate.granted_votes = GrantedVotes {
+            epoch: vote.epoch,
+            pre_vote: vote.pre_vote,
+            count: candidate.votes(vote.epoch, vote.pre_vote).saturating_add(1),
+        };
     }
 
-    /// Records a refused vote. The voter may follow another leader.
+    /// Records a rejected vote. `follows_other_leader` is true if the voter names a leader other than the candidate.
     pub(crate) fn record_vote_rejected(
         &mut self,
         cluster: Name,
         vote: Vote,
         request: PduId,
         time: Timestamp,
-        follows: bool,
+        follows_other_leader: bool,
     ) {
-        let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else {
+        let Some(candidate) = self.nodes.get_mut(&(cluster, vote.candidate)) else {
             return;
         };
         if let Some(voter) = vote.voter {
-            known.refused.retain(|(of, ..)| *of != voter);
-            known.refused.push((voter, vote.epoch, vote.pre_vote));
-            if known.refused.len() > MAX_VOTERS {
-                known.refused.remove(0);
+            candidate.denied_votes.retain(|denied| denied.voter != voter);
+            candidate.denied_votes.push(DeniedVote {
+                voter,
+                epoch: vote.epoch,
+                pre_vote: vote.pre_vote,
+            });
+            if candidate.denied_votes.len() > MAX_VOTERS {
+                candidate.denied_votes.remove(0);
             }
         }
-        if follows {
-            let refused_votes = known.rejected_votes.get_or_insert(RejectedVotes {
+
+        if follows_other_leader {
+            let rejected = candidate.rejected_votes.get_or_insert(RejectedVotes {
                 since: request,
                 began: time,
                 count: 0,
             });
-
-            refused_votes.count = refused_votes.count.saturating_add(1);
+            rejected.count = rejected.count.saturating_add(1);
         }
     }
 
-    /// Records a Fetch request. Only the first one of a node is a change.
+    /// Records a Fetch request. Returns a change only for the first one of a node.
     pub(crate) fn record_fetch_request(
         &mut self,
         cluster: Name,
-        (node, offset, epoch): (i32, i64, i32),
-        seen: PduId,
-        seen_at: Timestamp,
+        node: i32,
+        offset: i64,
+        epoch: i32,
+        request: PduId,
+        time: Timestamp,
     ) -> Option<Change> {
-        let end_then = self.get_or_insert(cluster).end;
-        let known = self.record_message(cluster, node, seen, seen_at);
-        let is_first = known.log_end_offset.is_none();
-        known.is_candidate = false;
-        known.log_end_offset = Some(offset);
-        known.reach_epoch(epoch);
+        let high_watermark = self.get_or_insert(cluster).high_watermark;
+        let replica = self.record_message(cluster, node, request, time);
+        let is_first = replica.log_end_offset.is_none();
+        replica.is_candidate = false;
+        replica.log_end_offset = Some(offset);
+        replica.raise_epoch(epoch);
 
-        let is_behind = end_then.is_some_and(|end| end > offset);
-        let new = NodeProgress {
+        let mut progress = NodeProgress {
             offset,
-            since: seen,
-            last: seen,
-            last_at: seen_at,
+            since: request,
+            last: request,
+            last_at: time,
             response_at: None,
-            behind: is_behind.then_some((seen, seen_at)),
+            behind: None,
             responses: 0,
-            end_then,
+            high_watermark,
         };
-        let reading = known.progress.get_or_insert(new);
-        if reading.offset != offset {
-            *reading = new;
+        if let Some(previous) = replica.progress.filter(|previous| previous.offset == offset) {
+            progress.since = previous.since;
+            progress.behind = previous.behind;
+            progress.responses = previous.responses;
         }
-        if is_behind && reading.behind.is_none() {
-            reading.behind = Some((seen, seen_at));
-            reading.responses = 0;
+        let is_behind = high_watermark.is_some_and(|high_watermark| high_watermark > offset);
+        if is_behind && progress.behind.is_none() {
+            progress.behind = Some((request, time));
+            progress.responses = 0;
         }
-        reading.last = seen;
-        reading.last_at = seen_at;
-        reading.response_at = None;
-        reading.end_then = end_then;
-        is_first.then_some(Change::FetchStarted { node, offset })
-    }
+        replica.progress = Some(progress);
 
-    /// Updates the connections of a node.
-    pub(crate) fn record_fetch_connection(&mut self, cluster: Name, node: i32, turn: LogFetch) {
-        if let Some(known) = self.nodes.get_mut(&(cluster, node)) {
-            known.fetches.take(turn);
+        if is_first {
+            Some(Change::FetchStarted { node, offset })
+        } else {
+            None
         }
     }
 
-    /// Records a successful response to a node.
+    /// Records the connection and correlation id of a Fetch request, if the node is known.
+    pub(crate) fn record_fetch_connection(&mut self, cluster: Name, node: i32, fetch: LogFetch) {
+        if let Some(replica) = self.nodes.get_mut(&(cluster, node)) {
+            replica.fetches.record(fetch);
+        }
+    }
+
+    /// Records a successful Fetch response to a node.
     pub(crate) fn record_fetch_response(&mut self, cluster: Name, node: i32, time: Timestamp) {
-        let Some(known) = self.nodes.get_mut(&(cluster, node)) else {
+        let Some(replica) = self.nodes.get_mut(&(cluster, node)) else {
             return;
         };
-        known.rejected_votes = None;
-        if let Some(reading) = &mut known.progress {
-            reading.response_at = Some(time);
-            reading.responses = reading.responses.saturating_add(1);
+        replica.rejected_votes = None;
+        if let Some(progress) = &mut replica.progress {
+            progress.response_at = Some(time);
+            progress.responses = progress.responses.saturating_add(1);
         }
-    }
-}
-
-impl NodeProgress {
-    /// How much the log has grown since the last request: the old and the new end.
-    pub(crate) fn growth(&self, quorum: &Quorum) -> Option<(i64, i64)> {
-        Some((self.end_then?, quorum.end?)).filter(|(from, to)| to > from)
     }
 }
 
@@ -778,13 +885,13 @@ mod tests {
         }
     }
 
-    fn fetches(quorums: &mut Quorums, node: i32, offset: i64, pdu: u32, time: i64) {
+    fn fetch(quorums: &mut Quorums, node: i32, offset: i64, pdu: u32, time: i64) {
         let time = Timestamp(time);
-        quorums.record_fetch_request(CLUSTER, (node, offset, 7), PduId(pdu), time);
+        quorums.record_fetch_request(CLUSTER, node, offset, 7, PduId(pdu), time);
         quorums.record_fetch_response(CLUSTER, node, time);
     }
 
-    fn reaches(quorums: &mut Quorums, offset: i64) {
+    fn set_high_watermark(quorums: &mut Quorums, offset: i64) {
         quorums.get_or_insert(CLUSTER).record_high_watermark(offset);
     }
 
@@ -822,7 +929,9 @@ mod tests {
     #[test]
     fn the_newest_leaders_are_remembered() {
         let mut quorum = Quorum::default();
-        (0..1000).for_each(|epoch| assert_eq!(quorum.record_leader(leader(epoch, epoch % 3)), LeaderUpdate::New));
+        for epoch in 0..1000 {
+            assert_eq!(quorum.record_leader(leader(epoch, epoch % 3)), LeaderUpdate::New);
+        }
         assert_eq!((quorum.leaders().count(), quorum.leader_changes()), (MAX_LEADERS, 999));
         assert_eq!((quorum.leader(), quorum.leader_of(0)), (Some(leader(999, 0)), None));
         assert_eq!(quorum.record_leader(leader(0, 2)), LeaderUpdate::Known);
@@ -832,19 +941,19 @@ mod tests {
     #[test]
     fn a_node_that_fetches_the_same_offset_again_is_stalled() {
         let mut quorums = Quorums::default();
-        reaches(&mut quorums, 100);
-        fetches(&mut quorums, 2, 100, 2, 0);
-        fetches(&mut quorums, 2, 100, 4, 5);
+        set_high_watermark(&mut quorums, 100);
+        fetch(&mut quorums, 2, 100, 2, 0);
+        fetch(&mut quorums, 2, 100, 4, 5);
         let stalled = |quorums: &Quorums, now| {
             quorums
                 .node(CLUSTER, 2)
                 .and_then(|node| node.stalled_for(Timestamp(now)))
         };
         assert_eq!(stalled(&quorums, 50), None, "the log has not grown");
-        reaches(&mut quorums, 120);
-        fetches(&mut quorums, 2, 100, 6, 60);
-        assert_eq!(stalled(&quorums, 60), None, "one answer may have been on its way");
-        fetches(&mut quorums, 2, 100, 8, 69);
+        set_high_watermark(&mut quorums, 120);
+        fetch(&mut quorums, 2, 100, 6, 60);
+        assert_eq!(stalled(&quorums, 60), None, "one response may have been on its way");
+        fetch(&mut quorums, 2, 100, 8, 69);
         assert_eq!(
             stalled(&quorums, 69),
             Some(TimeDelta(9)),
@@ -852,16 +961,18 @@ mod tests {
         );
         let lag = |quorums: &Quorums, node| quorums.node(CLUSTER, node).and_then(NodeState::lag);
         assert_eq!([2, 3].map(|node| lag(&quorums, node)), [Some(20), None]);
-        fetches(&mut quorums, 2, 110, 9, 70);
-        fetches(&mut quorums, 2, 120, 10, 71);
+        fetch(&mut quorums, 2, 110, 9, 70);
+        fetch(&mut quorums, 2, 120, 10, 71);
         assert_eq!((stalled(&quorums, 99), lag(&quorums, 2)), (None, Some(0)));
     }
 
     #[test]
     fn a_node_without_responses_is_not_stalled() {
         let mut quorums = Quorums::default();
-        reaches(&mut quorums, 100);
-        (0..9).for_each(|time| _ = quorums.record_fetch_request(CLUSTER, (2, 5, 7), PduId(0), Timestamp(time)));
+        set_high_watermark(&mut quorums, 100);
+        for time in 0..9 {
+            quorums.record_fetch_request(CLUSTER, 2, 5, 7, PduId(0), Timestamp(time));
+        }
         assert_eq!(
             quorums.node(CLUSTER, 2).and_then(|node| node.stalled_for(Timestamp(9))),
             None
@@ -903,7 +1014,7 @@ mod tests {
             quorums.record_vote_request(CLUSTER, vote(epoch, pre_vote), PduId(0), Timestamp(0));
             quorums.record_vote_granted(CLUSTER, vote(epoch, pre_vote));
         }
-        let node = quorums.node(CLUSTER, 1).expect("it has asked");
+        let node = quorums.node(CLUSTER, 1).expect("the candidate is known");
         assert_eq!((node.epoch, quorums.role(CLUSTER, 1)), (4, QuorumRole::Candidate));
         assert_eq!(
             [(3, true), (4, true), (4, false)].map(|(epoch, pre)| node.votes(epoch, pre)),
@@ -912,12 +1023,14 @@ mod tests {
     }
 
     #[test]
-    fn who_leads_is_decided_by_the_quorum() {
+    fn the_quorum_state_decides_the_roles() {
         let mut quorums = Quorums::default();
         let roles = |quorums: &Quorums| [1, 2, 3, 7].map(|node| quorums.role(CLUSTER, node));
         use QuorumRole::{Follower, Leader, Observer, Replica, Resigned, Voter};
         quorums.record_leader(CLUSTER, leader(3, 1));
-        (1..=3).chain([7]).for_each(|node| fetches(&mut quorums, node, 0, 0, 0));
+        for node in [1, 2, 3, 7] {
+            fetch(&mut quorums, node, 0, 0, 0);
+        }
         assert_eq!(
             roles(&quorums),
             [Leader, Replica, Replica, Replica],
@@ -930,7 +1043,12 @@ mod tests {
             .get_or_insert(CLUSTER)
             .record_no_leader(4, PduId(6), Timestamp(6));
         assert_eq!(roles(&quorums), [Voter, Voter, Voter, Observer]);
-        quorums.record_resignation(CLUSTER, (1, 3), true, PduId(7), Timestamp(7));
+        let resignation = Resignation {
+            node: 1,
+            epoch: 3,
+            is_announced: true,
+        };
+        quorums.record_resignation(CLUSTER, resignation, PduId(7), Timestamp(7));
         assert_eq!(roles(&quorums), [Resigned, Voter, Voter, Observer]);
         quorums.record_leader(CLUSTER, leader(5, 2));
         assert_eq!(roles(&quorums), [Follower, Leader, Follower, Observer]);
@@ -939,16 +1057,16 @@ mod tests {
     #[test]
     fn the_first_named_cluster_gets_earlier_facts() {
         let mut quorums = Quorums::default();
-        let unnamed = Name::cluster(3);
-        quorums.get_or_insert(unnamed).record_leader(leader(3, 1));
-        quorums.record_message(unnamed, 1, PduId(0), Timestamp(0));
-        quorums.assign_cluster_id(unnamed, CLUSTER);
+        let placeholder = Name::cluster(3);
+        quorums.get_or_insert(placeholder).record_leader(leader(3, 1));
+        quorums.record_message(placeholder, 1, PduId(0), Timestamp(0));
+        quorums.assign_cluster_id(placeholder, CLUSTER);
         assert_eq!(quorums.get(CLUSTER).and_then(Quorum::leader), Some(leader(3, 1)));
         assert_eq!(
             (quorums.node(CLUSTER, 1).is_some(), quorums.only_cluster()),
             (true, Some(CLUSTER))
         );
-        quorums.assign_cluster_id(unnamed, Name::cluster(4));
+        quorums.assign_cluster_id(placeholder, Name::cluster(4));
         assert_eq!(quorums.only_cluster(), Some(CLUSTER), "it has a name");
     }
 
@@ -969,9 +1087,13 @@ mod tests {
     #[test]
     fn nodes_and_clusters_have_a_limit() {
         let mut quorums = Quorums::default();
-        (0..MAX_NODES as i32 + 2).for_each(|node| fetches(&mut quorums, node, 1, 0, 0));
+        for node in 0..MAX_NODES as i32 + 2 {
+            fetch(&mut quorums, node, 1, 0, 0);
+        }
         assert_eq!([1, 2].map(|node| quorums.node(CLUSTER, node).is_some()), [false, true]);
-        (0..MAX_QUORUMS + 2).for_each(|cluster| _ = quorums.get_or_insert(Name::cluster(cluster)));
+        for cluster in 0..MAX_QUORUMS + 2 {
+            quorums.get_or_insert(Name::cluster(cluster));
+        }
         assert_eq!((quorums.clusters().count(), quorums.evicted()), (MAX_QUORUMS, 4));
     }
 }

@@ -1,145 +1,163 @@
-//! The nodes that read the metadata log, and what each of them is at the end of the capture.
+//! Identifies the nodes of quorums: voters, observers, and duplicates of either.
 //!
-//! Usually, a node is what has one node.id in a cluster. But a second process may have the same node.id. No message says so, but
-//! - it asks the server that is known to have this node.id, and no controller asks itself, or
-//! - it opens a connection while another process reads the log. Each process counts its requests over all connections, so the numbers
-//!   show which of them it is.
+//! Usually a node is identified by its cluster and `node.id`. But a second process may use the same `node.id`. No
+//! message says so, but it shows in one of two ways:
+//!
+//! - The process fetches from the server that is known to have this `node.id`. No controller fetches from itself.
+//! - The process opens a connection while another one is fetching the log. Each process uses one correlation id counter
+//!   for all its connections, so the ids show which process has sent a request.
 
 use super::quorum::{LogFetch, QuorumRole};
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::Name;
 
 /// The maximum number of nodes in all clusters: controllers, and brokers as observers.
-const MAX_MEMBERS: usize = 100_000;
+const MAX_NODES: usize = 100_000;
 
-/// The number of a member, in the order in which the capture shows them. It stays the same when the cluster gets its name.
+/// Identifies a [`QuorumNode`]. Ids are assigned in order of appearance, and stay the same when the cluster id becomes
+/// known. This is not Kafka's `node.id`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct QuorumNodeId(pub(crate) u32);
 
-/// A node of a cluster.
+/// A process that takes part in the quorum of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct QuorumNode {
-    /// Its cluster. The text is empty as long as no cluster id is known.
+    /// The cluster id, which is empty as long as none is known.
     pub(crate) cluster: Name,
-    /// Its `node.id`.
+    /// The `node.id`.
     pub(crate) node: i32,
     /// Whether this is the second process with this `node.id`.
     pub(crate) is_duplicate: bool,
 }
 
-/// How far a second process has read the metadata log.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct DuplicateProgress {
-    pub(crate) epoch: i32,
-    pub(crate) offset: i64,
-    /// The end of the log at that time.
-    pub(crate) end: Option<i64>,
+impl QuorumNode {
+    /// The first, and usually only, process with this `node.id`.
+    pub(crate) const fn original(cluster: Name, node: i32) -> QuorumNode {
+        QuorumNode {
+            cluster,
+            node,
+            is_duplicate: false,
+        }
+    }
+
+    /// The second process with this `node.id`.
+    pub(crate) const fn duplicate(cluster: Name, node: i32) -> QuorumNode {
+        QuorumNode {
+            cluster,
+            node,
+            is_duplicate: true,
+        }
+    }
 }
 
-/// What a member is at the end of the capture.
+/// The last Fetch request of a duplicate node.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct DuplicateProgress {
+    /// The leader epoch in the request.
+    pub(crate) epoch: i32,
+    /// The fetch offset.
+    pub(crate) offset: i64,
+    /// The high watermark at the time of the request.
+    pub(crate) high_watermark: Option<i64>,
+}
+
+/// The status of a node at the end of the capture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct QuorumNodeStatus {
-    /// Its role.
+    /// The role in the quorum.
     pub(crate) role: QuorumRole,
-    /// The last epoch that it knows.
+    /// The last epoch that the node knows.
     pub(crate) epoch: Option<i32>,
-    /// The end of its log.
+    /// The log end offset of the node.
     pub(crate) log_end_offset: Option<i64>,
-    /// The number of records that it had not read yet when it last fetched. A leader does not fetch.
+    /// The number of records that the node was behind at its last fetch; `None` for a leader, which does not fetch.
     pub(crate) lag: Option<i64>,
 }
 
-/// What is kept of a member besides its progress in the quorum.
+/// The data that is stored per process, in addition to the state of its `node.id` in the quorum.
 #[derive(Clone, Copy, Debug)]
 struct QuorumNodeEntry {
-    member: QuorumNode,
-    /// Its last request for records.
-    fetch: Option<LogFetch>,
-    /// Second processes are refused, so little is known about them.
-    second: Option<DuplicateProgress>,
+    node: QuorumNode,
+    last_fetch: Option<LogFetch>,
+    /// Only set for a duplicate. Its requests are rejected, so little else is known about it.
+    duplicate_progress: Option<DuplicateProgress>,
 }
 
-/// All members.
+/// The nodes of all quorums.
 #[derive(Debug, Default)]
 pub(crate) struct QuorumNodes {
-    all: BoundedMap<QuorumNodeId, QuorumNodeEntry, MAX_MEMBERS>,
-    numbers: BoundedMap<QuorumNode, QuorumNodeId, MAX_MEMBERS>,
-    /// The number of the next new one.
-    next: u32,
+    all: BoundedMap<QuorumNodeId, QuorumNodeEntry, MAX_NODES>,
+    ids: BoundedMap<QuorumNode, QuorumNodeId, MAX_NODES>,
+    next_id: u32,
 }
 
 impl QuorumNodes {
-    /// The number of a member, which is added if it is new.
-    pub(crate) fn get_or_insert(&mut self, member: QuorumNode) -> QuorumNodeId {
-        let number = *self.numbers.get_or_insert_with(member, || QuorumNodeId(self.next));
-        self.next += u32::from(number.0 == self.next);
-        self.all.get_or_insert_with(number, || QuorumNodeEntry {
-            member,
-            fetch: None,
-            second: None,
-        });
-        number
-    }
-
-    /// The member with this number.
-    pub(crate) fn get(&self, number: QuorumNodeId) -> Option<QuorumNode> {
-        Some(self.all.get(&number)?.member)
-    }
-
-    /// The number of a node, if it is known.
-    pub(crate) fn find(&self, cluster: Name, node: i32) -> Option<QuorumNodeId> {
-        self.numbers
-            .get(&QuorumNode {
-                cluster,
-                node,
-                is_duplicate: false,
-            })
-            .copied()
-    }
-
-    /// The first cluster id becomes known. All members belong to this cluster.
-    pub(crate) fn set_cluster(&mut self, cluster: Name) {
-        for (_, number) in self.numbers.iter() {
-            self.all
-                .get_mut(number)
-                .into_iter()
-                .for_each(|known| known.member.cluster = cluster);
+    /// Returns the id of a node, and adds the node if it is new.
+    pub(crate) fn get_or_insert(&mut self, node: QuorumNode) -> QuorumNodeId {
+        let new_id = QuorumNodeId(self.next_id);
+        let id = *self.ids.get_or_insert_with(node, || new_id);
+        if id == new_id {
+            self.next_id += 1;
         }
-        self.numbers.map_keys(|member| QuorumNode { cluster, ..member });
+        self.all.get_or_insert_with(id, || QuorumNodeEntry {
+            node,
+            last_fetch: None,
+            duplicate_progress: None,
+        });
+        id
     }
 
-    /// A process requests records.
-    pub(crate) fn record_fetch(&mut self, number: QuorumNodeId, fetch: LogFetch) {
-        self.all
-            .get_mut(&number)
-            .into_iter()
-            .for_each(|known| known.fetch = Some(fetch));
+    /// The node with this id, or `None` if it was evicted.
+    pub(crate) fn get(&self, id: QuorumNodeId) -> Option<QuorumNode> {
+        Some(self.all.get(&id)?.node)
     }
 
-    /// The last request for records of a node, or of the second process with its `node.id`.
-    pub(crate) fn last_fetch(&self, member: QuorumNode) -> Option<LogFetch> {
-        self.all.get(self.numbers.get(&member)?)?.fetch
+    /// The id of the original process with this `node.id`, or `None` if there is none.
+    pub(crate) fn find(&self, cluster: Name, node: i32) -> Option<QuorumNodeId> {
+        self.ids.get(&QuorumNode::original(cluster, node)).copied()
     }
 
-    /// Those requests of all members.
+    /// Moves all nodes to `cluster`. Called when the first cluster id becomes known.
+    pub(crate) fn set_cluster(&mut self, cluster: Name) {
+        for (_, id) in self.ids.iter() {
+            if let Some(entry) = self.all.get_mut(id) {
+                entry.node.cluster = cluster;
+            }
+        }
+        self.ids.map_keys(|node| QuorumNode { cluster, ..node });
+    }
+
+    /// Records a Fetch request of a node.
+    pub(crate) fn record_fetch(&mut self, id: QuorumNodeId, fetch: LogFetch) {
+        if let Some(entry) = self.all.get_mut(&id) {
+            entry.last_fetch = Some(fetch);
+        }
+    }
+
+    /// The last Fetch request of a node, or `None` if it has sent none.
+    pub(crate) fn last_fetch(&self, node: QuorumNode) -> Option<LogFetch> {
+        let id = self.ids.get(&node)?;
+        self.all.get(id)?.last_fetch
+    }
+
+    /// The last Fetch request of every node.
     pub(crate) fn last_fetches(&self) -> impl Iterator<Item = LogFetch> {
-        self.all.values().filter_map(|known| known.fetch)
+        self.all.values().filter_map(|entry| entry.last_fetch)
     }
 
-    /// A second process requests records. `end` is the end of the log at this time.
-    pub(crate) fn record_duplicate_fetch(&mut self, number: QuorumNodeId, epoch: i32, offset: i64, end: Option<i64>) {
-        self.all
-            .get_mut(&number)
-            .into_iter()
-            .for_each(|known| known.second = Some(DuplicateProgress { epoch, offset, end }));
+    /// Records the content of a Fetch request of a duplicate node.
+    pub(super) fn record_duplicate_fetch(&mut self, id: QuorumNodeId, progress: DuplicateProgress) {
+        if let Some(entry) = self.all.get_mut(&id) {
+            entry.duplicate_progress = Some(progress);
+        }
     }
 
-    /// How far a second process has read.
-    pub(super) fn duplicate_progress(&self, number: QuorumNodeId) -> Option<DuplicateProgress> {
-        self.all.get(&number)?.second
+    /// The progress of a duplicate node, or `None` if the node is not a duplicate.
+    pub(super) fn duplicate_progress(&self, id: QuorumNodeId) -> Option<DuplicateProgress> {
+        self.all.get(&id)?.duplicate_progress
     }
 
-    /// The number of members that had to make room.
+    /// The number of nodes that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.all.evictions()
     }
@@ -150,38 +168,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_keeps_its_number_when_its_cluster_gets_a_name() {
-        let mut members = QuorumNodes::default();
-        let unnamed = Name::cluster(0);
+    fn a_node_keeps_its_id_when_the_cluster_id_becomes_known() {
+        let mut nodes = QuorumNodes::default();
+        let placeholder = Name::cluster(0);
         let cluster = Name::cluster(7);
-        let of = |cluster, node| QuorumNode {
-            cluster,
-            node,
-            is_duplicate: false,
-        };
-        let numbers = [1, 2].map(|node| members.get_or_insert(of(unnamed, node)));
-        members.set_cluster(cluster);
-        assert_eq!([1, 2].map(|node| members.get_or_insert(of(cluster, node))), numbers);
+        let ids = [1, 2].map(|node| nodes.get_or_insert(QuorumNode::original(placeholder, node)));
+
+        nodes.set_cluster(cluster);
         assert_eq!(
-            [members.find(cluster, 2), members.find(unnamed, 2)],
-            [Some(numbers[1]), None]
+            [1, 2].map(|node| nodes.get_or_insert(QuorumNode::original(cluster, node))),
+            ids
         );
+        assert_eq!(nodes.find(cluster, 2), Some(ids[1]));
+        assert_eq!(nodes.find(placeholder, 2), None);
     }
 
     #[test]
-    fn members_have_a_limit() {
-        let mut members = QuorumNodes::default();
+    fn the_oldest_nodes_are_evicted() {
+        let mut nodes = QuorumNodes::default();
         let cluster = Name::cluster(0);
-        (0..MAX_MEMBERS as i32 + 5).for_each(|node| {
-            _ = members.get_or_insert(QuorumNode {
-                cluster,
-                node,
-                is_duplicate: false,
-            })
-        });
-        assert_eq!(
-            (members.evicted(), members.find(cluster, 4), members.find(cluster, 5)),
-            (5, None, Some(QuorumNodeId(5)))
-        );
+        for node in 0..MAX_NODES as i32 + 5 {
+            nodes.get_or_insert(QuorumNode::original(cluster, node));
+        }
+        assert_eq!(nodes.evicted(), 5);
+        assert_eq!(nodes.find(cluster, 4), None);
+        assert_eq!(nodes.find(cluster, 5), Some(QuorumNodeId(5)));
     }
 }

@@ -1,4 +1,4 @@
-//! Which replicas of partitions are in sync, and since when the others are not.
+//! The in-sync replicas (ISR) of each partition, and since when the other replicas have been out of sync.
 
 use super::occurrences::Occurrences;
 use crate::bytes::bounded::BoundedMap;
@@ -7,116 +7,149 @@ use crate::bytes::pdu::PduRef;
 use crate::bytes::time::TimeDelta;
 use crate::facts::replicas::{BrokerIds, IsrUpdate};
 
-/// The maximum number of partitions with several replicas, and of deleted topics.
+/// The maximum number of replicated partitions that are stored, and of deleted topics.
 const MAX_PARTITIONS: usize = 200_000;
+/// The maximum number of out-of-sync replicas that are tracked per partition.
+const MAX_OUT_OF_SYNC: usize = 4;
 
-/// The number of replicas of a partition that are followed while they are not in sync.
-const MOST_ABSENT: usize = 4;
-
-/// Who tells of the replicas.
+/// The kind of message that reports an ISR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IsrSource {
-    /// A broker tells a client, who may not ask again for minutes.
+    /// A Metadata response to a client, which may not ask again for minutes.
     Metadata,
-    /// The metadata log, which has each change.
+    /// The metadata log, which has every change.
     Log,
-    /// The controller confirms a change of the leader. That removes a follower only if it has not caught up for
-    /// `replica.lag.time.max.ms`.
+    /// An AlterPartition response, in which the controller confirms a change that the partition leader has requested.
+    /// A leader only removes a follower that has not caught up for `replica.lag.time.max.ms`.
     AlterPartition,
 }
 
-/// A replica that is not in sync.
+/// A replica that is not in the ISR.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OutOfSyncReplica {
-    /// Its broker.
+    /// The id of the broker that hosts the replica.
     pub(crate) broker: i32,
-    /// The messages that say so.
+    /// The messages that report the replica as out of sync.
     pub(crate) occurrences: Occurrences<PduRef>,
-    /// Who has told it.
+    /// The kind of those messages. `AlterPartition` means that the leader has removed the replica.
     pub(crate) source: IsrSource,
-    /// Whether it was in sync before, or its broker is down. Otherwise, it may be a new one that is being filled.
+    /// Whether the replica was in sync before, or its broker is down. Otherwise, it may be a new replica that is still
+    /// catching up.
     pub(crate) is_lost: bool,
 }
 
-/// The replicas of a partition.
+impl OutOfSyncReplica {
+    /// Returns `previous` after another message has reported the replica as out of sync.
+    fn after(
+        previous: Option<&OutOfSyncReplica>,
+        broker: i32,
+        is_lost: bool,
+        source: IsrSource,
+        pdu: PduRef,
+    ) -> OutOfSyncReplica {
+        /// The metadata log may have a change this much earlier than the AlterPartition response.
+        const MAX_LOG_LEAD: TimeDelta = TimeDelta::from_secs(2);
+        let is_recent = previous.is_none_or(|previous| pdu.time - previous.occurrences.first.time < MAX_LOG_LEAD);
+        let has_just_dropped_out = is_recent && is_lost;
+
+        let source = if previous.is_some_and(|previous| previous.source == IsrSource::AlterPartition) {
+            IsrSource::AlterPartition
+        } else if source == IsrSource::AlterPartition && !has_just_dropped_out {
+            // The leader has changed the ISR, but not by removing this replica.
+            IsrSource::Log
+        } else {
+            source
+        };
+        let occurrences = Occurrences::after(previous.map(|previous| previous.occurrences), pdu);
+        OutOfSyncReplica {
+            broker,
+            occurrences,
+            source,
+            is_lost,
+        }
+    }
+}
+
+/// The replicas of one partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PartitionReplicas {
-    /// The name of the topic, if Metadata has told it.
+    /// The name of the topic, if a Metadata response has had it.
     pub(crate) topic: Option<Name>,
-    all: BrokerIds,
-    in_sync: BrokerIds,
-    /// Whether the capture has its changes. Metadata may then be older than what is known.
-    is_followed: bool,
-    /// Those that are not in sync.
+    replicas: BrokerIds,
+    isr: BrokerIds,
+    /// Whether the capture has the ISR changes themselves. A Metadata response may then be older than this state.
+    has_change_feed: bool,
+    /// The replicas that are not in the ISR.
     pub(crate) out_of_sync: Vec<OutOfSyncReplica>,
 }
 
-/// All partitions with several replicas.
+impl PartitionReplicas {
+    fn apply(&mut self, update: &IsrUpdate, source: IsrSource, pdu: PduRef, is_down: impl Fn(i32) -> bool) {
+        self.has_change_feed = source != IsrSource::Metadata;
+        let replaced_isr = match &update.isr {
+            Some(isr) => std::mem::replace(&mut self.isr, isr.clone()),
+            None => BrokerIds::new(),
+        };
+        if let Some(replicas) = &update.replicas {
+            self.replicas.clone_from(replicas);
+        } else if self.replicas.is_empty() {
+            self.replicas.clone_from(&self.isr);
+        }
+
+        let were_out_of_sync = std::mem::take(&mut self.out_of_sync);
+        if self.isr.is_empty() {
+            return;
+        }
+        let missing = self.replicas.iter().filter(|broker| !self.isr.contains(broker));
+        for &broker in missing.take(MAX_OUT_OF_SYNC) {
+            let previous = were_out_of_sync.iter().find(|replica| replica.broker == broker);
+            let is_lost =
+                replaced_isr.contains(&broker) || previous.is_some_and(|previous| previous.is_lost) || is_down(broker);
+            self.out_of_sync
+                .push(OutOfSyncReplica::after(previous, broker, is_lost, source, pdu));
+        }
+    }
+}
+
+/// The replicas of all partitions that have more than one.
 #[derive(Debug, Default)]
 pub(crate) struct ReplicaSets {
-    /// By topic id and number.
+    /// The partitions, by topic id and partition index.
     all: BoundedMap<([u8; 16], i32), PartitionReplicas, MAX_PARTITIONS>,
     /// The ids of the topics that were deleted.
     pub(crate) deleted: BoundedMap<[u8; 16], (), MAX_PARTITIONS>,
 }
 
 impl ReplicaSets {
-    /// Learns of a partition. `is_down` tells whether a broker is known to be down.
+    /// Applies an update of one partition. `is_down` tells whether a broker is known to be down.
+    ///
+    /// Returns the partition, or `None` if it has a single replica or if the update may be stale.
     pub(crate) fn apply(
         &mut self,
-        news: &IsrUpdate,
+        update: &IsrUpdate,
         source: IsrSource,
-        seen: PduRef,
+        pdu: PduRef,
         is_down: impl Fn(i32) -> bool,
     ) -> Option<&mut PartitionReplicas> {
-        /// The log may have a change a moment before the leader gets its answer.
-        const MOMENT: TimeDelta = TimeDelta::from_secs(2);
-        let key = (news.topic, news.partition);
-        if news.replicas.as_ref().is_some_and(|all| all.len() < 2) {
+        let key = (update.topic, update.partition);
+        if update.replicas.as_ref().is_some_and(|replicas| replicas.len() < 2) {
             self.all.remove(&key);
             return None;
         }
-        let known = Some(self.all.entry(key)).filter(|known| source != IsrSource::Metadata || !known.is_followed)?;
-        known.is_followed = source != IsrSource::Metadata;
-        let before = news
-            .isr
-            .clone()
-            .map(|now| std::mem::replace(&mut known.in_sync, now))
-            .unwrap_or_default();
-        match &news.replicas {
-            Some(all) => known.all.clone_from(all),
-            None if known.all.is_empty() => known.all.clone_from(&known.in_sync),
-            None => {}
+
+        let partition = self.all.entry(key);
+        if source == IsrSource::Metadata && partition.has_change_feed {
+            return None;
         }
-        let earlier = std::mem::take(&mut known.out_of_sync);
-        let missing = known
-            .all
-            .iter()
-            .filter(|id| !known.in_sync.is_empty() && !known.in_sync.contains(id));
-        known.out_of_sync.extend(missing.take(MOST_ABSENT).map(|&broker| {
-            let earlier = earlier.iter().find(|it| it.broker == broker);
-            let is_lost = before.contains(&broker) || earlier.is_some_and(|it| it.is_lost) || is_down(broker);
-            let is_new = earlier.is_none_or(|it| seen.time - it.occurrences.first.time < MOMENT);
-            let source = match (earlier.map(|it| it.source), source) {
-                (Some(IsrSource::AlterPartition), _) => IsrSource::AlterPartition,
-                (_, IsrSource::AlterPartition) if !(is_new && is_lost) => IsrSource::Log,
-                _ => source,
-            };
-            OutOfSyncReplica {
-                broker,
-                occurrences: Occurrences::after(earlier.map(|it| it.occurrences), seen),
-                source,
-                is_lost,
-            }
-        }));
-        Some(known)
+        partition.apply(update, source, pdu, is_down);
+        Some(partition)
     }
 
-    /// The partitions in which a replica is not in sync, each with the id of its topic and its number.
+    /// The under-replicated partitions of topics that still exist, each with its topic id and partition index.
     pub(crate) fn under_replicated(&self) -> impl Iterator<Item = (([u8; 16], i32), &PartitionReplicas)> {
         self.all
             .iter()
-            .filter(|((topic, _), known)| !known.out_of_sync.is_empty() && self.deleted.get(topic).is_none())
+            .filter(|((topic, _), partition)| !partition.out_of_sync.is_empty() && self.deleted.get(topic).is_none())
     }
 
     /// Whether no partition is known.
@@ -124,7 +157,7 @@ impl ReplicaSets {
         self.all.is_empty()
     }
 
-    /// The number of partitions that had to make room.
+    /// The number of partitions that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.all.evictions()
     }

@@ -1,4 +1,4 @@
-//! What is known of the addresses at which Kafka listens, or is looked for.
+//! The state of the addresses at which Kafka listens, or at which clients look for it.
 
 use super::quorum_node::QuorumNodeId;
 use crate::bytes::bounded::BoundedMap;
@@ -7,163 +7,177 @@ use crate::bytes::pdu::{FrameRef, PduId};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::net::ports::{is_common_broker_port, is_common_controller_port, may_be_typo_of};
 
-/// The maximum number of servers.
+/// The maximum number of servers that are stored.
 const MAX_SERVERS: usize = 100_000;
-/// A controller without responses for this time is not the leader. Brokers send a heartbeat every two seconds.
-const LEADS: TimeDelta = TimeDelta::from_secs(20);
+/// A controller that has not responded for this long is not the active one. Brokers send a heartbeat every two seconds.
+const MAX_ACTIVE_CONTROLLER_SILENCE: TimeDelta = TimeDelta::from_secs(20);
 
-/// A server.
+/// The state of one server address. A "controller response" is a response to an API that only controllers support.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Server {
-    /// It has accepted connections.
+    /// Whether the server has accepted a connection.
     pub(crate) is_up: bool,
-    /// The number of connections that it has accepted since it is known.
+    /// The number of TCP handshakes that the server has accepted since it is known.
     pub(crate) accepted: u32,
-    /// The last frame in which it has accepted one.
+    /// The last frame in which the server accepted a connection.
     pub(crate) accepted_frame: u32,
-    /// The last frame in which it has refused one, or not answered the attempt.
+    /// The last frame in which a connection was refused, or a SYN had to be retransmitted.
     pub(crate) unreachable_frame: u32,
-    /// Since when connections to it fail, without an answer like a controller's in between.
+    /// The time of the first failed connection since the last controller response.
     failing_since: Option<Timestamp>,
-    /// It has answered a request.
+    /// Whether the server has responded to a Kafka request.
     pub(crate) is_kafka: bool,
-    /// It has answered like a controller.
+    /// Whether the server has sent a controller response.
     pub(crate) is_controller: bool,
-    /// It has answered without TLS.
+    /// Whether the server has responded without TLS.
     pub(crate) is_plaintext: bool,
-    /// The last cluster id that it accepted, and the response.
+    /// The last cluster id that the server accepted in a quorum request, and the response.
     pub(crate) cluster: Option<(Name, PduId)>,
-    /// The cluster in its last Metadata response.
+    /// The cluster id in the server's last Metadata response.
     pub(crate) broker_of: Option<Name>,
-    /// The last node that has answered from it.
+    /// The quorum node that last responded from this address.
     pub(crate) node: Option<QuorumNodeId>,
-    /// The lowest and the highest id of the voters that requests to it were meant for.
+    /// The lowest and the highest voter id that requests to this address were meant for.
     pub(crate) voters: Option<[i32; 2]>,
 }
 
-/// Why a server may be a controller.
+/// The evidence that a server may be a controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ServerKind {
-    /// It has answered like a controller.
+    /// The server has sent a controller response.
     Controller,
-    /// The user has configured its port as a controller port.
+    /// The user has configured the port as a controller port.
     ConfiguredPort,
-    /// A controller uses another port on the same host: this one.
+    /// A controller on the same host listens on this other port.
     NearControllerPort(u16),
-    /// A client logs in there, as to Kafka's servers.
+    /// A client authenticates with SASL, as it does with Kafka servers.
     Sasl,
-    /// It has answered requests, or a client of Kafka greets it. It may be a broker.
+    /// The server has responded to requests, or a Kafka client has sent it ApiVersions. It may be a broker.
     Kafka,
-    /// Its port is [usual](is_customary) for controllers. There is no other evidence.
+    /// The port is [common](is_common_controller_port) for controllers. There is no other evidence.
     UsualPort,
 }
 
-/// All servers.
+/// The state of all servers.
 #[derive(Debug, Default)]
 pub struct Servers {
-    /// By address.
+    /// The servers, by address.
     pub(crate) all: BoundedMap<Endpoint, Server, MAX_SERVERS>,
-    /// For each host, the port that has answered like a controller.
-    controllers: BoundedMap<Name, u16, MAX_SERVERS>,
-    /// For each port, when a connection to it was last accepted over IPv4.
+    /// For each host, the first port that has sent a controller response.
+    controller_ports: BoundedMap<Name, u16, MAX_SERVERS>,
+    /// For each port, the time at which it last accepted a connection over IPv4.
     accepted_over_ipv4: BoundedMap<u16, Timestamp, { 1 << 16 }>,
-    /// For each port, whether a connection to it has failed at 127.0.0.1.
+    /// The ports to which a connection has failed at 127.0.0.1.
     pub(crate) failed_at_localhost: BoundedMap<u16, (), { 1 << 16 }>,
-    /// When the first controller responded.
+    /// The time of the first controller response.
     pub(crate) controllers_since: Option<Timestamp>,
-    /// The last two servers that answered like controllers, the newest first, and when. Two are enough to know when any server
-    /// other than a given one has last answered.
-    answering: [Option<(Endpoint, Timestamp)>; 2],
-    /// Whether any server has answered in Kafka's protocol.
+    /// The last two servers that sent a controller response, newest first, each with the time. Two are enough to know
+    /// when any server other than a given one has last responded.
+    recent_controllers: [Option<(Endpoint, Timestamp)>; 2],
+    /// Whether any server has responded to a Kafka request.
     pub(crate) is_any_served: bool,
-    /// When a connection to a controller last failed while no other controller responded.
+    /// The last time that a connection to a controller failed while no other controller responded.
     pub(crate) cut_off_at: Option<Timestamp>,
 }
 
 impl Servers {
-    /// What is known of a server.
+    /// The state of a server. An unknown server has the default state.
     pub(crate) fn get(&self, server: Endpoint) -> Server {
         self.all.get(&server).copied().unwrap_or_default()
     }
 
-    /// A server has answered a request for the first time on a connection.
-    pub fn record_first_response(&mut self, server: Endpoint, is_plain: bool) {
-        let known = self.all.entry(server);
-        known.is_kafka = true;
-        known.is_plaintext = known.is_plaintext | is_plain;
-        known.is_up = true;
+    /// Records the first response to a request on a connection.
+    pub fn record_first_response(&mut self, address: Endpoint, is_plaintext: bool) {
+        let server = self.all.entry(address);
+        server.is_kafka = true;
+        server.is_plaintext |= is_plaintext;
+        server.is_up = true;
         self.is_any_served = true;
     }
 
-    /// A server has sent a response that only controllers send.
-    pub fn record_controller_response(&mut self, server: Endpoint, now: Timestamp) {
-        let known = self.all.entry(server);
-        known.failing_since = None;
-        if !std::mem::replace(&mut known.is_controller, true) {
-            self.controllers.get_or_insert_with(server.host, || server.port);
+    /// Records a response to an API that only controllers support.
+    pub fn record_controller_response(&mut self, address: Endpoint, now: Timestamp) {
+        let server = self.all.entry(address);
+        server.failing_since = None;
+        if !server.is_controller {
+            server.is_controller = true;
+            self.controller_ports.get_or_insert_with(address.host, || address.port);
         }
+
         self.controllers_since.get_or_insert(now);
-        if self.answering[0].is_some_and(|(newest, _)| newest != server) {
-            self.answering[1] = self.answering[0];
+        if self.recent_controllers[0].is_some_and(|(newest, _)| newest != address) {
+            self.recent_controllers[1] = self.recent_controllers[0];
         }
-        self.answering[0] = Some((server, now));
+        self.recent_controllers[0] = Some((address, now));
     }
 
-    /// A server accepts a connection.
-    pub(crate) fn record_accept(&mut self, server: Endpoint, is_ipv4: bool, FrameRef { frame, time }: FrameRef) {
+    /// Records that a server has accepted a TCP connection.
+    pub(crate) fn record_accept(&mut self, address: Endpoint, is_ipv4: bool, at: FrameRef) {
         if is_ipv4 {
-            self.accepted_over_ipv4.insert(server.port, time);
+            self.accepted_over_ipv4.insert(address.port, at.time);
         }
-        let known = self.all.entry(server);
-        known.is_up = true;
-        known.accepted_frame = frame;
-        known.accepted = known.accepted.saturating_add(1);
+        let server = self.all.entry(address);
+        server.is_up = true;
+        server.accepted_frame = at.frame;
+        server.accepted = server.accepted.saturating_add(1);
     }
 
-    /// Whether a server has an IPv6 address, and its port has worked over IPv4 since a time. Clients try all addresses of a name in turn.
-    pub(crate) fn works_over_ipv4(&self, server: Endpoint, since: Timestamp, names: &NameTable) -> bool {
-        self.accepted_over_ipv4.get(&server.port).is_some_and(|at| *at >= since)
-            && names.bytes(server.host).contains(&b':')
+    /// Whether `address` is an IPv6 address whose port has accepted a connection over IPv4 at or after `since`. Clients
+    /// try all addresses of a host name in turn.
+    pub(crate) fn works_over_ipv4(&self, address: Endpoint, since: Timestamp, names: &NameTable) -> bool {
+        let has_accepted = self
+            .accepted_over_ipv4
+            .get(&address.port)
+            .is_some_and(|time| *time >= since);
+        has_accepted && names.bytes(address.host).contains(&b':')
     }
 
-    /// A connection to a server fails.
-    pub(crate) fn record_failure(&mut self, server: Endpoint, now: Timestamp) {
-        let Some(known) = self.all.get_mut(&server).filter(|known| known.is_controller) else {
+    /// Records that a connection to a server has failed. This only matters for controllers.
+    pub(crate) fn record_failure(&mut self, address: Endpoint, now: Timestamp) {
+        let Some(server) = self.all.get_mut(&address) else {
             return;
         };
-        let since = *known.failing_since.get_or_insert(now);
-        if !self.has_other_controller_responded(server, since, now) {
+        if !server.is_controller {
+            return;
+        }
+        let failing_since = *server.failing_since.get_or_insert(now);
+        if !self.has_other_controller_responded(address, failing_since, now) {
             self.cut_off_at = Some(now);
         }
     }
 
-    /// Whether another server has answered like a controller since a time, and lately.
-    pub(crate) fn has_other_controller_responded(&self, server: Endpoint, since: Timestamp, now: Timestamp) -> bool {
-        self.answering
+    /// Whether a server other than `address` has sent a controller response after `since`, and recently.
+    pub(crate) fn has_other_controller_responded(&self, address: Endpoint, since: Timestamp, now: Timestamp) -> bool {
+        self.recent_controllers
             .iter()
             .flatten()
-            .any(|(other, time)| *other != server && *time > since && now - *time < LEADS)
+            .any(|&(other, time)| other != address && time > since && now - time < MAX_ACTIVE_CONTROLLER_SILENCE)
     }
 
-    /// Whether any server has answered like a controller.
+    /// Whether any server has sent a controller response.
     pub(crate) const fn has_controllers(&self) -> bool {
         self.controllers_since.is_some()
     }
 
-    /// Why a server may be a controller, if it may. Port 9092 and the like are ignored, because brokers use them. The host is `None` if
-    /// nothing is known of it.
-    pub(crate) fn kind(&self, host: Option<Name>, port: u16, is_controllers_port: bool) -> Option<ServerKind> {
+    /// The evidence that a server may be a controller, or `None` if there is none.
+    ///
+    /// `host` is `None` if the host has not appeared before. A configured controller port is ignored if it is 9092 or
+    /// another port that brokers commonly use.
+    pub(crate) fn kind(&self, host: Option<Name>, port: u16, is_configured_port: bool) -> Option<ServerKind> {
         if host.is_some_and(|host| self.get(Endpoint { host, port }).is_controller) {
             return Some(ServerKind::Controller);
         }
-        if is_controllers_port && !is_common_broker_port(port) {
+        if is_configured_port && !is_common_broker_port(port) {
             return Some(ServerKind::ConfiguredPort);
         }
-        match host.and_then(|host| self.controllers.get(&host)) {
-            Some(known) if is_common_controller_port(port) || may_be_typo_of(port, *known) => {
-                Some(ServerKind::NearControllerPort(*known))
+        if let Some(&controller_port) = host.and_then(|host| self.controller_ports.get(&host)) {
+            if is_common_controller_port(port) || may_be_typo_of(port, controller_port) {
+                return Some(ServerKind::NearControllerPort(controller_port));
             }
-            _ => is_common_controller_port(port).then_some(ServerKind::UsualPort),
         }
+        if is_common_controller_port(port) {
+            return Some(ServerKind::UsualPort);
+        }
+        None
     }
 }

@@ -1,46 +1,47 @@
-//! What a broker or a node is at the end of the capture. This is decided here, for rules and tables.
+//! Decides the status of each broker and quorum node at the end of the capture, for both rules and tables.
 //!
-//! A broker's last answers from a controller say what it was then. Since then, the metadata log may have fenced it, its session
-//! may have ended, or there may be no controller left that could say anything.
+//! The last controller response to a broker only gives its status at that time. Since then, the metadata log may have
+//! fenced the broker, its session may have expired, or there may be no controller left to respond.
 
 use super::State;
 use super::broker::{Broker, BrokerStatus};
 use super::heartbeat::SessionEnd;
-use super::log::LoggedBroker;
 use super::process::{BrokerProcess, ProcessId, RegistrationStatus};
 use super::quorum::{NodeState, QuorumRole};
-use super::quorum_node::{DuplicateProgress, QuorumNode, QuorumNodeId, QuorumNodeStatus};
+use super::quorum_node::{QuorumNodeId, QuorumNodeStatus};
 use crate::bytes::name::Name;
 use crate::bytes::pdu::PduId;
 use crate::bytes::time::{TimeDelta, Timestamp};
 
-/// A broker sends a heartbeat every two seconds (`broker.heartbeat.interval.ms`). If it has had no answer for this time, it has missed
-/// one.
-const MISSED: TimeDelta = TimeDelta::from_secs(3);
+/// A broker without a heartbeat response for this long has missed one. It sends a heartbeat every two seconds
+/// (`broker.heartbeat.interval.ms`).
+const MISSED_RESPONSE: TimeDelta = TimeDelta::from_secs(3);
 
-/// A healthy broker may search for the active controller: with four retries if there are five, and for less than a second.
-const SEARCH_RETRIES: u8 = 4;
-const SEARCH: TimeDelta = TimeDelta::from_secs(1);
+/// The retries that a healthy broker may need to find the active controller among five.
+const MAX_DISCOVERY_RETRIES: u8 = 4;
+/// A healthy broker finds the active controller in less than this time.
+const MAX_DISCOVERY_TIME: TimeDelta = TimeDelta::from_secs(1);
 
-/// The state of a process of a broker at the end of the capture.
+/// The status of a broker process at the end of the capture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProcessStatus {
-    /// It has requested registration, and the controller has neither accepted nor refused it.
+    /// The process has sent a registration, and the controller has neither accepted nor rejected it.
     Registering,
-    /// The controller has refused it.
+    /// The controller has rejected the process.
     Rejected,
-    /// The state is known.
+    /// The last reported status still holds.
     Known(BrokerStatus),
-    /// Its session has ended. Contains its last heartbeat.
+    /// The session has ended. Contains the last heartbeat request.
     SessionEnded(PduId, SessionEnd),
-    /// Nobody could say what it is: since this last answer, there is no leader, or no controller can be reached.
+    /// The status cannot be known: since this last response, the quorum has had no leader or no controller was
+    /// reachable.
     NoController(PduId),
 }
 
 impl State {
-    /// The state of a process at the end of the capture.
-    pub(crate) fn process_status(&self, process: ProcessId) -> ProcessStatus {
-        let Some(process) = self.processes.get(process) else {
+    /// The status of a broker process at the end of the capture.
+    pub(crate) fn process_status(&self, id: ProcessId) -> ProcessStatus {
+        let Some(process) = self.processes.get(id) else {
             return ProcessStatus::Known(BrokerStatus::Unknown);
         };
         match process.registration {
@@ -48,115 +49,151 @@ impl State {
             RegistrationStatus::Rejected => return ProcessStatus::Rejected,
             RegistrationStatus::Accepted | RegistrationStatus::NotCaptured => {}
         }
-        let known = self.stored_cluster(process.cluster, process.broker);
-        match known.and_then(|of| Some((of, self.broker(of, process.broker)?))) {
-            Some((_, broker)) if is_replaced(process, broker) => ProcessStatus::Known(BrokerStatus::Gone),
-            Some((of, broker)) if broker.status != BrokerStatus::Unknown => self.standing_of(of, broker),
-            _ => {
-                let of = process.cluster.or_else(|| self.quorums.only_cluster());
-                let logged = of.and_then(|of| self.log(of)?.brokers.get(&process.broker));
-                ProcessStatus::Known(logged.map_or(BrokerStatus::Unknown, LoggedBroker::status))
-            }
+
+        if let Some(status) = self.status_from_requests(process) {
+            return status;
         }
+        ProcessStatus::Known(self.status_from_log(process).unwrap_or(BrokerStatus::Unknown))
     }
 
-    /// Whether a broker with this id has announced that it shuts down, or was unregistered, and has not come back.
-    pub(crate) fn has_announced_shutdown(&self, id: i32) -> bool {
-        let is_leaving = |standing| matches!(standing, BrokerStatus::ShuttingDown | BrokerStatus::Gone);
-        let mut logged = self.logs.values().filter_map(|log| log.brokers.get(&id));
-        let mut own = self.processes.newest().filter(|(_, process)| process.broker == id);
-        logged.any(|it| is_leaving(it.status()))
-            || own.any(|(number, _)| matches!(self.process_status(number), ProcessStatus::Known(it) if is_leaving(it)))
-    }
-
-    /// The time of the first attempt, if a broker has tried to register several times without a decision, and still does.
-    pub(crate) fn retrying_since(&self, cluster: Name, id: i32) -> Option<Timestamp> {
-        let last = self.broker(cluster, id)?.last_attempt?;
-        let tried = last.time - last.first_time;
-        let is_stuck = last.retries > SEARCH_RETRIES || tried >= SEARCH;
-        // Its pauses at most double (`BrokerLifecycleManager`). After a longer one, a controller that was not captured may have taken it.
-        let goes_on = self.now - last.time <= tried * 2;
-        (is_stuck && goes_on && self.processes.is_registering(cluster, id)).then_some(last.first_time)
-    }
-
-    /// The state of a broker on its last connection, if its heartbeats do not reveal its cluster.
-    pub(crate) fn status_in_placeholder_cluster(&self, id: i32, epoch: i64) -> Option<BrokerStatus> {
-        let broker = self.broker(self.placeholder_clusters.get(&id)?.newest, id)?;
-        broker
-            .heartbeat
-            .filter(|beat| beat.history.last.epoch == epoch)
-            .map(|_| broker.status)
-    }
-
-    /// The cluster under which a broker is stored. If its heartbeats do not reveal it, that is a placeholder.
-    pub(crate) fn stored_cluster(&self, cluster: Option<Name>, id: i32) -> Option<Name> {
-        match cluster {
-            Some(cluster) => self.broker_key_for_log(cluster, id).map(|(of, _)| of),
-            None => {
-                let unnamed = self.unknown_cluster();
-                let known = self.broker(unnamed, id).map(|_| unnamed);
-                known.or_else(|| self.placeholder_clusters.get(&id).map(|known| known.newest))
-            }
+    /// The status of a process according to the registrations and heartbeats of its broker id, if they show one.
+    fn status_from_requests(&self, process: &BrokerProcess) -> Option<ProcessStatus> {
+        let cluster = self.stored_cluster(process.cluster, process.broker)?;
+        let broker = self.broker(cluster, process.broker)?;
+        if is_replaced(process, broker) {
+            return Some(ProcessStatus::Known(BrokerStatus::Gone));
         }
+        if broker.status == BrokerStatus::Unknown {
+            return None;
+        }
+        Some(self.current_status(cluster, broker))
     }
 
-    fn standing_of(&self, cluster: Name, broker: &Broker) -> ProcessStatus {
-        // The heartbeats may be those of the process before.
-        let is_current = |epoch| broker.accepted.is_none_or(|accepted| accepted.epoch <= epoch);
-        let beat = broker
-            .heartbeat
-            .filter(|beat| broker.status != BrokerStatus::Gone && is_current(beat.history.last.epoch));
-        let Some(beat) = beat else {
-            return ProcessStatus::Known(broker.status);
+    /// The status of a process according to the metadata log, if the log has its broker id.
+    fn status_from_log(&self, process: &BrokerProcess) -> Option<BrokerStatus> {
+        let cluster = process.cluster.or_else(|| self.quorums.only_cluster())?;
+        Some(self.log(cluster)?.brokers.get(&process.broker)?.status())
+    }
+
+    /// Brings the last reported status of a broker up to date with the end of the capture.
+    fn current_status(&self, cluster: Name, broker: &Broker) -> ProcessStatus {
+        let reported = ProcessStatus::Known(broker.status);
+        let Some(heartbeat) = broker.heartbeat else {
+            return reported;
         };
-        let over = beat
+        let is_of_previous_process = broker
+            .accepted
+            .is_some_and(|accepted| accepted.epoch > heartbeat.history.last.epoch);
+        if broker.status == BrokerStatus::Gone || is_of_previous_process {
+            return reported;
+        }
+
+        let bounds = self.timeout_bounds(cluster);
+        let session_end = heartbeat
             .history
-            .session_end(self.now, &self.timeout_bounds(cluster), self.assumed_session_timeout());
-        match (over, self.last_answer(cluster, broker)) {
-            (Some(over @ SessionEnd::FencedInLog(_)), _) => ProcessStatus::SessionEnded(beat.request, over),
-            (_, Some(answer)) => ProcessStatus::NoController(answer),
-            (Some(over), None) => ProcessStatus::SessionEnded(beat.request, over),
-            (None, None) => ProcessStatus::Known(broker.status),
+            .session_end(self.now, &bounds, self.assumed_session_timeout());
+        if let Some(end @ SessionEnd::FencedInLog(_)) = session_end {
+            return ProcessStatus::SessionEnded(heartbeat.request, end);
+        }
+        // Without a controller, silence does not mean that the session has expired.
+        if let Some(response) = self.last_response_before_outage(cluster, broker) {
+            return ProcessStatus::NoController(response);
+        }
+        match session_end {
+            Some(end) => ProcessStatus::SessionEnded(heartbeat.request, end),
+            None => reported,
         }
     }
 
-    /// The last answer to a broker, if nobody could answer it since.
-    fn last_answer(&self, cluster: Name, broker: &Broker) -> Option<PduId> {
-        let (answer, answered_at) = broker
-            .last_heartbeat_response
-            .filter(|(_, time)| self.now - *time >= MISSED)?;
+    /// The last heartbeat response to a broker, if no controller could have responded since.
+    fn last_response_before_outage(&self, cluster: Name, broker: &Broker) -> Option<PduId> {
+        let (response, response_at) = broker.last_heartbeat_response?;
+        if self.now - response_at < MISSED_RESPONSE {
+            return None;
+        }
+
         let quorum = self.quorum_of(cluster).and_then(|cluster| self.quorums.get(cluster));
         let has_no_leader = quorum.is_some_and(|quorum| quorum.leaderless().is_some());
         let is_cut_off = self
             .servers
             .cut_off_at
-            .is_some_and(|cut_off_at| cut_off_at > answered_at);
-        (has_no_leader || is_cut_off).then_some(answer)
+            .is_some_and(|cut_off_at| cut_off_at > response_at);
+        if has_no_leader || is_cut_off {
+            Some(response)
+        } else {
+            None
+        }
     }
-}
 
-/// Whether a broker has a newer process than this one.
-fn is_replaced(process: &BrokerProcess, broker: &Broker) -> bool {
-    match (broker.accepted, broker.heartbeat) {
-        (Some(accepted), _) => process.incarnation != Some(accepted.incarnation),
-        (None, Some(beat)) => process.epoch.is_some_and(|epoch| epoch < beat.history.last.epoch),
-        (None, None) => false,
+    /// Whether a broker with this id has announced its shutdown or was unregistered, and has not come back.
+    pub(crate) fn has_announced_shutdown(&self, id: i32) -> bool {
+        let mut in_logs = self.logs.values().filter_map(|log| log.brokers.get(&id));
+        if in_logs.any(|logged| logged.status().is_stopping()) {
+            return true;
+        }
+        self.processes.newest().filter(|(_, process)| process.broker == id).any(
+            |(process, _)| matches!(self.process_status(process), ProcessStatus::Known(status) if status.is_stopping()),
+        )
     }
-}
 
-impl State {
-    /// What a member is at the end of the capture.
-    pub(crate) fn quorum_node_status(&self, number: QuorumNodeId) -> QuorumNodeStatus {
-        if let Some(DuplicateProgress { epoch, offset, end }) = self.quorum_nodes.duplicate_progress(number) {
-            let lag = end.map(|end| end.saturating_sub(offset).max(0));
+    /// The time of the first attempt, if a broker has tried to register several times without a decision and is still
+    /// trying.
+    pub(crate) fn retrying_since(&self, cluster: Name, id: i32) -> Option<Timestamp> {
+        let attempt = self.broker(cluster, id)?.last_attempt?;
+        let tried_for = attempt.time - attempt.first_time;
+        let is_stuck = attempt.retries > MAX_DISCOVERY_RETRIES || tried_for >= MAX_DISCOVERY_TIME;
+        // The backoff at most doubles (`BrokerLifecycleManager`). After a longer pause, a controller that is not in the
+        // capture may have accepted the broker.
+        let is_still_trying = self.now - attempt.time <= tried_for * 2;
+
+        if is_stuck && is_still_trying && self.processes.is_registering(cluster, id) {
+            Some(attempt.first_time)
+        } else {
+            None
+        }
+    }
+
+    /// For a broker whose heartbeats do not reveal its cluster: its status on its latest connection.
+    ///
+    /// Returns `None` unless the last heartbeat on that connection had this broker epoch.
+    pub(crate) fn status_in_placeholder_cluster(&self, id: i32, epoch: i64) -> Option<BrokerStatus> {
+        let placeholder = self.placeholder_clusters.get(&id)?.newest;
+        let broker = self.broker(placeholder, id)?;
+        if broker.heartbeat?.history.last.epoch == epoch {
+            Some(broker.status)
+        } else {
+            None
+        }
+    }
+
+    /// The cluster under which a broker is stored, which is a placeholder if its heartbeats do not reveal the cluster.
+    ///
+    /// Returns `None` if the broker has sent neither a registration nor a heartbeat.
+    pub(crate) fn stored_cluster(&self, cluster: Option<Name>, id: i32) -> Option<Name> {
+        if let Some(cluster) = cluster {
+            let (stored, _) = self.broker_key_for_log(cluster, id)?;
+            return Some(stored);
+        }
+        let unknown = self.unknown_cluster();
+        if self.broker(unknown, id).is_some() {
+            return Some(unknown);
+        }
+        Some(self.placeholder_clusters.get(&id)?.newest)
+    }
+
+    /// The status of a quorum node at the end of the capture.
+    pub(crate) fn quorum_node_status(&self, id: QuorumNodeId) -> QuorumNodeStatus {
+        if let Some(progress) = self.quorum_nodes.duplicate_progress(id) {
             return QuorumNodeStatus {
                 role: QuorumRole::Duplicate,
-                epoch: Some(epoch),
-                log_end_offset: Some(offset),
-                lag,
+                epoch: Some(progress.epoch),
+                log_end_offset: Some(progress.offset),
+                lag: progress
+                    .high_watermark
+                    .map(|end| end.saturating_sub(progress.offset).max(0)),
             };
         }
-        let Some(QuorumNode { cluster, node, .. }) = self.quorum_nodes.get(number) else {
+        let Some(node) = self.quorum_nodes.get(id) else {
             return QuorumNodeStatus {
                 role: QuorumRole::Replica,
                 epoch: None,
@@ -164,15 +201,30 @@ impl State {
                 lag: None,
             };
         };
-        let role = self.quorums.role(cluster, node);
-        let known = self.quorums.node(cluster, node);
-        let fetches = !matches!(role, QuorumRole::Leader | QuorumRole::Resigned);
+
+        let role = self.quorums.role(node.cluster, node.node);
+        let node_state = self.quorums.node(node.cluster, node.node);
+        let lag = match role {
+            QuorumRole::Leader | QuorumRole::Resigned => None,
+            _ => node_state.and_then(NodeState::lag),
+        };
         QuorumNodeStatus {
             role,
-            epoch: known.map(|known| known.epoch).filter(|epoch| *epoch >= 0),
-            log_end_offset: known.and_then(|known| known.log_end_offset),
-            lag: known.and_then(NodeState::lag).filter(|_| fetches),
+            epoch: node_state.map(|state| state.epoch).filter(|epoch| *epoch >= 0),
+            log_end_offset: node_state.and_then(|state| state.log_end_offset),
+            lag,
         }
+    }
+}
+
+/// Whether a newer process has taken over the broker id of `process`.
+fn is_replaced(process: &BrokerProcess, broker: &Broker) -> bool {
+    if let Some(accepted) = broker.accepted {
+        return process.incarnation != Some(accepted.incarnation);
+    }
+    match (process.epoch, broker.heartbeat) {
+        (Some(epoch), Some(heartbeat)) => epoch < heartbeat.history.last.epoch,
+        _ => false,
     }
 }
 
@@ -189,33 +241,33 @@ mod tests {
         Timestamp::from_secs(second)
     }
 
-    /// What broker 1 is at the end.
-    fn standing(state: &mut State, cluster: Option<Name>) -> ProcessStatus {
+    /// The status of broker 1 at the end of the capture.
+    fn final_status(state: &mut State, cluster: Option<Name>) -> ProcessStatus {
         let process = state
             .processes
             .record_heartbeat(cluster, 1, 7, PduId(0))
-            .expect("there is room");
+            .expect("the process is not evicted");
         state.process_status(process)
     }
 
-    /// Broker 1 of a cluster was running and has sent heartbeats every two seconds, the last one after 20 s.
-    fn runs(state: &mut State, cluster: Name) {
+    /// Adds a running broker 1 that has sent a heartbeat every two seconds, the last one at 20 s.
+    fn add_running_broker(state: &mut State, cluster: Name) {
         let mut timeout = state.timeout_bounds(cluster);
-        let beat = |second| Heartbeat {
+        let heartbeat_at = |second| Heartbeat {
             time: at(second),
             epoch: 7,
             offset: 100,
             is_leaving: false,
         };
-        let mut pulse = HeartbeatHistory::new(beat(0));
+        let mut history = HeartbeatHistory::new(heartbeat_at(0));
         for second in (0..=20).step_by(2) {
-            pulse.record_heartbeat(beat(second), &mut timeout);
-            pulse.record_response(at(second), true);
+            history.record_heartbeat(heartbeat_at(second), &mut timeout);
+            history.record_response(at(second), true);
         }
         let broker = state.brokers.entry((cluster, 1));
         broker.heartbeat = Some(broker::LastHeartbeat {
             request: PduId(20),
-            history: pulse,
+            history,
         });
         broker.status = BrokerStatus::Running;
         broker.last_heartbeat_response = Some((PduId(21), at(20)));
@@ -225,7 +277,9 @@ mod tests {
     fn each_cluster_has_its_own_session_timeout() {
         let mut state = State::default();
         let clusters = [b"a", b"b"].map(|name| state.names.intern(NameKind::Cluster, name));
-        clusters.iter().for_each(|cluster| runs(&mut state, *cluster));
+        for cluster in clusters {
+            add_running_broker(&mut state, cluster);
+        }
         state.update_timeout_bounds(clusters[0], |timeout| {
             timeout.record_fenced_after(TimeDelta::from_secs(18))
         });
@@ -233,29 +287,29 @@ mod tests {
             timeout.record_fenced_after(TimeDelta::from_secs(6))
         });
         state.now = at(30);
-        let standings = clusters.map(|cluster| standing(&mut state, Some(cluster)));
+        let statuses = clusters.map(|cluster| final_status(&mut state, Some(cluster)));
         let over = ProcessStatus::SessionEnded(PduId(20), SessionEnd::TimedOut(TimeDelta::from_secs(6)));
-        assert_eq!(standings, [ProcessStatus::Known(BrokerStatus::Running), over]);
+        assert_eq!(statuses, [ProcessStatus::Known(BrokerStatus::Running), over]);
     }
 
     #[test]
     fn without_a_controller_nobody_knows_whether_a_broker_is_fenced() {
         let mut state = State::default();
         let cluster = state.names.intern(NameKind::Cluster, b"a");
-        runs(&mut state, cluster);
-        let standing = |state: &mut State| standing(state, Some(cluster));
+        add_running_broker(&mut state, cluster);
+        let final_status = |state: &mut State| final_status(state, Some(cluster));
         state.servers.cut_off_at = Some(at(21));
         state.now = at(22);
         assert_eq!(
-            standing(&mut state),
+            final_status(&mut state),
             ProcessStatus::Known(BrokerStatus::Running),
-            "it has not missed an answer yet"
+            "the broker has not missed a response yet"
         );
         state.now = at(60);
-        assert_eq!(standing(&mut state), ProcessStatus::NoController(PduId(21)));
+        assert_eq!(final_status(&mut state), ProcessStatus::NoController(PduId(21)));
         state.servers.cut_off_at = Some(at(10));
         assert!(
-            matches!(standing(&mut state), ProcessStatus::SessionEnded(..)),
+            matches!(final_status(&mut state), ProcessStatus::SessionEnded(..)),
             "that was before its last heartbeat"
         );
     }
@@ -278,9 +332,12 @@ mod tests {
                 None,
                 "no heartbeat on this connection yet"
             );
-            runs(&mut state, cluster);
+            add_running_broker(&mut state, cluster);
             state.now = at(21);
-            assert_eq!(standing(&mut state, None), ProcessStatus::Known(BrokerStatus::Running));
+            assert_eq!(
+                final_status(&mut state, None),
+                ProcessStatus::Known(BrokerStatus::Running)
+            );
             assert_eq!(
                 [7, 8].map(|epoch| state.status_in_placeholder_cluster(1, epoch)),
                 [Some(BrokerStatus::Running), None]
@@ -292,18 +349,18 @@ mod tests {
     fn a_process_that_was_replaced_is_gone() {
         let mut state = State::default();
         let cluster = state.names.intern(NameKind::Cluster, b"a");
-        runs(&mut state, cluster);
+        add_running_broker(&mut state, cluster);
         state.now = at(21);
-        let mut beats = |epoch| {
+        let mut heartbeat = |epoch| {
             state
                 .processes
                 .record_heartbeat(Some(cluster), 1, epoch, PduId(0))
-                .expect("there is room")
+                .expect("the process is not evicted")
         };
-        let [before, now] = [beats(5), beats(7)];
-        let standings = [before, now].map(|process| state.process_status(process));
+        let [before, now] = [heartbeat(5), heartbeat(7)];
+        let statuses = [before, now].map(|process| state.process_status(process));
         assert_eq!(
-            standings,
+            statuses,
             [
                 ProcessStatus::Known(BrokerStatus::Gone),
                 ProcessStatus::Known(BrokerStatus::Running)
@@ -312,15 +369,15 @@ mod tests {
     }
 
     #[test]
-    fn who_is_refused_does_not_take_the_state_of_the_registered_process() {
+    fn a_rejected_process_does_not_inherit_the_status_of_the_registered_one() {
         let mut state = State::default();
         let cluster = state.names.intern(NameKind::Cluster, b"a");
-        runs(&mut state, cluster);
+        add_running_broker(&mut state, cluster);
         let process =
             state
                 .processes
-                .record_registration((Some(cluster), 1), Some([2; 16]), Endpoint::UNKNOWN, PduId(30));
-        let process = process.expect("there is room");
+                .record_registration(Some(cluster), 1, Some([2; 16]), Endpoint::UNKNOWN, PduId(30));
+        let process = process.expect("the process is not evicted");
         assert_eq!(state.process_status(process), ProcessStatus::Registering);
         state.processes.record_registration_result(process, Err(101), PduId(31));
         assert_eq!(state.process_status(process), ProcessStatus::Rejected);

@@ -1,6 +1,7 @@
-//! The account of a client with a broker: who owns how much of the time of their connections.
+//! The latency breakdown of a client with a broker: how the time of their connections divides into phases.
 //!
-//! A broker serves the requests of a connection one after the other. So each moment has one owner: what the oldest open request waits for.
+//! A broker handles the requests of a connection one after the other. Each moment therefore belongs to exactly one
+//! phase: whatever the oldest in-flight request is waiting for.
 
 use std::ops::{Index, IndexMut};
 
@@ -10,33 +11,38 @@ use crate::bytes::name::Endpoint;
 use crate::bytes::pdu::PduRef;
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
+use crate::facts::fetch::FetchLimits;
 use crate::net::tcp_timing::SegmentStats;
 use crate::state::occurrences::Occurrences;
 
-/// What time is spent on.
+/// A queue or service time that people notice. A broker without load takes a few milliseconds.
+pub(crate) const NOTICEABLE_DELAY: TimeDelta = TimeDelta::from_millis(100);
+
+/// An activity or wait that the time of a connection is attributed to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Phase {
-    /// The client has records to send or to fetch, and does not.
+    /// The client has records to produce or to fetch, but sends no request.
     Client,
-    /// It does not read its socket.
+    /// The client's receive window is closed: it does not read its socket.
     ClientZeroWindow,
-    /// A message is on its way.
+    /// A message is in transit.
     Network,
     /// The time from the first byte of a message to its last.
     Transfer,
-    /// A lost segment is not yet sent again.
+    /// A lost segment has not been retransmitted yet.
     Retransmission,
-    /// A request waits behind earlier ones. They own the time of the connection, so this is only a share of single calls.
+    /// A request waits behind earlier ones. The time of the connection is attributed to the earlier requests, so this
+    /// phase only appears in the times of single requests.
     Queue,
-    /// The broker serves a request.
+    /// The broker handles a request.
     Broker,
-    /// It serves one that its followers have to confirm, and the capture does not tell which of them takes the time.
+    /// The broker handles a request that followers must replicate, and the capture does not show which broker is slow.
     Replication,
-    /// All followers but one have confirmed.
+    /// All followers but one have replicated the records.
     SlowFollower,
     /// The coordinator waits for the other members of a group.
     Rebalance,
-    /// The broker waits for records, as the client has asked.
+    /// The broker waits for new records, as the Fetch request allows (`fetch.max.wait.ms`).
     LongPoll,
     /// A quota makes the client pause.
     Throttle,
@@ -47,7 +53,7 @@ pub(crate) enum Phase {
 }
 
 impl Phase {
-    /// Those that somebody waits for without having asked for it.
+    /// The phases that count as latency. Long polls, rebalances, throttling and idle time do not.
     pub(crate) const BUSY: [Phase; 9] = [
         Phase::Client,
         Phase::ClientZeroWindow,
@@ -59,207 +65,128 @@ impl Phase {
         Phase::Replication,
         Phase::SlowFollower,
     ];
-    /// Those of the service of a request.
+    /// The phases in which the broker is handling a request.
     pub(crate) const SERVING: [Phase; 3] = [Phase::Broker, Phase::Replication, Phase::SlowFollower];
 }
 
-/// The time of each owner.
+/// The time spent in each [`Phase`].
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct PhaseTimes([TimeDelta; Phase::NotCaptured as usize + 1]);
 
 impl Index<Phase> for PhaseTimes {
     type Output = TimeDelta;
 
-    fn index(&self, owner: Phase) -> &TimeDelta {
-        &self.0[owner as usize]
+    fn index(&self, phase: Phase) -> &TimeDelta {
+        &self.0[phase as usize]
     }
 }
 
 impl IndexMut<Phase> for PhaseTimes {
-    fn index_mut(&mut self, owner: Phase) -> &mut TimeDelta {
-        &mut self.0[owner as usize]
+    fn index_mut(&mut self, phase: Phase) -> &mut TimeDelta {
+        &mut self.0[phase as usize]
     }
 }
 
 impl PhaseTimes {
-    /// Adds others.
-    pub(crate) fn add(&mut self, more: &PhaseTimes) {
-        self.0.iter_mut().zip(more.0).for_each(|(own, more)| *own = *own + more);
+    /// Adds the time of each phase in `other`.
+    pub(crate) fn add(&mut self, other: &PhaseTimes) {
+        for (time, added) in self.0.iter_mut().zip(other.0) {
+            *time = *time + added;
+        }
     }
 
-    /// The time of all owners.
+    /// The time of all phases.
     pub(crate) fn total(&self) -> TimeDelta {
         self.0.into_iter().sum()
     }
 
-    /// The time that the capture shows.
+    /// The time of all phases except [`Phase::NotCaptured`].
     pub(crate) fn captured(&self) -> TimeDelta {
         self.total() - self[Phase::NotCaptured]
     }
 
-    /// The time of some owners.
-    pub(crate) fn sum(&self, owners: &[Phase]) -> TimeDelta {
-        owners.iter().map(|owner| self[*owner]).sum()
+    /// The time of the given phases.
+    pub(crate) fn sum(&self, phases: &[Phase]) -> TimeDelta {
+        phases.iter().map(|phase| self[*phase]).sum()
     }
 
-    /// The same in percent of the time that the capture shows.
-    pub(crate) fn percent(&self, owners: &[Phase]) -> i64 {
-        self.sum(owners).percent_of(self.captured())
+    /// The time of the given phases, in percent of the [captured](PhaseTimes::captured) time.
+    pub(crate) fn percent(&self, phases: &[Phase]) -> i64 {
+        self.sum(phases).percent_of(self.captured())
     }
 
-    /// The [busy](Owner::BUSY) owner with the most time.
+    /// The [busy](Phase::BUSY) phase with the most time.
     pub(crate) fn largest(&self) -> Phase {
         Phase::BUSY
             .into_iter()
-            .max_by_key(|owner| self[*owner])
+            .max_by_key(|phase| self[*phase])
             .unwrap_or(Phase::Broker)
     }
 }
 
-/// What a connection is used for. The time of an idle one to the coordinator must not hide that of a busy one to the same broker.
+/// The purpose of a connection. Roles are counted separately, so that an idle connection to the coordinator does not
+/// dilute a busy connection to the same broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum ConnectionRole {
-    /// It has carried Produce requests.
+    /// The connection has carried Produce requests.
     Producer,
-    /// It has carried the Fetch requests of a consumer.
+    /// The connection has carried the Fetch requests of a consumer.
     Consumer,
-    /// It is one of a broker or node to another one.
+    /// The connection links a broker or controller to another one.
     Cluster,
-    /// It has carried neither so far.
+    /// None of the other roles applies so far.
     #[default]
     Other,
 }
 
-/// Whose account it is.
+/// Identifies the connections that share a [`LatencyBreakdown`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct BreakdownKey {
     /// The client.
     pub(crate) client: ClientKey,
     /// The broker.
     pub(crate) server: Endpoint,
-    /// What their connections are used for.
+    /// The purpose of the connections.
     pub(crate) role: ConnectionRole,
 }
 
-/// The connections of a client to a broker, each from its first request to its last response.
+/// The statistics of a client's connections to a broker, each from its first request to its last response.
 #[derive(Clone, Debug)]
 pub(crate) struct LatencyBreakdown {
-    /// The messages that end its calls.
+    /// The messages that completed an exchange.
     pub(crate) exchanges: Occurrences<PduRef>,
-    /// Its time.
+    /// The time spent in each phase.
     pub(crate) phases: PhaseTimes,
-    /// The time from the client to the broker and back, if both have acknowledged anything.
+    /// The round-trip time between client and broker; `None` until both have acknowledged data.
     pub(crate) round_trip: Option<TimeDelta>,
     /// Whether the capture point is nearer to the broker than to the client.
     pub(crate) is_captured_at_broker: bool,
-    /// Whether the client has done more than to find the brokers.
+    /// Whether the client has got beyond bootstrapping.
     pub(crate) has_worked: bool,
-    /// The segments of the client.
+    /// The TCP segments from the client.
     pub(crate) sent: SegmentStats,
-    /// Those of the broker.
+    /// The TCP segments from the broker.
     pub(crate) received: SegmentStats,
-    /// The calls that carry records. If its job is another one, all calls.
+    /// The Produce and Fetch requests of a producer or consumer. For the other roles, all requests.
     pub(crate) load: RequestStats,
-    /// What only Fetch responses tell.
+    /// The counters that only apply to Fetch responses.
     pub(crate) fetches: FetchCounters,
-    /// The followers that have confirmed writes last, with the time that each has owned.
+    /// The id of each follower that was the last to replicate some records, and the time spent waiting for it.
     pub(crate) followers: SmallVec<[(i32, TimeDelta); 1]>,
-    /// The other calls that have waited long behind a Fetch request, with the sum of their time in the queue.
-    pub(crate) behind_fetch: Option<Box<(Occurrences<PduRef>, TimeDelta)>>,
-    /// The last slow calls.
+    /// The other requests that were queued for long behind a Fetch request, with their total queue time.
+    pub(crate) behind_fetch: Option<Box<TimedResponses>>,
+    /// The latest run of slow requests.
     pub(crate) slow: Option<Box<SlowRequests>>,
 }
 
-/// What is counted of calls.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct RequestStats {
-    /// Their number.
-    pub(crate) requests: u32,
-    /// The number of their records.
-    pub(crate) records: u64,
-    /// The number of those calls whose queue and service are known.
-    pub(crate) timed: u32,
-    /// The sum of their time in the queue.
-    pub(crate) queue: TimeDelta,
-    /// The number of those that were in it for [long](LONG).
-    pub(crate) queued: u32,
-    /// The sum of their service.
-    pub(crate) service: TimeDelta,
-    /// The longest service.
-    pub(crate) longest: TimeDelta,
-    /// The number of requests that have shared a segment with the one before.
-    pub(crate) coalesced: u32,
-}
-
-/// A queue or a service that people notice. Brokers without load take a few milliseconds.
-pub(crate) const NOTICEABLE_DELAY: TimeDelta = TimeDelta::from_millis(100);
-
-impl RequestStats {
-    /// The mean of a sum over the calls that were timed.
-    pub(crate) fn mean(&self, sum: TimeDelta) -> Option<TimeDelta> {
-        (self.timed > 0).then(|| sum / self.timed.into())
-    }
-}
-
-/// What is counted of Fetch responses.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct FetchCounters {
-    /// The number of those that leave records behind.
-    pub(crate) with_backlog: u32,
-    /// The bytes of their records.
-    pub(crate) bytes: u64,
-    /// The most that the last request has allowed for a partition, and for all.
-    pub(crate) limits: (u32, u32),
-    /// The number of long pauses of the client while records waited.
-    pub(crate) pauses: u32,
-    /// The number of those that took a second.
-    pub(crate) backoffs: u32,
-    /// The number of responses with records that the broker has held back for seconds, because they were too few.
-    pub(crate) held_back: u32,
-    /// How long the last of them was held back, and the number of bytes that it has waited for.
-    pub(crate) held_for: (TimeDelta, u32),
-}
-
-/// Calls that take seconds, without long pauses between them.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct SlowRequests {
-    /// Their responses.
-    pub(crate) responses: Occurrences<PduRef>,
-    /// The first byte of the first one.
-    pub(crate) began: Timestamp,
-    /// The number of all calls of the account before it, and up to the last one.
-    pub(crate) among: (u32, u32),
-    /// The longest one, and its API.
-    pub(crate) longest: (TimeDelta, i16),
-    /// Their time, each from its first byte to its last.
-    pub(crate) phases: PhaseTimes,
-}
-
-impl SlowRequests {
-    /// The time of a slow call, without the wait that it has asked for.
-    pub(crate) const THRESHOLD: TimeDelta = TimeDelta::from_secs(1);
-    /// After this time without one, they are over.
-    pub(crate) const MAX_GAP: TimeDelta = TimeDelta::from_secs(10);
-
-    /// Whether they are more than a start or a hiccup: several, for seconds, and a good part of all calls in that time.
-    pub(crate) fn is_sustained(&self) -> bool {
-        let count = self.responses.count;
-        let (before, until) = self.among;
-        count >= 3
-            && self.responses.duration() >= TimeDelta::from_secs(3)
-            && self.responses.last.time - self.began >= TimeDelta::from_secs(5)
-            && count.saturating_mul(5) >= until - before
-    }
-}
-
 impl LatencyBreakdown {
-    /// The number of followers that are told apart.
-    const MOST_FOLLOWERS: usize = 16;
+    /// The maximum number of entries in `followers`.
+    const MAX_FOLLOWERS: usize = 16;
 
-    /// The account after its first call, before anything is booked.
-    pub(crate) fn new(seen: PduRef) -> LatencyBreakdown {
+    /// Creates an empty breakdown, for a first exchange that ends with `pdu` and is about to be added.
+    pub(crate) fn new(pdu: PduRef) -> LatencyBreakdown {
         LatencyBreakdown {
-            exchanges: Occurrences::empty_at(seen),
+            exchanges: Occurrences::empty_at(pdu),
             phases: PhaseTimes::default(),
             round_trip: None,
             is_captured_at_broker: false,
@@ -274,35 +201,155 @@ impl LatencyBreakdown {
         }
     }
 
-    /// A write has waited for one follower for this time.
-    pub(crate) fn record_follower_wait(&mut self, follower: i32, time: TimeDelta) {
-        match self.followers.iter().position(|(known, _)| *known == follower) {
-            Some(place) => self.followers[place].1 = self.followers[place].1 + time,
-            None => self
-                .followers
-                .extend((self.followers.len() < LatencyBreakdown::MOST_FOLLOWERS).then_some((follower, time))),
+    /// Adds time that a Produce request has waited for one follower.
+    pub(crate) fn record_follower_wait(&mut self, follower: i32, wait: TimeDelta) {
+        if let Some((_, total)) = self.followers.iter_mut().find(|(id, _)| *id == follower) {
+            *total = *total + wait;
+        } else if self.followers.len() < LatencyBreakdown::MAX_FOLLOWERS {
+            self.followers.push((follower, wait));
         }
     }
 
-    /// The call that was counted last is slow. `began` is its first byte.
-    pub(crate) fn record_slow_request(&mut self, api: i16, began: Timestamp, shares: &PhaseTimes) {
-        let seen = self.exchanges.last;
-        let count = self.exchanges.count;
-        let first = SlowRequests {
-            responses: Occurrences::once(seen),
-            began,
-            among: (count - 1, count),
-            longest: (shares.total(), api),
-            phases: *shares,
-        };
+    /// Records that the exchange that was counted last is slow. `began` is the time of the first byte of its request.
+    pub(crate) fn record_slow_request(&mut self, api: i16, began: Timestamp, phases: &PhaseTimes) {
+        let response = self.exchanges.last;
+        let exchange_count = self.exchanges.count;
+        let latency = phases.total();
+
         match self.slow.as_deref_mut() {
             Some(slow) if began - slow.responses.last.time <= SlowRequests::MAX_GAP => {
-                slow.responses = Occurrences::after(Some(slow.responses), seen);
-                slow.among.1 = count;
-                slow.longest = slow.longest.max(first.longest);
-                slow.phases.add(shares);
+                slow.responses.record(response);
+                slow.exchanges_until_last = exchange_count;
+                slow.phases.add(phases);
+                if (latency, api) > (slow.longest, slow.longest_api) {
+                    slow.longest = latency;
+                    slow.longest_api = api;
+                }
             }
-            _ => self.slow = Some(Box::new(first)),
+            _ => {
+                self.slow = Some(Box::new(SlowRequests {
+                    responses: Occurrences::once(response),
+                    began,
+                    exchanges_before_first: exchange_count - 1,
+                    exchanges_until_last: exchange_count,
+                    longest: latency,
+                    longest_api: api,
+                    phases: *phases,
+                }));
+            }
         }
+    }
+}
+
+/// A series of responses, and the sum of a duration that was measured for each.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TimedResponses {
+    /// The responses.
+    pub(crate) responses: Occurrences<PduRef>,
+    /// The sum of the durations.
+    pub(crate) total: TimeDelta,
+}
+
+impl TimedResponses {
+    /// Starts a series with one response.
+    pub(crate) fn new(response: PduRef, time: TimeDelta) -> TimedResponses {
+        TimedResponses {
+            responses: Occurrences::once(response),
+            total: time,
+        }
+    }
+
+    /// Adds a response.
+    pub(crate) fn record(&mut self, response: PduRef, time: TimeDelta) {
+        self.responses.record(response);
+        self.total = self.total + time;
+    }
+}
+
+/// Counters and times for a set of requests.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct RequestStats {
+    /// The number of requests.
+    pub(crate) requests: u32,
+    /// The number of records that were produced or fetched.
+    pub(crate) records: u64,
+    /// The number of requests whose queue time and service time are known.
+    pub(crate) timed: u32,
+    /// The sum of the queue times.
+    pub(crate) queue: TimeDelta,
+    /// The number of requests that were queued for at least [`NOTICEABLE_DELAY`].
+    pub(crate) queued: u32,
+    /// The sum of the service times.
+    pub(crate) service: TimeDelta,
+    /// The longest service time.
+    pub(crate) longest: TimeDelta,
+    /// The number of requests that shared a TCP segment with the previous request.
+    pub(crate) coalesced: u32,
+}
+
+impl RequestStats {
+    /// Divides `sum` by the number of timed requests. Returns `None` if there are none.
+    pub(crate) fn mean(&self, sum: TimeDelta) -> Option<TimeDelta> {
+        if self.timed == 0 {
+            return None;
+        }
+        Some(sum / self.timed.into())
+    }
+}
+
+/// Counters for the Fetch responses to a consumer.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct FetchCounters {
+    /// The number of responses after which more records were waiting.
+    pub(crate) with_backlog: u32,
+    /// The size of the records in those responses, in bytes.
+    pub(crate) bytes: u64,
+    /// The size limits in the request of the last such response.
+    pub(crate) limits: FetchLimits,
+    /// The number of long pauses of the client while records were waiting.
+    pub(crate) pauses: u32,
+    /// The number of pauses that took about one second, which is librdkafka's backoff.
+    pub(crate) backoffs: u32,
+    /// The number of responses with records that the broker held for seconds because of `fetch.min.bytes`.
+    pub(crate) held_back: u32,
+    /// The `fetch.max.wait.ms` of the last response that was held.
+    pub(crate) held_max_wait: TimeDelta,
+    /// The `fetch.min.bytes` of the last response that was held.
+    pub(crate) held_min_bytes: u32,
+}
+
+/// A run of requests that each took at least [`SlowRequests::THRESHOLD`], without long pauses between them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SlowRequests {
+    /// The responses.
+    pub(crate) responses: Occurrences<PduRef>,
+    /// The time of the first byte of the first request.
+    pub(crate) began: Timestamp,
+    /// The number of all exchanges of the breakdown before the first slow one.
+    exchanges_before_first: u32,
+    /// The number of all exchanges of the breakdown up to and including the last slow one.
+    exchanges_until_last: u32,
+    /// The latency of the slowest request.
+    pub(crate) longest: TimeDelta,
+    /// The API key of the slowest request.
+    pub(crate) longest_api: i16,
+    /// The time of the slow requests, each from its first byte to the end of its response.
+    pub(crate) phases: PhaseTimes,
+}
+
+impl SlowRequests {
+    /// The latency from which a request is slow. Waits that the client has asked for do not count.
+    pub(crate) const THRESHOLD: TimeDelta = TimeDelta::from_secs(1);
+    /// A run ends after this time without a slow request.
+    pub(crate) const MAX_GAP: TimeDelta = TimeDelta::from_secs(10);
+
+    /// Whether the run is more than a slow start or a hiccup: several requests, over seconds, and at least a fifth of
+    /// all requests in that time.
+    pub(crate) fn is_sustained(&self) -> bool {
+        let slow_count = self.responses.count;
+        slow_count >= 3
+            && self.responses.duration() >= TimeDelta::from_secs(3)
+            && self.responses.last.time - self.began >= TimeDelta::from_secs(5)
+            && slow_count.saturating_mul(5) >= self.exchanges_until_last - self.exchanges_before_first
     }
 }

@@ -1,5 +1,7 @@
-//! Where the time of clients goes. A [clock] divides that of a connection, an [account] adds it up for a client and a
-//! broker, and [habits] has what only shows at all brokers together.
+//! The latency of clients.
+//!
+//! A [tracker] divides the time of one connection into phases, a [breakdown] adds the phases up for a client and a
+//! broker, and [patterns] holds the behavior that only shows across all brokers.
 
 pub(crate) mod breakdown;
 pub(crate) mod followers;
@@ -18,65 +20,96 @@ use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
 use crate::net::tcp_timing::RttEstimator;
 
-/// The maximum number of accounts, of clients with habits, and of pairs of hosts.
-const MAX_ACCOUNTS: usize = 100_000;
-/// The maximum number of leaders whose followers are heard.
+/// The maximum number of breakdowns that are stored, of clients with patterns, and of pairs of hosts.
+const MAX_BREAKDOWNS: usize = 100_000;
+/// The maximum number of leaders for which follower acknowledgements are stored.
 const MAX_LEADERS: usize = 200;
 
-/// All that is known about time.
+/// All latency measurements of a capture.
 #[derive(Debug, Default)]
 pub(crate) struct LatencyState {
-    /// The accounts.
-    pub(crate) breakdowns: BoundedMap<BreakdownKey, LatencyBreakdown, MAX_ACCOUNTS>,
-    /// The habits of each client.
-    pub(crate) patterns: BoundedMap<ClientKey, ClientPatterns, MAX_ACCOUNTS>,
-    /// The delay to a host, as its connections with another one show it. One that only fetches hardly ever acknowledges at once.
-    pub(crate) delays: BoundedMap<(Name, Name), RttEstimator, MAX_ACCOUNTS>,
-    /// What followers have confirmed to each leader. Its clients may use another port.
+    /// The latency breakdown for each client, broker and connection role.
+    pub(crate) breakdowns: BoundedMap<BreakdownKey, LatencyBreakdown, MAX_BREAKDOWNS>,
+    /// The request patterns of each client.
+    pub(crate) patterns: BoundedMap<ClientKey, ClientPatterns, MAX_BREAKDOWNS>,
+    /// The round-trip time from the capture point to the first host, measured on all its connections to the second.
+    /// One connection is not enough: a client that only fetches hardly ever sends an immediate ACK.
+    pub(crate) delays: BoundedMap<(Name, Name), RttEstimator, MAX_BREAKDOWNS>,
+    /// The follower acknowledgements to each leader. The key is the host, because clients may use another port.
     pub(crate) follower_acks: BoundedMap<Name, FollowerAcks, MAX_LEADERS>,
-    /// The times of each call.
+    /// The timing of each exchange.
     pub(crate) timings: Timings,
 }
 
-/// The times of all calls, by their responses. Later passes show them.
+/// A duration in whole microseconds, which takes half the memory of a [`TimeDelta`].
+#[derive(Clone, Copy, Debug)]
+struct CompactDuration(u32);
+
+impl CompactDuration {
+    const UNKNOWN: u32 = u32::MAX;
+
+    /// Converts a duration. A negative one, or one of more than about an hour, becomes unknown.
+    fn new(duration: TimeDelta) -> CompactDuration {
+        let micros = duration.0 / 1000;
+        CompactDuration(micros.try_into().unwrap_or(CompactDuration::UNKNOWN))
+    }
+
+    fn get(self) -> Option<TimeDelta> {
+        if self.0 == CompactDuration::UNKNOWN {
+            return None;
+        }
+        Some(TimeDelta(i64::from(self.0) * 1000))
+    }
+}
+
+/// The stored form of a [`Timing`].
+#[derive(Clone, Copy, Debug)]
+struct StoredTiming {
+    response: PduId,
+    sending: CompactDuration,
+    long_poll: CompactDuration,
+    queue: CompactDuration,
+    service: CompactDuration,
+}
+
+/// The timings of all exchanges, by response. The first pass stores them, so that later passes can show them.
 #[derive(Debug, Default)]
 pub(crate) struct Timings {
-    /// In microseconds, in the order of [`Timing`] and of the capture.
-    all: Vec<(PduId, [u32; 4])>,
-    /// Where the last search ended.
-    place: SearchCursor,
+    /// The timings in capture order.
+    entries: Vec<StoredTiming>,
+    /// The position at which the last search in `entries` ended.
+    cursor: SearchCursor,
 }
 
 impl Timings {
-    const UNKNOWN: u32 = u32::MAX;
-
-    /// Adds the newest response. Times of more than an hour are unknown.
-    pub(crate) fn add(
-        &mut self,
-        response: PduId,
-        Timing {
-            sending,
-            long_poll: asked,
-            queue_and_service,
-        }: Timing,
-    ) {
-        let (queue, service) = queue_and_service.unwrap_or((TimeDelta::MAX, TimeDelta::MAX));
-        self.all.push((
+    /// Adds the timing of the newest response.
+    pub(crate) fn add(&mut self, response: PduId, timing: Timing) {
+        let (queue, service) = timing.queue_and_service.unwrap_or((TimeDelta::MAX, TimeDelta::MAX));
+        self.entries.push(StoredTiming {
             response,
-            [sending, asked, queue, service].map(|span| (span.0 / 1000).try_into().unwrap_or(Timings::UNKNOWN)),
-        ));
+            sending: CompactDuration::new(timing.sending),
+            long_poll: CompactDuration::new(timing.long_poll),
+            queue: CompactDuration::new(queue),
+            service: CompactDuration::new(service),
+        });
     }
 
-    /// The times of the call that a response ends.
+    /// The timing of the exchange that `response` completes, to the microsecond.
+    ///
+    /// Returns `None` if none was stored, or if the request or its long poll took more than about an hour.
     pub(crate) fn get(&self, response: PduId) -> Option<Timing> {
-        let place = self.place.partition_point(&self.all, |(of, _)| *of < response);
-        let (_, times) = self.all.get(place).filter(|(of, _)| *of == response)?;
-        let [sending, asked, queue, service] =
-            times.map(|micros| (micros != Timings::UNKNOWN).then_some(TimeDelta(i64::from(micros) * 1000)));
+        let index = self
+            .cursor
+            .partition_point(&self.entries, |entry| entry.response < response);
+        let entry = self.entries.get(index).filter(|entry| entry.response == response)?;
+        let queue_and_service = match (entry.queue.get(), entry.service.get()) {
+            (Some(queue), Some(service)) => Some((queue, service)),
+            _ => None,
+        };
         Some(Timing {
-            sending: sending?,
-            long_poll: asked?,
-            queue_and_service: queue.zip(service),
+            sending: entry.sending.get()?,
+            long_poll: entry.long_poll.get()?,
+            queue_and_service,
         })
     }
 }

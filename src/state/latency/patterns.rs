@@ -1,217 +1,247 @@
-//! How a client goes about its work, at all brokers together. A producer that waits for each record takes turns between its brokers, and
-//! commits have a connection of their own.
+//! The request patterns of a client across all brokers.
+//!
+//! One connection does not show them: a producer that waits for each record alternates between its brokers, and offset
+//! commits use a connection of their own.
 
+use super::breakdown::TimedResponses;
 use crate::bytes::pdu::PduRef;
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::state::occurrences::Occurrences;
 
-/// Calls of one kind, and a time that belongs to them.
+/// A number of requests, and the sum of a duration that was measured for each.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct TimeSum {
-    /// Their number.
+    /// The number of requests.
     pub(crate) count: u32,
-    /// The sum of their times.
+    /// The sum of the durations.
     pub(crate) time: TimeDelta,
 }
 
 impl TimeSum {
-    /// Adds a call.
+    /// Adds a request.
     pub(crate) fn add(&mut self, time: TimeDelta) {
-        *self = TimeSum {
-            count: self.count.saturating_add(1),
-            time: self.time + time,
-        };
+        self.count = self.count.saturating_add(1);
+        self.time = self.time + time;
     }
 
-    /// The mean time.
+    /// The mean duration.
     pub(crate) fn mean(&self) -> TimeDelta {
         self.time / self.count.into()
     }
 }
 
-/// What is counted of a client.
+/// The request patterns of one client.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientPatterns {
-    /// How it sends.
+    /// The pattern of the Produce requests.
     pub(crate) produce: Option<Box<ProducePattern>>,
-    /// How it commits.
+    /// The pattern of the offset commits.
     pub(crate) commits: Option<Box<CommitPattern>>,
-    /// Its Metadata responses without an error, and the time that it has waited for them.
-    pub(crate) metadata: Option<Box<(Occurrences<PduRef>, TimeDelta)>>,
+    /// The successful Metadata responses, with the total latency of all but the first.
+    pub(crate) metadata: Option<Box<TimedResponses>>,
 }
 
-/// The Produce requests of a client that were answered.
+impl ClientPatterns {
+    /// Counts a Produce request and its successful response.
+    pub(crate) fn record_produce(&mut self, request: ProduceSample, response: PduRef) {
+        match &mut self.produce {
+            Some(pattern) => pattern.record(request, response),
+            None => self.produce = Some(Box::new(ProducePattern::new(request, response))),
+        }
+    }
+
+    /// Counts a successful offset commit that has kept its connection busy for `latency`.
+    pub(crate) fn record_commit(&mut self, progress: CommitProgress, latency: TimeDelta, response: PduRef) {
+        let pattern = match &mut self.commits {
+            Some(pattern) => {
+                pattern.responses.record(response);
+                pattern.busy = pattern.busy + latency;
+                pattern
+            }
+            None => self.commits.insert(Box::new(CommitPattern {
+                responses: Occurrences::once(response),
+                single_record: 0,
+                with_backlog: 0,
+                busy: TimeDelta::ZERO,
+            })),
+        };
+        if progress.records == 1 {
+            pattern.single_record = pattern.single_record.saturating_add(1);
+        }
+        if progress.has_backlog {
+            pattern.with_backlog = pattern.with_backlog.saturating_add(1);
+        }
+    }
+
+    /// Counts a successful Metadata request that has kept its connection busy for `latency`.
+    pub(crate) fn record_metadata(&mut self, latency: TimeDelta, response: PduRef) {
+        match &mut self.metadata {
+            Some(responses) => responses.record(response, latency),
+            // The measured period starts at the first response, so the first latency lies before it.
+            None => self.metadata = Some(Box::new(TimedResponses::new(response, TimeDelta::ZERO))),
+        }
+    }
+}
+
+/// The measurements of one Produce request.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ProduceSample {
+    /// The time of the first byte of the request.
+    pub(crate) began: Timestamp,
+    /// The round-trip time from the capture point to the client.
+    pub(crate) client_delay: TimeDelta,
+    /// Whether `client_delay` is reliable.
+    pub(crate) is_delay_reliable: bool,
+    /// The number of records in the request.
+    pub(crate) records: u32,
+    /// The age of the first record when the request was sent. Its timestamp is from the client's clock.
+    pub(crate) record_age: Option<TimeDelta>,
+    /// The round-trip time between client and broker.
+    pub(crate) round_trip: Option<TimeDelta>,
+}
+
+/// The pattern of a client's successful Produce requests.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProducePattern {
-    /// Their responses.
+    /// The responses.
     pub(crate) responses: Occurrences<PduRef>,
-    /// The number of their records.
+    /// The number of produced records.
     pub(crate) records: u64,
-    /// The number of those that were sent before the response to the one before.
+    /// The number of requests that were sent before the previous response had arrived.
     pub(crate) pipelined: u32,
-    /// Those that were sent right after that, each with the time from response to response.
+    /// The requests that were sent right after the previous response, each with the time from response to response.
     pub(crate) synchronous: TimeSum,
-    /// Those whose first record was written right after that but was sent much later, each with the time between.
+    /// The requests whose first record was created right after the previous response but sent much later
+    /// (`linger.ms`), each with that delay.
     pub(crate) lingering: TimeSum,
-    /// What decides when it sends.
+    /// The regularity of the requests.
     pub(crate) cadence: SendCadence,
-    /// The round trip of the last one.
+    /// The round-trip time at the last request.
     pub(crate) round_trip: Option<TimeDelta>,
-    /// The number of transactions that were ended since the first one.
+    /// The number of transactions that were ended since the first request.
     pub(crate) transactions: u32,
-    /// The time that all calls of the client have taken since then.
+    /// The total latency of all requests of the client since the first Produce request.
     pub(crate) busy: TimeDelta,
 }
 
-/// Tells a producer far away that waits for each response from one nearby that sends by a timer. In the middle of a connection, both only
-/// acknowledge with their next request. But the first has steady pauses after responses, and the second steady times between requests.
+impl ProducePattern {
+    fn new(request: ProduceSample, response: PduRef) -> ProducePattern {
+        ProducePattern {
+            responses: Occurrences::once(response),
+            records: request.records.into(),
+            pipelined: 0,
+            synchronous: TimeSum::default(),
+            lingering: TimeSum::default(),
+            cadence: SendCadence::default(),
+            round_trip: request.round_trip,
+            transactions: 0,
+            busy: TimeDelta::ZERO,
+        }
+    }
+
+    fn record(&mut self, request: ProduceSample, response: PduRef) {
+        /// A pause up to this length counts as none. Clients linger for 5 ms by default.
+        const MAX_IMMEDIATE_PAUSE: TimeDelta = TimeDelta::from_millis(10);
+        const MIN_LINGER: TimeDelta = TimeDelta::from_millis(50);
+
+        // The pause since the previous response and the latency of this request, both as the client sees them.
+        let previous_response_at = self.responses.last.time;
+        let pause = request.began - request.client_delay - previous_response_at;
+        let latency = response.time - request.began + request.client_delay;
+
+        self.cadence.add(request.began, request.began - previous_response_at);
+        self.cadence.is_needed = !request.is_delay_reliable && request.client_delay * 4 >= latency;
+
+        if pause + latency / 10 < TimeDelta::ZERO {
+            self.pipelined = self.pipelined.saturating_add(1);
+        } else if pause * 2 <= latency && pause <= MAX_IMMEDIATE_PAUSE.max(latency / 8) {
+            self.synchronous.add(pause + latency);
+        } else if pause >= MIN_LINGER && has_lingered(request.record_age, pause) {
+            self.lingering.add(pause);
+        }
+
+        self.responses.record(response);
+        self.round_trip = request.round_trip;
+        self.records = self.records.saturating_add(request.records.into());
+    }
+}
+
+/// Whether the first record of a request was created when the pause before the request began.
+///
+/// The clocks of client and capture differ, so the age of the record only counts if it matches the pause closely.
+pub(crate) fn has_lingered(record_age: Option<TimeDelta>, pause: TimeDelta) -> bool {
+    let Some(age) = record_age else { return false };
+    let tolerance = TimeDelta::from_millis(2).max(pause / 10);
+    pause > tolerance && (pause - tolerance..=pause + tolerance).contains(&age)
+}
+
+/// The spacing of one Produce request from its predecessor.
+#[derive(Clone, Copy, Debug)]
+struct RequestSpacing {
+    /// The time of the first byte of the request.
+    began: Timestamp,
+    /// The time since the previous response.
+    pause: TimeDelta,
+    /// The time since the previous request.
+    period: TimeDelta,
+}
+
+/// Distinguishes a distant producer that waits for each response from a nearby one that sends on a timer.
+///
+/// In the middle of a connection, both only send an ACK with their next request. But the first has constant pauses
+/// after responses, and the second has constant periods between requests.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SendCadence {
-    /// The last request, the pause before it, and the time since the request before.
-    last: Option<(Timestamp, TimeDelta, TimeDelta)>,
-    /// By how much these two have changed from request to request, in all.
-    changes: (TimeDelta, TimeDelta),
-    /// Whether the pauses are mostly a delay that is not sure.
+    last: Option<RequestSpacing>,
+    /// The sum of the changes in the pause from request to request.
+    pause_jitter: TimeDelta,
+    /// The sum of the changes in the period from request to request.
+    period_jitter: TimeDelta,
+    /// Whether the cadence has to decide, because the pauses consist mostly of an unreliable round-trip estimate.
     pub(crate) is_needed: bool,
 }
 
 impl SendCadence {
     fn add(&mut self, began: Timestamp, pause: TimeDelta) {
-        // A single hiccup must not decide.
-        let change =
-            |now: TimeDelta, before: TimeDelta| (now - before).max(before - now).min(TimeDelta::from_millis(5));
-        let period = self.last.map_or(pause, |(before, ..)| began - before);
-        if let Some((_, last_pause, last_period)) = self.last.replace((began, pause, period)) {
-            self.changes = (
-                self.changes.0 + change(pause, last_pause),
-                self.changes.1 + change(period, last_period),
-            );
+        let mut period = pause;
+        if let Some(last) = self.last {
+            period = began - last.began;
+            self.pause_jitter = self.pause_jitter + jitter(pause, last.pause);
+            self.period_jitter = self.period_jitter + jitter(period, last.period);
         }
+        self.last = Some(RequestSpacing { began, pause, period });
     }
 
-    /// Whether requests that seem to follow responses at once may as well follow a timer.
+    /// Whether requests that seem to follow responses immediately may just as well follow a timer.
     pub(crate) fn may_be_timer(&self) -> bool {
-        self.is_needed && self.changes.0 * 10 >= self.changes.1 * 9
+        self.is_needed && self.pause_jitter * 10 >= self.period_jitter * 9
     }
 }
 
-/// A Produce request.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct ProduceSample {
-    /// Its first byte.
-    pub(crate) began: Timestamp,
-    /// The time from the capture point to the client and back.
-    pub(crate) delay: TimeDelta,
-    /// Whether that is sure.
-    pub(crate) is_delay_sure: bool,
-    /// The number of its records.
-    pub(crate) records: u32,
-    /// The age of its first record then, by the clock of the client.
-    pub(crate) age: Option<TimeDelta>,
-    /// The round trip.
-    pub(crate) round_trip: Option<TimeDelta>,
+/// The absolute difference of two durations, capped so that a single hiccup does not dominate a sum.
+fn jitter(current: TimeDelta, previous: TimeDelta) -> TimeDelta {
+    let difference = (current - previous).max(previous - current);
+    difference.min(TimeDelta::from_millis(5))
 }
 
-/// Whether the first record of a request was written when a pause began. Clocks differ, so an age only counts if it fits so well.
-pub(crate) fn has_lingered(age: Option<TimeDelta>, pause: TimeDelta) -> bool {
-    let tolerance = TimeDelta::from_millis(2).max(pause / 10);
-    pause > tolerance && age.is_some_and(|age| (pause - tolerance..=pause + tolerance).contains(&age))
-}
-
-impl ClientPatterns {
-    /// Counts a Produce request with its response.
-    pub(crate) fn record_produce(
-        &mut self,
-        ProduceSample {
-            began,
-            delay,
-            is_delay_sure,
-            records,
-            age,
-            round_trip,
-        }: ProduceSample,
-        seen: PduRef,
-    ) {
-        /// Clients linger for 5 ms by default.
-        const AT_ONCE: TimeDelta = TimeDelta::from_millis(10);
-        const LINGERS: TimeDelta = TimeDelta::from_millis(50);
-        let Some(sends) = self.produce.as_deref_mut() else {
-            let in_turn = TimeSum::default();
-            let lingering = TimeSum::default();
-            let seen = Occurrences::once(seen);
-            let first = ProducePattern {
-                responses: seen,
-                records: records.into(),
-                pipelined: 0,
-                synchronous: in_turn,
-                lingering,
-                cadence: SendCadence::default(),
-                round_trip,
-                transactions: 0,
-                busy: TimeDelta::ZERO,
-            };
-            return self.produce = Some(Box::new(first));
-        };
-        let pause = began - delay - sends.responses.last.time;
-        let call = seen.time - began + delay;
-        sends.cadence.add(began, began - sends.responses.last.time);
-        sends.cadence.is_needed = !is_delay_sure && delay * 4 >= call;
-        if pause + call / 10 < TimeDelta::ZERO {
-            sends.pipelined = sends.pipelined.saturating_add(1);
-        } else if pause * 2 <= call && pause <= AT_ONCE.max(call / 8) {
-            sends.synchronous.add(pause + call);
-        } else if pause >= LINGERS && has_lingered(age, pause) {
-            sends.lingering.add(pause);
-        }
-        sends.responses = Occurrences::after(Some(sends.responses), seen);
-        sends.round_trip = round_trip;
-        sends.records = sends.records.saturating_add(records.into());
-    }
-
-    /// Counts a commit that has kept its connection busy for this time.
-    pub(crate) fn record_commit(&mut self, step: CommitProgress, busy: TimeDelta, seen: PduRef) {
-        let before = self.commits.as_deref().copied();
-        let (single, while_waiting, time) = before.map_or((0, 0, TimeDelta::ZERO), |it| {
-            (it.single_record, it.with_backlog, it.busy + busy)
-        });
-        let now = CommitPattern {
-            responses: Occurrences::after(before.map(|it| it.responses), seen),
-            single_record: single.saturating_add((step.records == 1).into()),
-            with_backlog: while_waiting.saturating_add(step.has_records.into()),
-            busy: time,
-        };
-        **self.commits.get_or_insert_with(|| Box::new(now)) = now;
-    }
-
-    /// Counts a Metadata request that has kept its connection busy for this time.
-    pub(crate) fn record_metadata(&mut self, busy: TimeDelta, seen: PduRef) {
-        let before = self.metadata.as_deref().copied();
-        let now = (
-            Occurrences::after(before.map(|(seen, _)| seen), seen),
-            before.map_or(TimeDelta::ZERO, |(_, time)| time + busy),
-        );
-        **self.metadata.get_or_insert_with(|| Box::new(now)) = now;
-    }
-}
-
-/// How far a commit brings a group.
+/// The progress that one offset commit makes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CommitProgress {
-    /// The number of records since the commit before, in all partitions.
+    /// The number of records since the previous commit, in all partitions.
     pub(crate) records: i64,
-    /// Whether more records wait.
-    pub(crate) has_records: bool,
+    /// Whether more records are waiting in any of the partitions.
+    pub(crate) has_backlog: bool,
 }
 
-/// The commits of a client.
+/// The pattern of a client's successful offset commits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CommitPattern {
-    /// Their responses.
+    /// The responses.
     pub(crate) responses: Occurrences<PduRef>,
-    /// The number of those for one record.
+    /// The number of commits that advanced by exactly one record.
     pub(crate) single_record: u32,
-    /// The number of those while more records waited.
+    /// The number of commits while more records were waiting.
     pub(crate) with_backlog: u32,
-    /// The time that they have taken since the first one.
+    /// The total latency of all commits but the first.
     pub(crate) busy: TimeDelta,
 }

@@ -1,6 +1,7 @@
-//! Divides the time of a connection among its owners, from each response to the next one.
+//! Divides the time of a connection into phases, from each response to the next.
 //!
-//! All times are those at the capture point. With the delay to each side, the result is the same wherever that is.
+//! All timestamps are taken at the capture point. They are corrected by the round-trip time to each side, so the result
+//! is the same wherever the capture was made.
 
 use super::breakdown::{ConnectionRole, Phase, PhaseTimes};
 use super::followers::SlowestFollower;
@@ -10,217 +11,253 @@ use crate::facts::fetch::FetchedPartition;
 use crate::net::recognize::Side;
 use crate::net::tcp_timing::{StallCause, TcpStall, TcpTiming};
 
-/// What a Fetch response brings to a consumer.
+/// The totals of a Fetch response to a consumer.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct FetchStats {
-    /// The number of offsets.
+    /// The number of offsets that the batches cover.
     pub(crate) records: u64,
-    /// The size of the batches.
+    /// The size of the batches, in bytes.
     pub(crate) bytes: u64,
-    /// Whether it leaves records behind.
+    /// Whether more records are waiting in any partition.
     pub(crate) has_backlog: bool,
 }
 
 impl FetchStats {
-    /// That of all partitions in a response.
+    /// Adds up the partitions of one response.
     pub(crate) fn of(partitions: &[FetchedPartition]) -> FetchStats {
-        partitions.iter().fold(FetchStats::default(), |haul, it| FetchStats {
-            records: haul.records.saturating_add(it.next_offset.abs_diff(it.fetch_offset)),
-            bytes: haul.bytes + it.batches.len() as u64,
-            has_backlog: haul.has_backlog || it.lag() > 0,
-        })
+        let mut stats = FetchStats::default();
+        for partition in partitions {
+            let records = partition.next_offset.abs_diff(partition.fetch_offset);
+            stats.records = stats.records.saturating_add(records);
+            stats.bytes += partition.batches.len() as u64;
+            stats.has_backlog |= partition.lag() > 0;
+        }
+        stats
     }
 }
 
-/// What the content of a response means for the time.
+/// The content of a response, as far as it affects the latency breakdown.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ResponseOutcome {
-    /// The pause that it orders.
+    /// The throttle time in the response.
     pub(crate) throttle: TimeDelta,
-    /// Whether it has an error.
+    /// Whether the response has an error.
     pub(crate) has_error: bool,
-    /// What it brings, if it is for a consumer.
+    /// The totals of a Fetch response to a consumer.
     pub(crate) fetch: Option<FetchStats>,
-    /// How far it brings a group, if it is for a commit.
+    /// The progress of an offset commit.
     pub(crate) commit: Option<CommitProgress>,
-    /// The follower for which a write has waited.
+    /// The follower for which a Produce request had to wait.
     pub(crate) slowest_follower: Option<SlowestFollower>,
 }
 
-/// How far the time of a connection is booked, and what the next time depends on.
+/// Attributes the time of one connection to phases, one exchange after the other.
 #[derive(Debug, Default)]
 pub(crate) struct LatencyTracker {
-    /// What TCP tells.
+    /// The round-trip times and stalls that TCP shows.
     pub(crate) wire: TcpTiming,
-    /// Whether its delays are known from the start of a connection. Otherwise, they may include the time to the next message.
+    /// Whether the round-trip times were measured at the start of a connection. Otherwise, they may include the wait
+    /// for the next message.
     pub(crate) is_delay_reliable: bool,
-    /// What the connection is used for.
+    /// The purpose of the connection.
     pub(crate) role: ConnectionRole,
-    /// The end of the last response.
+    /// The end of the last response. All time up to here has been attributed.
     pub(crate) accounted_until: Option<Timestamp>,
-    /// The API of that.
+    /// The API key of the last response.
     pub(crate) last_api: Option<i16>,
-    /// The pause that it has ordered.
+    /// The throttle time in the last response.
     pub(crate) throttle: TimeDelta,
-    /// What the last Fetch response has brought.
+    /// The totals of the last Fetch response.
     pub(crate) last_fetch: FetchStats,
-    /// The end of the last request.
+    /// The time of the last byte of the last request.
     pub(crate) last_request_at: Timestamp,
-    /// What the response that is being read means.
+    /// The content of the response that is being processed.
     pub(crate) outcome: ResponseOutcome,
 }
 
-/// A request and its response.
+/// The times at which a message passed the capture point.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MessageTimes {
+    /// The time of the first byte.
+    pub(crate) first_byte: Timestamp,
+    /// The time of the last byte.
+    pub(crate) last_byte: Timestamp,
+}
+
+/// The timestamps of a request and its response, and the phases that depend on their content.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExchangeTimes {
     /// The side of the client.
     pub(crate) client: Side,
-    /// The first and the last byte of the request.
-    pub(crate) request: (Timestamp, Timestamp),
-    /// Those of the response, unless the request gets none.
-    pub(crate) response: Option<(Timestamp, Timestamp)>,
-    /// Who owns the time before the request.
-    pub(crate) before: Phase,
-    /// How long the broker may have waited for records.
-    pub(crate) may_wait: TimeDelta,
-    /// Who owns the rest of the service.
-    pub(crate) serving: Phase,
+    /// The times of the request.
+    pub(crate) request: MessageTimes,
+    /// The times of the response; `None` if the request gets no response.
+    pub(crate) response: Option<MessageTimes>,
+    /// The phase of the time before the request.
+    pub(crate) phase_before: Phase,
+    /// The longest time that the broker may have spent in a long poll.
+    pub(crate) max_long_poll: TimeDelta,
+    /// The phase of the service time after the long poll.
+    pub(crate) service_phase: Phase,
 }
 
-/// The times of a call.
+/// The durations of one exchange.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Timing {
-    /// From the first byte of the request to its last.
+    /// The time from the first byte of the request to its last.
     pub sending: TimeDelta,
-    /// The part of the service in which the broker has waited for records, as the client had asked.
+    /// The part of the service time in which the broker waited for new records, as the request allowed.
     pub long_poll: TimeDelta,
-    /// The time in which the request has waited behind earlier ones, and that from then to the first byte of the response, without loss. They are
-    /// unknown if the capture lacks messages before the response.
+    /// The queue time and the service time; `None` if the capture lacks messages before the response.
+    ///
+    /// The queue time is the wait behind earlier requests. The service time runs from there to the first byte of the
+    /// response, without the waits for retransmissions.
     pub queue_and_service: Option<(TimeDelta, TimeDelta)>,
 }
 
-/// What an exchange adds to an account.
+/// The time that one exchange adds to a latency breakdown.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExchangeLatency {
-    /// The time since the last response, up to the start of the request.
+    /// The time from the previous response until the client began to send the request.
     pub(crate) before: PhaseTimes,
-    /// The rest.
+    /// The time from there to the end of the response.
     pub(crate) during: PhaseTimes,
-    /// The times of the call itself.
+    /// The durations of the exchange itself.
     pub(crate) timing: Timing,
 }
 
-/// Gives out time in order. Each moment is given once, so nothing is booked of a span that has passed.
+/// Moves forward in time and attributes each moment to one phase. Time that it has passed is never attributed again.
 struct PhaseCursor<'a> {
-    at: Timestamp,
+    position: Timestamp,
     stalls: &'a [TcpStall],
     client: Side,
-    shares: PhaseTimes,
+    times: PhaseTimes,
 }
 
-impl PhaseCursor<'_> {
-    /// Gives the time up to a moment to an owner, unless a direction has stood still.
-    fn book(&mut self, owner: Phase, until: Timestamp) {
-        if until <= self.at {
+impl<'a> PhaseCursor<'a> {
+    fn new(position: Timestamp, stalls: &'a [TcpStall], client: Side) -> PhaseCursor<'a> {
+        PhaseCursor {
+            position,
+            stalls,
+            client,
+            times: PhaseTimes::default(),
+        }
+    }
+
+    /// Attributes the time up to `until` to `phase`, except for the parts in which TCP was stalled.
+    fn advance(&mut self, phase: Phase, until: Timestamp) {
+        if until <= self.position {
             return;
         }
-        let mut rest = until - self.at;
+
+        let mut remaining = until - self.position;
         for stall in self.stalls {
-            let instead = match stall.cause {
-                // A broker does not read while it throttles, or while it serves.
-                _ if owner == Phase::Throttle => owner,
-                StallCause::Loss => Phase::Retransmission,
-                StallCause::ZeroWindow(side) if side == self.client => Phase::ClientZeroWindow,
-                StallCause::ZeroWindow(_) if Phase::SERVING.contains(&owner) => owner,
-                StallCause::ZeroWindow(_) => Phase::Broker,
-            };
-            let part = (stall.to.min(until) - stall.from.max(self.at)).max(TimeDelta::ZERO);
-            (self.shares[instead], rest) = (self.shares[instead] + part, rest - part);
+            let overlap = (stall.to.min(until) - stall.from.max(self.position)).max(TimeDelta::ZERO);
+            let stall_phase = self.phase_during_stall(stall, phase);
+            self.times[stall_phase] = self.times[stall_phase] + overlap;
+            remaining = remaining - overlap;
         }
-        (self.shares[owner], self.at) = (self.shares[owner] + rest, until);
+        self.times[phase] = self.times[phase] + remaining;
+        self.position = until;
+    }
+
+    /// The phase that replaces `phase` while TCP is stalled.
+    fn phase_during_stall(&self, stall: &TcpStall, phase: Phase) -> Phase {
+        // A broker does not read its socket while it throttles a client or handles a request, so its zero window is
+        // then only a symptom.
+        if phase == Phase::Throttle {
+            return phase;
+        }
+        match stall.cause {
+            StallCause::Loss => Phase::Retransmission,
+            StallCause::ZeroWindow(side) if side == self.client => Phase::ClientZeroWindow,
+            StallCause::ZeroWindow(_) if Phase::SERVING.contains(&phase) => phase,
+            StallCause::ZeroWindow(_) => Phase::Broker,
+        }
     }
 }
 
 impl LatencyTracker {
-    /// The time from the capture point to a side and back.
+    /// The round-trip time from the capture point to `side`; zero if it is unknown.
     pub(crate) fn delay(&self, side: Side) -> TimeDelta {
         self.wire.round_trips[side as usize].unwrap_or_default()
     }
 
-    /// The time from one side to the other one and back, if it is known.
+    /// The round-trip time between the two sides, or `None` if the time to either side is unknown.
     pub(crate) fn round_trip(&self) -> Option<TimeDelta> {
         Some(self.wire.round_trips[0]? + self.wire.round_trips[1]?)
     }
 
-    /// Books the time up to the end of an exchange.
+    /// Attributes the time from the previous response to the end of `exchange`.
     pub(crate) fn account_exchange(&mut self, exchange: &ExchangeTimes) -> ExchangeLatency {
-        let ExchangeTimes {
-            client,
-            request: (first, last),
-            response,
-            ..
-        } = *exchange;
-        let (answered, end) = response.map_or((last, last), |(first, end)| (first.max(last), end));
-        let previous = self.accounted_until.unwrap_or(first);
-        let arrived = (last + self.delay(client.other())).min(answered);
-        let start = arrived.max(previous).min(answered);
-        let left = first - self.delay(client);
-        let asked = exchange.may_wait.min(answered - start);
-        let is_seen = !std::mem::take(&mut self.wire.has_missing_bytes);
-        let seen = |owner| if is_seen { owner } else { Phase::NotCaptured };
-        self.wire.flush_zero_windows(end);
-        let mut ledger = PhaseCursor {
-            at: previous,
-            stalls: &self.wire.stalls,
-            client,
-            shares: PhaseTimes::default(),
+        let client = exchange.client;
+        let request = exchange.request;
+        let (response_start, end) = match exchange.response {
+            Some(response) => (response.first_byte.max(request.last_byte), response.last_byte),
+            None => (request.last_byte, request.last_byte),
         };
-        ledger.book(Phase::Throttle, (previous + self.throttle).min(answered));
-        ledger.book(seen(exchange.before), left);
-        let before = std::mem::take(&mut ledger.shares);
-        ledger.book(Phase::Network, first);
-        ledger.book(seen(Phase::Transfer), last);
-        ledger.book(Phase::Network, arrived);
-        ledger.book(Phase::LongPoll, start + asked);
-        let lost_before = ledger.shares[Phase::Retransmission];
-        if let Some(SlowestFollower { from, to, .. }) = self.outcome.slowest_follower {
-            ledger.book(seen(exchange.serving), from.min(answered));
-            ledger.book(seen(Phase::SlowFollower), to.min(answered));
+
+        // The broker starts on a request when the request has arrived and the previous response is out.
+        let previous_end = self.accounted_until.unwrap_or(request.first_byte);
+        let left_client = request.first_byte - self.delay(client);
+        let reached_broker = (request.last_byte + self.delay(client.other())).min(response_start);
+        let service_start = reached_broker.max(previous_end).min(response_start);
+        let long_poll = exchange.max_long_poll.min(response_start - service_start);
+
+        let is_captured = !self.wire.has_missing_bytes;
+        let if_captured = |phase| if is_captured { phase } else { Phase::NotCaptured };
+        self.wire.has_missing_bytes = false;
+        self.wire.flush_zero_windows(end);
+
+        let mut cursor = PhaseCursor::new(previous_end, &self.wire.stalls, client);
+        cursor.advance(Phase::Throttle, (previous_end + self.throttle).min(response_start));
+        cursor.advance(if_captured(exchange.phase_before), left_client);
+        let before = std::mem::take(&mut cursor.times);
+
+        cursor.advance(Phase::Network, request.first_byte);
+        cursor.advance(if_captured(Phase::Transfer), request.last_byte);
+        cursor.advance(Phase::Network, reached_broker);
+        cursor.advance(Phase::LongPoll, service_start + long_poll);
+
+        let loss_before_service = cursor.times[Phase::Retransmission];
+        if let Some(follower) = self.outcome.slowest_follower {
+            cursor.advance(if_captured(exchange.service_phase), follower.from.min(response_start));
+            cursor.advance(if_captured(Phase::SlowFollower), follower.to.min(response_start));
         }
-        ledger.book(seen(exchange.serving), answered);
-        let service = (answered - start - (ledger.shares[Phase::Retransmission] - lost_before)).max(asked);
-        ledger.book(seen(Phase::Transfer), end);
-        let during = ledger.shares;
-        let queue_and_service = response.filter(|_| is_seen).map(|_| (start - arrived, service));
-        self.advance(end);
-        ExchangeLatency {
-            before,
-            during,
-            timing: Timing {
-                sending: last - first,
-                long_poll: asked,
-                queue_and_service,
-            },
+        cursor.advance(if_captured(exchange.service_phase), response_start);
+        let loss_during_service = cursor.times[Phase::Retransmission] - loss_before_service;
+
+        cursor.advance(if_captured(Phase::Transfer), end);
+        let during = cursor.times;
+        self.finish_exchange(end);
+
+        let sending = request.last_byte - request.first_byte;
+        let mut timing = Timing {
+            sending,
+            long_poll,
+            queue_and_service: None,
+        };
+        if is_captured && exchange.response.is_some() {
+            let queue = service_start - reached_broker;
+            let service = (response_start - service_start - loss_during_service).max(long_poll);
+            timing.queue_and_service = Some((queue, service));
         }
+        ExchangeLatency { before, during, timing }
     }
 
-    /// Books the time up to a response whose request is not in the capture.
+    /// Attributes the time up to a response whose request was not captured. `end` is the time of its last byte.
     pub(crate) fn account_unmatched_response(&mut self, client: Side, end: Timestamp) -> PhaseTimes {
-        let mut ledger = PhaseCursor {
-            at: self.accounted_until.unwrap_or(end),
-            stalls: &self.wire.stalls,
-            client,
-            shares: PhaseTimes::default(),
-        };
-        ledger.book(Phase::NotCaptured, end);
-        let shares = ledger.shares;
+        let mut cursor = PhaseCursor::new(self.accounted_until.unwrap_or(end), &self.wire.stalls, client);
+        cursor.advance(Phase::NotCaptured, end);
+        let times = cursor.times;
+
         self.wire.has_missing_bytes = false;
         self.last_fetch = FetchStats::default();
-        self.advance(end);
-        shares
+        self.finish_exchange(end);
+        times
     }
 
-    fn advance(&mut self, end: Timestamp) {
+    fn finish_exchange(&mut self, end: Timestamp) {
         self.accounted_until = self.accounted_until.max(Some(end));
         self.throttle = self.outcome.throttle;
         self.wire.stalls.clear();
@@ -231,54 +268,60 @@ impl LatencyTracker {
 mod tests {
     use super::*;
 
-    /// Books exchanges with these times in ms, on a connection with these delays to the client and to the broker.
-    fn booked(delays: [i64; 2], all: &[[i64; 4]]) -> (PhaseTimes, Vec<(i32, i32)>) {
-        let mut clock = LatencyTracker::default();
-        let mut shares = PhaseTimes::default();
-        clock.wire.round_trips = delays.map(|ms| Some(TimeDelta::from_millis(ms)));
-        let book = |times: &[i64; 4]| {
-            let [q0, q1, r0, r1] = times.map(Timestamp::from_millis);
-            let before = Phase::Idle;
-            let may_wait = TimeDelta::ZERO;
-            let serving = Phase::Broker;
-            let booking = clock.account_exchange(&ExchangeTimes {
-                client: Side::A,
-                request: (q0, q1),
-                response: Some((r0, r1)),
-                before,
-                may_wait,
-                serving,
-            });
-            [booking.before, booking.during]
-                .iter()
-                .for_each(|more| shares.add(more));
-            booking
-                .timing
-                .queue_and_service
-                .map(|(queue, service)| (queue.rounded_millis(), service.rounded_millis()))
+    struct TrackerResult {
+        phases: PhaseTimes,
+        /// The queue time and service time of each exchange, in ms.
+        timings: Vec<(i32, i32)>,
+    }
+
+    /// Runs a tracker on a connection with these round-trip times to the client and to the broker. Each exchange is the
+    /// first and last byte of the request, then those of the response. All times are in ms.
+    fn track(round_trips: [i64; 2], exchanges: &[[i64; 4]]) -> TrackerResult {
+        let mut tracker = LatencyTracker::default();
+        tracker.wire.round_trips = round_trips.map(|ms| Some(TimeDelta::from_millis(ms)));
+        let message = |first_ms, last_ms| MessageTimes {
+            first_byte: Timestamp::from_millis(first_ms),
+            last_byte: Timestamp::from_millis(last_ms),
         };
-        let timings = all.iter().filter_map(book).collect();
-        (shares, timings)
+
+        let mut result = TrackerResult {
+            phases: PhaseTimes::default(),
+            timings: Vec::new(),
+        };
+        for times in exchanges {
+            let latency = tracker.account_exchange(&ExchangeTimes {
+                client: Side::A,
+                request: message(times[0], times[1]),
+                response: Some(message(times[2], times[3])),
+                phase_before: Phase::Idle,
+                max_long_poll: TimeDelta::ZERO,
+                service_phase: Phase::Broker,
+            });
+            result.phases.add(&latency.before);
+            result.phases.add(&latency.during);
+            if let Some((queue, service)) = latency.timing.queue_and_service {
+                result.timings.push((queue.rounded_millis(), service.rounded_millis()));
+            }
+        }
+        result
     }
 
     #[test]
-    fn the_service_is_the_same_at_either_end() {
-        let at_client = booked([0, 60], &[[0, 0, 70, 70], [80, 80, 150, 150]]);
-        let at_broker = booked([60, 0], &[[30, 30, 40, 40], [110, 110, 120, 120]]);
-        assert_eq!((&at_client.1, &at_broker.1), (&vec![(0, 10); 2], &vec![(0, 10); 2]));
-        assert_eq!(
-            [at_client.0[Phase::Idle], at_broker.0[Phase::Idle]],
-            [TimeDelta::from_millis(10); 2]
-        );
+    fn the_service_time_does_not_depend_on_the_capture_point() {
+        let at_client = track([0, 60], &[[0, 0, 70, 70], [80, 80, 150, 150]]);
+        let at_broker = track([60, 0], &[[30, 30, 40, 40], [110, 110, 120, 120]]);
+        for result in [at_client, at_broker] {
+            assert_eq!(result.timings, [(0, 10); 2]);
+            assert_eq!(result.phases[Phase::Idle], TimeDelta::from_millis(10));
+        }
     }
 
     #[test]
-    fn a_request_behind_others_is_in_the_queue_and_the_shares_add_up() {
-        let (shares, timings) = booked([0, 10], &[[0, 5, 115, 120], [6, 6, 220, 220], [7, 7, 320, 320]]);
-        assert_eq!(timings, [(0, 100), (104, 100), (203, 100)]);
-        assert_eq!(
-            [shares.total(), shares[Phase::Broker], shares[Phase::Transfer]],
-            [320, 300, 10].map(TimeDelta::from_millis)
-        );
+    fn pipelined_requests_are_queued_and_the_phases_add_up() {
+        let result = track([0, 10], &[[0, 5, 115, 120], [6, 6, 220, 220], [7, 7, 320, 320]]);
+        assert_eq!(result.timings, [(0, 100), (104, 100), (203, 100)]);
+        assert_eq!(result.phases.total(), TimeDelta::from_millis(320));
+        assert_eq!(result.phases[Phase::Broker], TimeDelta::from_millis(300));
+        assert_eq!(result.phases[Phase::Transfer], TimeDelta::from_millis(10));
     }
 }

@@ -1,12 +1,12 @@
-//! Updates the state from the registrations and heartbeats of brokers.
+//! Updates the state from BrokerRegistration and BrokerHeartbeat messages.
 
-use crate::bytes::name::Endpoint;
+use crate::bytes::name::{Endpoint, Name};
+use crate::bytes::pdu::PduId;
 use crate::facts::message::{Facts, RequestInfo};
 use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, Registration, offline_directories};
 use crate::schema;
 use crate::schema::error_codes::code;
 use crate::schema::messages::BROKER_REGISTRATION_RESPONSE;
-use crate::state::State;
 use crate::state::broker::{
     AcceptedRegistration, Broker, BrokerStatus, FencedPeriod, LastHeartbeat, PlaceholderClusters, RegistrationAttempt,
 };
@@ -14,138 +14,161 @@ use crate::state::changes::{BrokerChange, Change};
 use crate::state::connection::Requester;
 use crate::state::heartbeat::{Heartbeat, HeartbeatHistory};
 use crate::state::process::{ProcessId, is_final_error};
+use crate::state::{LastRegistration, State};
 
 const NONE: i64 = code("NONE");
 const NOT_CONTROLLER: i64 = code("NOT_CONTROLLER");
 const DUPLICATE_BROKER_REGISTRATION: i64 = code("DUPLICATE_BROKER_REGISTRATION");
 
-/// A broker asks to be registered. If too little of the request was captured, there is no `registration`.
+/// Applies a BrokerRegistration request. `registration` is `None` if too little of the request was captured.
 pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Registration>, state: &mut State) {
-    if let Some(registration) = registration {
-        state.connection_mut(facts.connection).session.cluster = Some(registration.cluster);
-        attempt(
-            facts,
-            registration,
-            state.brokers.entry((registration.cluster, registration.broker)),
-        );
-    }
-    let id = || facts.message.int(schema::broker_id_ord(facts.kind)?)?.try_into().ok();
-    let Some(id) = registration.map(|registration| registration.broker).or_else(id) else {
-        return;
+    let broker_id = match registration {
+        Some(registration) => {
+            state.connection_mut(facts.connection).session.cluster = Some(registration.cluster);
+            let broker = state.brokers.entry((registration.cluster, registration.broker));
+            record_attempt(facts, registration, broker);
+            Some(registration.broker)
+        }
+        None => read_broker_id(facts),
     };
+    let Some(broker_id) = broker_id else { return };
+
     let cluster = state
         .cluster_of(facts.connection)
         .and_then(|cluster| state.known_cluster_id(cluster));
     let listener = registration.map_or(Endpoint::UNKNOWN, |registration| registration.origin.listener);
     let incarnation = registration.map(|registration| registration.incarnation);
-    let process = state
+    if let Some(process) = state
         .processes
-        .record_registration((cluster, id), incarnation, listener, facts.id);
-    state
-        .changes
-        .record(facts.id, process.map(Change::RegistrationRequested));
-    identify(facts, id, process, state);
+        .record_registration(cluster, broker_id, incarnation, listener, facts.id)
+    {
+        state.changes.record(facts.id, Change::RegistrationRequested(process));
+        set_requester(facts, broker_id, process, state);
+    }
 }
 
-fn attempt(
-    facts: &Facts,
-    Registration {
-        incarnation, origin, ..
-    }: &Registration,
-    broker: &mut Broker,
-) {
-    let same = broker.last_attempt.filter(|last| last.incarnation == *incarnation);
-    if same.is_none() {
-        broker.previous_incarnation = broker.last_attempt.or(broker.previous_incarnation);
-    }
-    let failed = same.filter(|last| !last.is_accepted);
-    broker.last_attempt = Some(RegistrationAttempt {
+fn read_broker_id(facts: &Facts) -> Option<i32> {
+    let ord = schema::broker_id_ord(facts.kind)?;
+    facts.message.int(ord)?.try_into().ok()
+}
+
+/// Records a registration request as the broker's last attempt.
+fn record_attempt(facts: &Facts, registration: &Registration, broker: &mut Broker) {
+    let mut attempt = RegistrationAttempt {
         request: facts.id,
         time: facts.now,
-        incarnation: *incarnation,
-        first: failed.map_or(facts.id, |last| last.first),
-        first_time: failed.map_or(facts.now, |last| last.first_time),
-        retries: failed.map_or(0, |last| last.retries.saturating_add(1)),
+        incarnation: registration.incarnation,
+        first: facts.id,
+        first_time: facts.now,
+        retries: 0,
         is_accepted: false,
         connection: facts.connection,
-        origin: *origin,
+        origin: registration.origin,
         error: None,
-    });
+    };
+    if let Some(previous) = broker.last_attempt {
+        if previous.incarnation != registration.incarnation {
+            broker.previous_incarnation = Some(previous);
+        } else if !previous.is_accepted {
+            attempt.first = previous.first;
+            attempt.first_time = previous.first_time;
+            attempt.retries = previous.retries.saturating_add(1);
+        }
+    }
+    broker.last_attempt = Some(attempt);
 }
 
-/// Records that a node is a broker, and which of its processes sends the requests on this connection.
-fn identify(facts: &Facts, id: i32, process: Option<ProcessId>, state: &mut State) {
-    let requesters = &mut state.connection_mut(facts.connection).requesters;
-    if process.is_some_and(|process| requesters.set(facts.id, Requester::Broker(process))) && id >= 0 {
-        *state.log_readers.entry(id) = None;
+/// Records which process sends the requests on the connection, and that its node is a broker.
+fn set_requester(facts: &Facts, broker_id: i32, process: ProcessId, state: &mut State) {
+    let connection = state.connection_mut(facts.connection);
+    let has_changed = connection.requesters.set(facts.id, Requester::Broker(process));
+    if has_changed && broker_id >= 0 {
+        *state.log_readers.entry(broker_id) = None;
     }
 }
 
-/// A controller answers a registration.
+/// Applies a BrokerRegistration response.
 pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
-    let Some(request) = facts
-        .request
-        .filter(|request| state.pdus.named_broker(*request).is_some())
-    else {
+    const BROKER_EPOCH: u16 = BROKER_REGISTRATION_RESPONSE.ord("BrokerEpoch");
+    let Some(request) = facts.request else { return };
+    if state.pdus.named_broker(request).is_none() {
+        return;
+    }
+    let epoch = match facts.error_code() {
+        Some(NONE) => facts.message.int(BROKER_EPOCH),
+        _ => None,
+    };
+    record_result_in_process(facts, request, epoch, state);
+
+    let RequestInfo::Registration(registration) = facts.request_info else {
         return;
     };
-    let epoch = facts
-        .message
-        .int(const { BROKER_REGISTRATION_RESPONSE.ord("BrokerEpoch") });
-    let epoch = epoch.filter(|_| facts.error_code() == Some(NONE));
-    if let Some(Requester::Broker(process)) = state.connection(facts.connection).requesters.at(request) {
-        let (answer, change) = match facts.error_code() {
-            Some(NONE) => (Ok(epoch.unwrap_or(-1)), Some(Change::RegistrationAccepted(process))),
-            error => {
-                let error = error.unwrap_or(NONE);
-                (
-                    Err(error),
-                    is_final_error(error).then_some(Change::RegistrationRejected { process, error }),
-                )
-            }
-        };
-        state.processes.record_registration_result(process, answer, facts.id);
-        state.changes.record(facts.id, change);
+    record_controller_response(facts, registration.cluster, state);
+    infer_session_timeout(facts, registration, state);
+
+    let broker = state.brokers.entry((registration.cluster, registration.broker));
+    if let Some(attempt) = broker
+        .last_attempt
+        .as_mut()
+        .filter(|attempt| attempt.request == request)
+    {
+        attempt.error = facts.error_code();
+        attempt.is_accepted = epoch.is_some();
     }
-    let RequestInfo::Registration(asked) = facts.request_info else {
-        return;
-    };
-    state.controllers.entry(asked.cluster).record_response(
-        facts.server,
-        facts.id,
-        facts.error_code() != Some(NOT_CONTROLLER),
-    );
-    learn_timeout(facts, asked, state);
-    let broker = state.brokers.entry((asked.cluster, asked.broker));
-    if let Some(last) = broker.last_attempt.as_mut().filter(|last| last.request == request) {
-        last.error = facts.error_code();
-        last.is_accepted = epoch.is_some();
-    }
+
     if let Some(epoch) = epoch {
-        let Registration {
-            incarnation, origin, ..
-        } = **asked;
-        accept(
-            asked,
-            AcceptedRegistration {
-                request,
-                response: facts.id,
-                incarnation,
-                epoch,
-                origin,
-            },
-            state,
-        );
+        let accepted = AcceptedRegistration {
+            request,
+            response: facts.id,
+            incarnation: registration.incarnation,
+            epoch,
+            origin: registration.origin,
+        };
+        record_acceptance(registration, accepted, state);
     }
 }
 
-fn accept(asked: &Registration, accepted: AcceptedRegistration, state: &mut State) {
-    let broker = state.brokers.entry((asked.cluster, asked.broker));
-    let owner = (asked.broker, accepted.request);
-    // A running process that only updates its registration stays what it is.
+/// Records the result of a registration in the process that sent `request`.
+fn record_result_in_process(facts: &Facts, request: PduId, epoch: Option<i64>, state: &mut State) {
+    let Some(Requester::Broker(process)) = state.connection(facts.connection).requesters.at(request) else {
+        return;
+    };
+    if facts.error_code() == Some(NONE) {
+        state
+            .processes
+            .record_registration_result(process, Ok(epoch.unwrap_or(-1)), facts.id);
+        state.changes.record(facts.id, Change::RegistrationAccepted(process));
+        return;
+    }
+
+    // A response whose error code was not captured decides nothing.
+    let error = facts.error_code().unwrap_or(NONE);
+    state
+        .processes
+        .record_registration_result(process, Err(error), facts.id);
+    if is_final_error(error) {
+        state
+            .changes
+            .record(facts.id, Change::RegistrationRejected { process, error });
+    }
+}
+
+/// Records whether the server of a response is the active controller of `cluster`.
+fn record_controller_response(facts: &Facts, cluster: Name, state: &mut State) {
+    let is_active = facts.error_code() != Some(NOT_CONTROLLER);
+    state
+        .controllers
+        .entry(cluster)
+        .record_response(facts.server, facts.id, is_active);
+}
+
+/// Applies an accepted registration to the broker and to its cluster.
+fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration, state: &mut State) {
+    let broker = state.brokers.entry((registration.cluster, registration.broker));
+    // A new process starts fenced. A running process that only updates its registration keeps its status.
     if broker
         .accepted
-        .is_none_or(|before| before.incarnation != asked.incarnation)
+        .is_none_or(|previous| previous.incarnation != registration.incarnation)
     {
         broker.status = BrokerStatus::Fenced;
     }
@@ -153,171 +176,191 @@ fn accept(asked: &Registration, accepted: AcceptedRegistration, state: &mut Stat
     broker.fenced = None;
     broker.shutting_down = None;
     broker.offline_directories.clear();
-    let before = std::mem::replace(&mut broker.directories, asked.directories.clone());
-    state.last_registration = Some((asked.cluster, asked.broker, accepted.request));
-    let cluster = state.clusters.entry(asked.cluster);
-    for given_up in before
+    let previous_directories = std::mem::replace(&mut broker.directories, registration.directories.clone());
+
+    state.last_registration = Some(LastRegistration {
+        cluster: registration.cluster,
+        broker: registration.broker,
+        request: accepted.request,
+    });
+
+    let cluster = state.clusters.entry(registration.cluster);
+    for dropped in previous_directories
         .iter()
-        .filter(|id| !asked.directories.contains(id))
-        .map(|id| u128::from_be_bytes(*id))
+        .filter(|id| !registration.directories.contains(id))
     {
+        let key = u128::from_be_bytes(*dropped);
         if cluster
             .directories
-            .get(&given_up)
-            .is_some_and(|(of, _)| *of == asked.broker)
+            .get(&key)
+            .is_some_and(|(owner, _)| *owner == registration.broker)
         {
-            cluster.directories.remove(&given_up);
+            cluster.directories.remove(&key);
         }
     }
-    cluster.with_rack = asked.has_rack.then_some(owner).or(cluster.with_rack);
-    asked
-        .directories
-        .iter()
-        .for_each(|id| *cluster.directories.entry(u128::from_be_bytes(*id)) = owner);
+
+    let owner = (registration.broker, accepted.request);
+    if registration.has_rack {
+        cluster.with_rack = Some(owner);
+    }
+    for id in &registration.directories {
+        *cluster.directories.entry(u128::from_be_bytes(*id)) = owner;
+    }
 }
 
-/// Learns the session timeout: another process is refused until the session of the previous one has timed out.
-fn learn_timeout(facts: &Facts, asked: &Registration, state: &mut State) {
-    let Some(broker) = state.broker(asked.cluster, asked.broker) else {
+/// Narrows the bounds on the session timeout. The controller rejects a new process as a duplicate until the session of
+/// the previous process has expired.
+fn infer_session_timeout(facts: &Facts, registration: &Registration, state: &mut State) {
+    let cluster = registration.cluster;
+    let Some(broker) = state.broker(cluster, registration.broker) else {
         return;
     };
-    let is_other = broker
-        .accepted
-        .is_some_and(|accepted| accepted.incarnation != asked.incarnation);
-    let Some(pulse) = broker.heartbeat.map(|heartbeat| heartbeat.history).filter(|_| is_other) else {
+    let (Some(accepted), Some(heartbeat)) = (broker.accepted, broker.heartbeat) else {
         return;
     };
-    let asked_at = broker
-        .last_attempt
-        .filter(|last| Some(last.request) == facts.request)
-        .map_or(facts.now, |last| last.time);
-    let Some(lived) = pulse.silence(asked_at) else { return };
+    if accepted.incarnation == registration.incarnation {
+        return;
+    }
+
+    let requested_at = match broker.last_attempt {
+        Some(attempt) if Some(attempt.request) == facts.request => attempt.time,
+        _ => facts.now,
+    };
+    let Some(silence) = heartbeat.history.silence(requested_at) else {
+        return;
+    };
     match facts.error_code() {
         Some(DUPLICATE_BROKER_REGISTRATION) => {
-            state.update_timeout_bounds(asked.cluster, |timeout| timeout.record_survived(lived))
+            state.update_timeout_bounds(cluster, |bounds| bounds.record_survived(silence));
         }
-        Some(NONE) => state.update_timeout_bounds(asked.cluster, |timeout| {
-            timeout.record_expired_within(facts.now - pulse.last.time)
-        }),
+        Some(NONE) => {
+            let since_heartbeat = facts.now - heartbeat.history.last.time;
+            state.update_timeout_bounds(cluster, |bounds| bounds.record_expired_within(since_heartbeat));
+        }
         _ => {}
     }
 }
 
-/// A broker sends a heartbeat.
-pub(crate) fn on_heartbeat_request(facts: &Facts, beat: &HeartbeatRequest, state: &mut State) {
-    let HeartbeatRequest {
-        cluster,
-        broker: id,
-        epoch,
-        offset,
-        wants_fence,
-        wants_shutdown,
-    } = *beat;
-    let mut before = None;
+/// Applies a BrokerHeartbeat request.
+pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, state: &mut State) {
+    let cluster = request.cluster;
+    let id = request.broker;
+
+    // Without a cluster id, each connection has a broker entry of its own, which inherits the previous one's status.
+    let mut inherited_status = None;
     if state.cluster_of(facts.connection).is_none() {
-        before = state.status_in_placeholder_cluster(id, epoch);
-        let known = state
-            .placeholder_clusters
-            .get_or_insert_with(id, || PlaceholderClusters {
-                newest: cluster,
-                is_only: true,
-            });
-        *known = PlaceholderClusters {
-            newest: cluster,
-            is_only: known.is_only && known.newest == cluster,
-        };
+        inherited_status = state.status_in_placeholder_cluster(id, request.epoch);
+        record_placeholder(id, cluster, state);
     }
-    let mut timeout = state.timeout_bounds(cluster);
+
+    let mut bounds = state.timeout_bounds(cluster);
     let broker = state.brokers.entry((cluster, id));
-    let is_unregistered = broker.heartbeat.is_none() && broker.accepted.is_none() && before.is_none();
-    if let Some(before) = before.filter(|_| broker.heartbeat.is_none()) {
-        broker.status = before;
+    if broker.heartbeat.is_none() {
+        if let Some(status) = inherited_status {
+            broker.status = status;
+        } else if broker.accepted.is_none() {
+            let change = BrokerChange::FirstHeartbeat { epoch: request.epoch };
+            state.changes.record(facts.id, Change::Broker(id, change));
+        }
     }
-    let beat = Heartbeat {
+
+    let heartbeat = Heartbeat {
         time: facts.now,
-        epoch,
-        offset,
-        is_leaving: wants_fence || wants_shutdown,
+        epoch: request.epoch,
+        offset: request.offset,
+        is_leaving: request.wants_fence || request.wants_shutdown,
     };
-    let mut pulse = broker
+    let mut history = broker
         .heartbeat
-        .map_or(HeartbeatHistory::new(beat), |known| known.history);
-    pulse.record_heartbeat(beat, &mut timeout);
+        .map_or(HeartbeatHistory::new(heartbeat), |last| last.history);
+    history.record_heartbeat(heartbeat, &mut bounds);
     broker.heartbeat = Some(LastHeartbeat {
         request: facts.id,
-        history: pulse,
+        history,
     });
     broker.client = Some(facts.client);
     broker.offline_directories = offline_directories(&facts.message).map(|(id, _)| id).collect();
-    if wants_shutdown {
+
+    if request.wants_shutdown {
         broker.fenced = None;
         broker.shutting_down.get_or_insert((facts.id, facts.now));
+        if broker.status != BrokerStatus::Gone {
+            if let Some(change) = broker.set_status(BrokerStatus::ShuttingDown) {
+                state.changes.record(facts.id, Change::Broker(id, change));
+            }
+        }
     }
-    let asks = if wants_shutdown && broker.status != BrokerStatus::Gone {
-        broker.set_status(BrokerStatus::ShuttingDown)
-    } else {
-        None
-    };
-    for change in is_unregistered
-        .then_some(BrokerChange::FirstHeartbeat { epoch })
-        .into_iter()
-        .chain(asks)
-    {
-        state.changes.record(facts.id, Some(Change::Broker(id, change)));
-    }
-    *state.timeouts.entry(cluster) = timeout;
-    let process = state
+    *state.timeouts.entry(cluster) = bounds;
+
+    let cluster_id = state.known_cluster_id(cluster);
+    if let Some(process) = state
         .processes
-        .record_heartbeat(state.known_cluster_id(cluster), id, epoch, facts.id);
-    identify(facts, id, process, state);
+        .record_heartbeat(cluster_id, id, request.epoch, facts.id)
+    {
+        set_requester(facts, id, process, state);
+    }
 }
 
-/// A controller says whether a broker is fenced, and whether it may shut down.
-pub(crate) fn on_heartbeat_response(facts: &Facts, answer: &HeartbeatResponse, state: &mut State) {
-    let RequestInfo::Heartbeat(beat) = facts.request_info else {
+/// Records the placeholder cluster of a broker's latest heartbeat.
+fn record_placeholder(broker_id: i32, placeholder: Name, state: &mut State) {
+    let first = PlaceholderClusters {
+        newest: placeholder,
+        is_only: true,
+    };
+    let placeholders = state.placeholder_clusters.get_or_insert_with(broker_id, || first);
+    if placeholders.newest != placeholder {
+        placeholders.newest = placeholder;
+        placeholders.is_only = false;
+    }
+}
+
+/// Applies a BrokerHeartbeat response, which says whether the broker is fenced and whether it may shut down.
+pub(crate) fn on_heartbeat_response(facts: &Facts, response: &HeartbeatResponse, state: &mut State) {
+    let RequestInfo::Heartbeat(request) = facts.request_info else {
         return;
     };
-    state.controllers.entry(beat.cluster).record_response(
-        facts.server,
-        facts.id,
-        facts.error_code() != Some(NOT_CONTROLLER),
-    );
+    record_controller_response(facts, request.cluster, state);
     if facts.error_code() != Some(NONE) {
         return;
     }
-    let broker = state.brokers.entry((beat.cluster, beat.broker));
-    let [is_fenced, may_shut_down] = [answer.is_fenced, answer.should_shut_down].map(|flag| flag.map(|(is, _)| is));
+
+    // A flag that was not captured is neither true nor false.
+    let is_fenced = matches!(response.is_fenced, Some((true, _)));
+    let is_unfenced = matches!(response.is_fenced, Some((false, _)));
+    let should_shut_down = matches!(response.should_shut_down, Some((true, _)));
+
+    let broker = state.brokers.entry((request.cluster, request.broker));
     if let Some(heartbeat) = &mut broker.heartbeat {
-        heartbeat.history.record_response(facts.now, is_fenced == Some(false));
+        heartbeat.history.record_response(facts.now, is_unfenced);
     }
     broker.last_heartbeat_response = Some((facts.id, facts.now));
-    let standing = match is_fenced {
-        _ if may_shut_down == Some(true) => BrokerStatus::Gone,
-        _ if beat.wants_shutdown => BrokerStatus::ShuttingDown,
-        Some(true) if answer.is_caught_up => BrokerStatus::Fenced,
-        Some(true) => BrokerStatus::CatchingUp,
-        _ => BrokerStatus::Running,
-    };
-    let begins = FencedPeriod {
-        response: facts.id,
-        began: facts.now,
-        epoch: beat.epoch,
-        offset: beat.offset,
-    };
-    let fenced = broker
-        .fenced
-        .filter(|fenced| fenced.epoch == beat.epoch)
-        .unwrap_or(begins);
-    broker.fenced = (is_fenced == Some(true) && !beat.wants_shutdown).then_some(fenced);
-    match standing {
-        BrokerStatus::Running => broker.running_at = Some(facts.now),
-        BrokerStatus::Gone => (broker.shutting_down, broker.shutdown_granted) = (None, Some((beat.epoch, facts.id))),
-        _ => {}
+
+    if !is_fenced || request.wants_shutdown {
+        broker.fenced = None;
+    } else if broker.fenced.is_none_or(|period| period.epoch != request.epoch) {
+        broker.fenced = Some(FencedPeriod {
+            response: facts.id,
+            began: facts.now,
+            epoch: request.epoch,
+            offset: request.offset,
+        });
     }
-    state.changes.record(
-        facts.id,
-        broker
-            .set_status(standing)
-            .map(|change| Change::Broker(beat.broker, change)),
-    );
+
+    let status = if should_shut_down {
+        broker.shutting_down = None;
+        broker.shutdown_granted = Some((request.epoch, facts.id));
+        BrokerStatus::Gone
+    } else if request.wants_shutdown {
+        BrokerStatus::ShuttingDown
+    } else if !is_fenced {
+        broker.running_at = Some(facts.now);
+        BrokerStatus::Running
+    } else if response.is_caught_up {
+        BrokerStatus::Fenced
+    } else {
+        BrokerStatus::CatchingUp
+    };
+    if let Some(change) = broker.set_status(status) {
+        state.changes.record(facts.id, Change::Broker(request.broker, change));
+    }
 }

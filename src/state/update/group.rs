@@ -1,7 +1,7 @@
-//! Updates the state from the messages between a group and its members.
+//! Updates the state from the messages between a group coordinator and the members.
 
+use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::{Name, NameKind};
-use crate::facts::client::ClientKey;
 use crate::facts::group::{
     DUPLICATE_INSTANCE_ERRORS, GroupRequest, GroupResponse, MemberAction, MemberId, PendingGroupRequest,
     REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS,
@@ -13,73 +13,97 @@ use crate::state::changes::{Change, GroupChange};
 use crate::state::client::Membership;
 use crate::state::group::{Assignment, GroupMember, record_state};
 
-/// A member asks its group. Returns what has to be kept of the request.
+/// Applies a request of a member. Returns the data to keep for its response.
 pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {
-    let group = state.names.intern(NameKind::Group, request.group);
-    let id = MemberId::of(request.member_id);
-    let has_assignors = facts.kind.id == JOIN_GROUP_REQUEST.id;
-    let known = state.groups.get(&group).and_then(|known| known.members.get(&id?));
-    let asked = PendingGroupRequest {
-        group,
-        member: id,
-        instance_id: request
-            .instance_id
-            .map(|instance| state.names.intern(NameKind::Id, instance))
-            .or_else(|| known?.instance_id),
-        assignors: has_assignors.then(|| state.names.intern(NameKind::Keyword, &request.assignors())),
-        timeouts: request.timeouts,
-        is_join: request.action == MemberAction::Join,
-        had_session_expired: known.is_some_and(|member| member.is_session_expired(facts.now)),
-        time: facts.now,
-    };
-    let known = &mut state.clients.all.entry(facts.client).membership;
-    let membership = known.insert(Membership::after_request(*known, group));
-    match request.action {
-        MemberAction::Join => {
-            membership.on_join_request(facts.connection);
-            let known = state.groups.entry(group);
-            if has_assignors {
-                if known.rebalance.is_none() {
-                    (known.subscribed, known.assignment) = Default::default();
-                }
-                known.record_rebalancing(facts.client, facts.pdu_ref());
-                request
-                    .subscription()
-                    .for_each(|topic| _ = known.subscribed.insert(state.names.intern(NameKind::Topic, topic), ()));
-            }
-        }
-        // A member may have joined before the capture began. A consumer without members only commits offsets.
-        MemberAction::Stay => {
-            let known = state.groups.entry(group);
-            id.into_iter()
-                .for_each(|id| _ = known.record_member(id, member(&asked, facts)));
-            if let Some(partitions) = request.assigned_partitions(&state.names).filter(|_| facts.is_complete) {
-                known.assignment = Some(Box::new(Assignment {
-                    by: (facts.client, facts.pdu_ref()),
-                    partitions,
-                }));
-            }
-        }
-        MemberAction::Leave => leaves(facts, request, group, state),
+    let pending = to_pending(facts, request, state);
+
+    let client = state.clients.all.entry(facts.client);
+    let mut membership = Membership::after_request(client.membership, pending.group);
+    if request.action == MemberAction::Join {
+        membership.on_join_request(facts.connection);
     }
-    record_state(&mut state.groups, group, facts.now);
-    asked
+    client.membership = Some(membership);
+
+    match request.action {
+        MemberAction::Join => on_join_request(facts, request, pending.group, state),
+        MemberAction::Stay => on_member_request(facts, request, &pending, state),
+        MemberAction::Leave => on_leave_request(facts, request, pending.group, state),
+    }
+    record_state(&mut state.groups, pending.group, facts.now);
+    pending
 }
 
-fn member(asked: &PendingGroupRequest, facts: &Facts) -> GroupMember {
-    let PendingGroupRequest {
-        instance_id: instance,
-        timeouts: limits,
-        time: began,
-        ..
-    } = *asked;
-    let seen = facts.request.unwrap_or(facts.id);
+/// Collects what the response to a request will need, before the request changes the state.
+fn to_pending(facts: &Facts, request: &GroupRequest, state: &State) -> PendingGroupRequest {
+    let group = state.names.intern(NameKind::Group, request.group);
+    let member_id = MemberId::of(request.member_id);
+    let member = member_id.and_then(|id| state.groups.get(&group)?.members.get(&id));
+
+    let instance_id = match request.instance_id {
+        Some(id) => Some(state.names.intern(NameKind::Id, id)),
+        None => member.and_then(|member| member.instance_id),
+    };
+    let assignors = if facts.kind.id == JOIN_GROUP_REQUEST.id {
+        Some(state.names.intern(NameKind::Keyword, &request.assignors()))
+    } else {
+        None
+    };
+    PendingGroupRequest {
+        group,
+        member: member_id,
+        instance_id,
+        assignors,
+        timeouts: request.timeouts,
+        is_join: request.action == MemberAction::Join,
+        had_session_expired: member.is_some_and(|member| member.is_session_expired(facts.now)),
+        time: facts.now,
+    }
+}
+
+/// Adds the group if it is new. In the classic protocol, a JoinGroup request also starts or continues a rebalance.
+fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mut State) {
+    let group = state.groups.entry(name);
+    if facts.kind.id != JOIN_GROUP_REQUEST.id {
+        return;
+    }
+
+    if group.rebalance.is_none() {
+        group.subscribed = BoundedMap::default();
+        group.assignment = None;
+    }
+    group.record_rebalancing(facts.client, facts.pdu_ref());
+    let Some(topics) = request.subscription() else { return };
+    for topic in topics {
+        group.subscribed.insert(state.names.intern(NameKind::Topic, topic), ());
+    }
+}
+
+/// Applies a request that neither joins nor leaves: a heartbeat, a commit or a SyncGroup request.
+fn on_member_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
+    let group = state.groups.entry(pending.group);
+    // The member may have joined before the capture began. A consumer without a member id only commits offsets.
+    if let Some(id) = pending.member {
+        group.record_member(id, new_member(pending, facts));
+    }
+
+    let Some(partitions) = request.assigned_partitions(&state.names) else {
+        return;
+    };
+    if facts.is_complete {
+        group.assignment = Some(Box::new(Assignment {
+            by: (facts.client, facts.pdu_ref()),
+            partitions,
+        }));
+    }
+}
+
+fn new_member(request: &PendingGroupRequest, facts: &Facts) -> GroupMember {
     GroupMember {
         client: facts.client,
-        instance_id: instance,
-        timeouts: limits,
-        first_request: seen,
-        began,
+        instance_id: request.instance_id,
+        timeouts: request.timeouts,
+        first_request: facts.request.unwrap_or(facts.id),
+        began: request.time,
         last_request: facts.pdu_ref(),
         connection: facts.connection,
         assigned: None,
@@ -87,91 +111,119 @@ fn member(asked: &PendingGroupRequest, facts: &Facts) -> GroupMember {
     }
 }
 
-fn leaves(facts: &Facts, request: &GroupRequest, group: Name, state: &mut State) {
+fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mut State) {
     for leaving in request.leaving_members() {
-        let member = state
-            .groups
-            .get_mut(&group)
-            .and_then(|known| known.members.remove(&MemberId::of(leaving.member_id)?));
+        let member = match (state.groups.get_mut(&name), MemberId::of(leaving.member_id)) {
+            (Some(group), Some(id)) => group.members.remove(&id),
+            _ => None,
+        };
         let client = member.map_or(facts.client, |member| member.client);
-        // The connection of a member that says why it leaves does not matter.
-        let is_odd =
-            leaving.reason.is_none() && member.is_some_and(|member| member.has_outlasted_poll_interval(facts.now));
-        let is_late = leaving.poll_timeout_reason().is_some();
+
+        // The connection only matters for a long-standing member that does not say why it leaves.
+        let is_long_standing = member.is_some_and(|member| member.has_outlasted_poll_interval(facts.now));
+        let unexplained_on = if is_long_standing && leaving.reason.is_none() {
+            Some(facts.connection)
+        } else {
+            None
+        };
+        let is_poll_timeout = leaving.poll_timeout_reason().is_some();
         if let Some(membership) = state.clients.membership_mut(client) {
-            membership.on_leave(is_odd.then_some(facts.connection), is_late, facts.now);
+            membership.on_leave(unexplained_on, is_poll_timeout, facts.now);
         }
-        state.changes.record(
-            facts.id,
-            (!is_late).then_some(Change::Group(group, GroupChange::Left(client))),
-        );
+        if !is_poll_timeout {
+            state
+                .changes
+                .record(facts.id, Change::Group(name, GroupChange::Left(client)));
+        }
     }
 }
 
-/// The group answers.
+/// Applies the coordinator's response to a member.
 pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut State) {
-    let Some(asked) = facts.request_info.group_request() else {
+    let Some(request) = facts.request_info.group_request() else {
         return;
     };
-    take_answer(facts, (asked, response), state);
-    record_state(&mut state.groups, asked.group, facts.now);
+    let (error, _) = response.error;
+    if error == 0 {
+        on_success(facts, request, response, state);
+    } else {
+        on_error(facts, request, error, state);
+    }
+    record_state(&mut state.groups, request.group, facts.now);
 }
 
-fn take_answer(facts: &Facts, (asked, response): (&PendingGroupRequest, &GroupResponse), state: &mut State) {
-    let group = state.groups.entry(asked.group);
-    match response.error.0 {
-        0 => {}
-        REBALANCE_IN_PROGRESS => return group.record_rebalancing(facts.client, facts.pdu_ref()),
-        error if UNKNOWN_MEMBER_ERRORS.contains(&error) || DUPLICATE_INSTANCE_ERRORS.contains(&error) => {
-            return asked.member.into_iter().for_each(|id| _ = group.members.remove(&id));
+fn on_error(facts: &Facts, request: &PendingGroupRequest, error: i64, state: &mut State) {
+    let group = state.groups.entry(request.group);
+    if error == REBALANCE_IN_PROGRESS {
+        group.record_rebalancing(facts.client, facts.pdu_ref());
+    } else if UNKNOWN_MEMBER_ERRORS.contains(&error) || DUPLICATE_INSTANCE_ERRORS.contains(&error) {
+        if let Some(id) = request.member {
+            group.members.remove(&id);
         }
-        _ => return,
     }
-    let id = MemberId::of(response.member_id).filter(|_| asked.is_join && response.generation.is_some());
-    let has_joined = id.is_some_and(|id| group.record_member(id, member(asked, facts)));
-    let removed: Vec<(MemberId, ClientKey)> = group
+}
+
+fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
+    let group = state.groups.entry(request.group);
+
+    let completes_join = request.is_join && response.generation.is_some();
+    let joined_id = if completes_join {
+        MemberId::of(response.member_id)
+    } else {
+        None
+    };
+    let is_new_member = match joined_id {
+        Some(id) => group.record_member(id, new_member(request, facts)),
+        None => false,
+    };
+
+    let unlisted: Vec<_> = group
         .unlisted_members(response.listed_members(facts.kind))
         .map(|(id, member)| (id, member.client))
         .collect();
-    for (id, client) in removed {
+    for (id, client) in unlisted {
         group.members.remove(&id);
-        state
-            .clients
-            .membership_mut(client)
-            .into_iter()
-            .for_each(Membership::on_removed);
-    }
-    group.last_joined = has_joined.then_some(facts.client).or(group.last_joined);
-    let lacks_topics = response
-        .generation
-        .map(|_| response.missing_topics(facts.kind).is_some());
-    if let Some(membership) = state.clients.membership_mut(facts.client) {
-        if has_joined {
-            membership.on_joined(asked.timeouts, facts.now);
+        if let Some(membership) = state.clients.membership_mut(client) {
+            membership.on_removed();
         }
-        lacks_topics
-            .into_iter()
-            .for_each(|waits| membership.set_waiting(waits, facts.now));
     }
-    group.lacks_topics = lacks_topics.unwrap_or(group.lacks_topics);
-    group.rebalance.take_if(|_| facts.kind.id == SYNC_GROUP_RESPONSE.id);
+
+    if is_new_member {
+        group.last_joined = Some(facts.client);
+        state.changes.record(
+            facts.id,
+            Change::Group(request.group, GroupChange::Joined(facts.client)),
+        );
+    }
+    if response.generation.is_some() {
+        group.lacks_topics = response.missing_topics(facts.kind).is_some();
+    }
+    if let Some(membership) = state.clients.membership_mut(facts.client) {
+        if is_new_member {
+            membership.on_joined(request.timeouts, facts.now);
+        }
+        if response.generation.is_some() {
+            membership.set_waiting(group.lacks_topics, facts.now);
+        }
+    }
+
+    if facts.kind.id == SYNC_GROUP_RESPONSE.id {
+        group.rebalance = None;
+    }
     if let Some(count) = response.assigned_partition_count(facts.kind) {
-        let member = asked.member.or(id).and_then(|id| group.members.get_mut(&id));
-        member
-            .into_iter()
-            .for_each(|member| member.assigned = Some((count, facts.pdu_ref())));
+        if let Some(member) = request.member.or(joined_id).and_then(|id| group.members.get_mut(&id)) {
+            member.assigned = Some((count, facts.pdu_ref()));
+        }
     }
-    let is_rebalanced = response
-        .generation
-        .is_some_and(|generation| group.record_generation(generation));
-    if is_rebalanced && !has_joined {
-        group.count_rebalance(facts.client, facts.pdu_ref());
-    }
-    let changes = [
-        (has_joined, GroupChange::Joined(facts.client)),
-        (is_rebalanced, GroupChange::Rebalanced),
-    ];
-    for (_, change) in changes.into_iter().filter(|(has_happened, _)| *has_happened) {
-        state.changes.record(facts.id, Some(Change::Group(asked.group, change)));
+
+    let Some(generation) = response.generation else { return };
+    let has_rebalanced = group.record_generation(generation);
+    if has_rebalanced {
+        if !is_new_member {
+            group.count_rebalance(facts.client, facts.pdu_ref());
+        }
+        state
+            .changes
+            .record(facts.id, Change::Group(request.group, GroupChange::Rebalanced));
     }
 }

@@ -1,4 +1,8 @@
-//! Updates the accounts and the habits from frames, and from calls that end.
+//! Updates the latency breakdowns and request patterns from TCP segments and completed exchanges.
+
+use std::ops::Range;
+
+use smallvec::SmallVec;
 
 use crate::bytes::pdu::{ConnectionId, PduRef};
 use crate::bytes::tape::StructView;
@@ -12,15 +16,17 @@ use crate::schema::messages::*;
 use crate::state::State;
 use crate::state::connection::{Connection, PendingRequest, is_regular_api, is_workload_api};
 use crate::state::latency::breakdown::{
-    BreakdownKey, ConnectionRole, LatencyBreakdown, NOTICEABLE_DELAY, Phase, SlowRequests,
+    BreakdownKey, ConnectionRole, FetchCounters, LatencyBreakdown, NOTICEABLE_DELAY, Phase, RequestStats, SlowRequests,
+    TimedResponses,
 };
 use crate::state::latency::followers::FollowerAck;
 use crate::state::latency::patterns::{ClientPatterns, ProduceSample, has_lingered};
-use crate::state::latency::tracker::{ExchangeLatency, ExchangeTimes, FetchStats, LatencyTracker, ResponseOutcome};
-use crate::state::occurrences::Occurrences;
+use crate::state::latency::tracker::{
+    ExchangeLatency, ExchangeTimes, FetchStats, LatencyTracker, MessageTimes, ResponseOutcome,
+};
 
-/// The calls whose service includes the wait for followers: a coordinator writes them to a topic of its own.
-const REPLICATED: [i16; 6] = [
+/// The APIs whose service time includes replication, because the coordinator writes them to an internal topic.
+const REPLICATED_APIS: [i16; 6] = [
     OFFSET_COMMIT_REQUEST.key,
     TXN_OFFSET_COMMIT_REQUEST.key,
     INIT_PRODUCER_ID_REQUEST.key,
@@ -28,343 +34,415 @@ const REPLICATED: [i16; 6] = [
     ADD_OFFSETS_TO_TXN_REQUEST.key,
     END_TXN_REQUEST.key,
 ];
-const FETCHES: [i16; 2] = [FETCH_REQUEST.key, SHARE_FETCH_REQUEST.key];
 
-/// A frame of a connection has come.
-pub(crate) fn on_tcp_header(id: ConnectionId, tick: &TcpHeader, state: &mut State) {
-    let (connection, times) = state.connection_and_latency_mut(id);
-    let own = tick.sender as usize;
-    let other = tick.sender.other() as usize;
-    // With acks=0, no response shows that a producer waits. If its buffer is full, it does so also between two requests.
-    let is_inside = connection.flows[own].is_inside_message()
-        || (connection.is_one_way && connection.latency.wire.is_released_by_ack(tick));
-    if let Some(sample) = connection.latency.wire.on_segment(tick, is_inside) {
-        let delay = times
-            .delays
-            .entry((connection.endpoints[own].host, connection.endpoints[other].host));
-        connection.latency.wire.round_trips[own] = Some(delay.add_sample(sample, tick.scale != WindowScale::Unknown));
-        connection.latency.is_delay_reliable = delay.is_reliable();
-    }
+fn is_fetch_api(key: i16) -> bool {
+    key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key
 }
 
-/// A request of this API is complete. Returns whether it has shared a segment with the one before.
-pub(crate) fn on_request(api: i16, (began, now): (Timestamp, Timestamp), connection: &mut Connection) -> bool {
-    let clock = &mut connection.latency;
-    clock.role = match clock.role {
-        _ if connection.fetch_config.replica_id.is_some() || connection.requesters.last().is_some() => {
-            ConnectionRole::Cluster
-        }
-        ConnectionRole::Other if api == PRODUCE_REQUEST.key => ConnectionRole::Producer,
-        ConnectionRole::Other if FETCHES.contains(&api) => ConnectionRole::Consumer,
-        job => job,
-    };
-    std::mem::replace(&mut clock.last_request_at, now) == began
-}
+/// Applies the TCP header of a segment, before the messages in the segment are read.
+pub(crate) fn on_tcp_header(id: ConnectionId, header: &TcpHeader, state: &mut State) {
+    let (connection, latency) = state.connection_and_latency_mut(id);
+    let sender = header.sender as usize;
+    let receiver = header.sender.other() as usize;
 
-/// A follower sends a Fetch request. Its connection still has the offsets of the one before.
-pub(crate) fn on_follower_fetch(view: &StructView, id: ConnectionId, now: Timestamp, state: &mut State) {
-    let (connection, times) = state.connection_and_latency_mut(id);
-    let Some((follower, leader)) = connection.fetch_config.replica_id.zip(connection.server()) else {
+    // With acks=0, no response shows that a producer is waiting. If its send buffer is full, it also waits between two
+    // requests.
+    let is_sending = connection.flows[sender].is_inside_message()
+        || (connection.is_one_way && connection.latency.wire.is_released_by_ack(header));
+    let Some(sample) = connection.latency.wire.on_segment(header, is_sending) else {
         return;
     };
-    for asked in fetch::partitions(FETCH_REQUEST.id, view) {
-        if let Some(before) = connection
-            .fetch_offsets
-            .get(&asked.key())
-            .filter(|before| **before < asked.offset)
-        {
-            let confirmation = FollowerAck {
+
+    let hosts = (connection.endpoints[sender].host, connection.endpoints[receiver].host);
+    let estimator = latency.delays.entry(hosts);
+    let has_handshake = header.scale != WindowScale::Unknown;
+    connection.latency.wire.round_trips[sender] = Some(estimator.add_sample(sample, has_handshake));
+    connection.latency.is_delay_reliable = estimator.is_reliable();
+}
+
+/// Records a complete request with the API key `api`. Returns whether it shared a segment with the previous request.
+pub(crate) fn on_request(api: i16, times: MessageTimes, connection: &mut Connection) -> bool {
+    let is_node = connection.fetch_config.replica_id.is_some() || connection.requesters.last().is_some();
+    let tracker = &mut connection.latency;
+    if is_node {
+        tracker.role = ConnectionRole::Cluster;
+    } else if tracker.role == ConnectionRole::Other {
+        if api == PRODUCE_REQUEST.key {
+            tracker.role = ConnectionRole::Producer;
+        } else if is_fetch_api(api) {
+            tracker.role = ConnectionRole::Consumer;
+        }
+    }
+
+    let shares_segment = tracker.last_request_at == times.first_byte;
+    tracker.last_request_at = times.last_byte;
+    shares_segment
+}
+
+/// Records the offsets that a Fetch request acknowledges, if a follower has sent it.
+///
+/// The connection must still have the fetch offsets of the previous request.
+pub(crate) fn on_follower_fetch(request: &StructView, id: ConnectionId, now: Timestamp, state: &mut State) {
+    let (connection, latency) = state.connection_and_latency_mut(id);
+    let Some(follower) = connection.fetch_config.replica_id else {
+        return;
+    };
+    let Some(leader) = connection.server() else { return };
+
+    for partition in fetch::partitions(FETCH_REQUEST.id, request) {
+        let Some(&previous_offset) = connection.fetch_offsets.get(&partition.key()) else {
+            continue;
+        };
+        if previous_offset < partition.offset {
+            let ack = FollowerAck {
                 follower,
-                partition: asked.index,
-                offsets: *before..asked.offset,
+                partition: partition.index,
+                offsets: previous_offset..partition.offset,
                 time: now,
             };
-            times.follower_acks.entry(leader.host).add(confirmation);
+            latency.follower_acks.entry(leader.host).add(ack);
         }
     }
 }
 
-/// A leader answers a write with `acks=all`.
-pub(crate) fn find_slowest_follower(view: &StructView, id: ConnectionId, asked_at: Timestamp, state: &mut State) {
-    /// A request has few partitions with many records, or they are alike.
-    const MOST_PARTITIONS: usize = 16;
+/// Finds the follower that a Produce request with `acks=all` had to wait for, and stores it in the response's outcome.
+pub(crate) fn find_slowest_follower(response: &StructView, id: ConnectionId, sent_at: Timestamp, state: &mut State) {
+    /// The number of partitions that are checked. A request has either a few large partitions, or many similar ones.
+    const MAX_PARTITIONS: usize = 16;
+
     let connection = state.connection(id);
-    let Some(confirmations) = connection
-        .server()
-        .and_then(|leader| state.latency.follower_acks.get(&leader.host))
-    else {
+    let Some(leader) = connection.server() else { return };
+    let Some(acks) = state.latency.follower_acks.get(&leader.host) else {
         return;
     };
+
+    let mut appends = SmallVec::<[(i32, i64); MAX_PARTITIONS]>::new();
+    produce::for_each_appended(response, &state.names, |append| {
+        if let Some(partition) = append.target.partition {
+            if appends.len() < MAX_PARTITIONS {
+                appends.push((partition, append.base_offset));
+            }
+        }
+    });
+
+    // The broker cannot have appended the records before it had finished the previous request.
     let since = connection
         .latency
         .accounted_until
-        .map_or(asked_at, |booked| booked.max(asked_at));
-    let mut all = smallvec::SmallVec::<[_; MOST_PARTITIONS]>::new();
-    produce::for_each_appended(view, &state.names, |target, offset, _| {
-        all.extend(
-            target
-                .partition
-                .filter(|_| all.len() < MOST_PARTITIONS)
-                .map(|number| (number, offset)),
-        )
-    });
-    let stragglers = all
+        .map_or(sent_at, |previous_end| previous_end.max(sent_at));
+    let slowest = appends
         .into_iter()
-        .filter_map(|(number, offset)| confirmations.slowest_follower(number.into(), offset, since));
-    state.connection_mut(id).latency.outcome.slowest_follower = stragglers.max_by_key(|it| it.to);
+        .filter_map(|(partition, offset)| acks.slowest_follower(partition.into(), offset, since))
+        .max_by_key(|follower| follower.to);
+    state.connection_mut(id).latency.outcome.slowest_follower = slowest;
 }
 
-/// A call ends: with a response that has begun at `answered`, or with its request if that gets none.
+/// Adds a completed exchange to the latency state.
+///
+/// `last_pdu` is the response, whose first byte came at `response_start`. For a request that gets no response,
+/// `last_pdu` is the request itself and `response_start` is `None`.
 pub(crate) fn on_exchange_end(
-    call: &Exchange<PendingRequest>,
-    answered: Option<Timestamp>,
-    (id, side): (ConnectionId, Side),
-    seen: PduRef,
+    exchange: &Exchange<PendingRequest>,
+    response_start: Option<Timestamp>,
+    id: ConnectionId,
+    client_side: Side,
+    last_pdu: PduRef,
     state: &mut State,
 ) {
-    let (connection, times) = state.connection_and_latency_mut(id);
-    let client = connection.client_key(side, call.request);
-    let fetching = connection.fetch_config;
+    let (connection, latency) = state.connection_and_latency_mut(id);
+    let (api, _) = exchange.api;
     let key = BreakdownKey {
-        client,
-        server: connection.endpoints[side.other() as usize],
+        client: connection.client_key(client_side, exchange.request),
+        server: connection.endpoints[client_side.other() as usize],
         role: connection.latency.role,
     };
-    let clock = &mut connection.latency;
-    let exchange = exchange(call, answered.map(|first| (first, seen.time)), side, (clock, fetching));
-    let booking = clock.account_exchange(&exchange);
-    let ended = FinishedExchange {
-        call,
-        seen,
-        side,
-        booking: &booking,
-        fetching,
-        outcome: std::mem::take(&mut clock.outcome),
-    };
-    ended.count(
-        times.breakdowns.get_or_insert_with(key, || LatencyBreakdown::new(seen)),
-        clock,
-    );
-    if answered.is_some() {
-        times.timings.add(seen.pdu, booking.timing);
-    }
-    if answered.is_some() && key.role != ConnectionRole::Cluster && !FETCHES.contains(&call.api.0) {
-        ended.learn_habit(times.patterns.entry(client), clock);
-    }
-    clock.last_api = Some(call.api.0);
-    clock.last_fetch = ended.outcome.fetch.unwrap_or(clock.last_fetch);
-}
+    let fetch_config = connection.fetch_config;
+    let tracker = &mut connection.latency;
 
-/// A response comes whose request is not in the capture.
-pub(crate) fn on_unmatched_response((id, side): (ConnectionId, Side), seen: PduRef, state: &mut State) {
-    let (connection, times) = state.connection_and_latency_mut(id);
-    let client = connection.client_key(side, seen.pdu);
-    let server = connection.endpoints[side.other() as usize];
-    let shares = connection.latency.account_unmatched_response(side, seen.time);
-    connection.latency.outcome = ResponseOutcome::default();
-    let account = times.breakdowns.get_mut(&BreakdownKey {
-        client,
-        server,
-        role: connection.latency.role,
-    });
-    account.into_iter().for_each(|account| account.phases.add(&shares));
-}
-
-/// The times of a call, and who owns those that depend on its content.
-fn exchange(
-    call: &Exchange<PendingRequest>,
-    response: Option<(Timestamp, Timestamp)>,
-    client: Side,
-    (clock, fetching): (&LatencyTracker, FetchConfig),
-) -> ExchangeTimes {
-    let api = call.api.0;
-    let sending = call.fact.info.produce();
-    let last = clock.last_fetch;
-    let began = call.fact.first_byte_at;
-    let haul = clock.outcome.fetch.unwrap_or_default();
-    let lingers = || {
-        let pause = began - clock.delay(client) - clock.accounted_until?;
-        has_lingered(age(call, clock, client), pause).then_some(())
-    };
-    let has_work = match FETCHES.contains(&api) {
-        true => last.has_backlog || (last.records > 0 && haul.records > 0),
-        false => last.has_backlog || lingers().is_some(),
-    };
-    let may_wait = FETCHES.contains(&api) && (!last.has_backlog || haul.bytes < fetching.min_bytes.into());
-    ExchangeTimes {
-        client,
-        request: (began, call.sent_at),
-        response,
-        before: if has_work { Phase::Client } else { Phase::Idle },
-        may_wait: if may_wait { fetching.max_wait } else { TimeDelta::ZERO },
-        serving: match api {
-            _ if sending.is_some_and(|it| it.is_acks_all) || REPLICATED.contains(&api) => Phase::Replication,
-            _ if call.waits_for_group() => Phase::Rebalance,
-            _ => Phase::Broker,
+    let times = ExchangeTimes {
+        client: client_side,
+        request: MessageTimes {
+            first_byte: exchange.fact.first_byte_at,
+            last_byte: exchange.sent_at,
         },
+        response: response_start.map(|first_byte| MessageTimes {
+            first_byte,
+            last_byte: last_pdu.time,
+        }),
+        phase_before: phase_before(exchange, tracker, client_side),
+        max_long_poll: max_long_poll(api, tracker, &fetch_config),
+        service_phase: service_phase(exchange),
+    };
+    let exchange_latency = tracker.account_exchange(&times);
+    let finished = FinishedExchange {
+        exchange,
+        api,
+        last_pdu,
+        client_side,
+        latency: &exchange_latency,
+        fetch_config,
+        outcome: std::mem::take(&mut tracker.outcome),
+    };
+
+    let breakdown = latency
+        .breakdowns
+        .get_or_insert_with(key, || LatencyBreakdown::new(last_pdu));
+    finished.add_to_breakdown(breakdown, tracker);
+    if response_start.is_some() {
+        latency.timings.add(last_pdu.pdu, exchange_latency.timing);
+        if key.role != ConnectionRole::Cluster && !is_fetch_api(api) {
+            finished.add_to_patterns(latency.patterns.entry(key.client), tracker);
+        }
+    }
+
+    tracker.last_api = Some(api);
+    if let Some(stats) = finished.outcome.fetch {
+        tracker.last_fetch = stats;
     }
 }
 
-/// The age of the first record in a request when it has left its client.
-fn age(call: &Exchange<PendingRequest>, clock: &LatencyTracker, client: Side) -> Option<TimeDelta> {
-    Some(call.fact.first_byte_at - clock.delay(client) / 2 - call.fact.info.produce()?.first_timestamp?)
+/// Adds the time up to a response whose request was not captured.
+pub(crate) fn on_unmatched_response(id: ConnectionId, client_side: Side, response: PduRef, state: &mut State) {
+    let (connection, latency) = state.connection_and_latency_mut(id);
+    let phases = connection
+        .latency
+        .account_unmatched_response(client_side, response.time);
+    connection.latency.outcome = ResponseOutcome::default();
+
+    let key = BreakdownKey {
+        client: connection.client_key(client_side, response.pdu),
+        server: connection.endpoints[client_side.other() as usize],
+        role: connection.latency.role,
+    };
+    if let Some(breakdown) = latency.breakdowns.get_mut(&key) {
+        breakdown.phases.add(&phases);
+    }
 }
 
-/// A call that has ended.
-#[derive(Clone, Copy)]
+/// The phase of the pause before a request: the client's own delay if it had records to handle, or else idle time.
+fn phase_before(exchange: &Exchange<PendingRequest>, tracker: &LatencyTracker, client_side: Side) -> Phase {
+    let (api, _) = exchange.api;
+    let previous_fetch = tracker.last_fetch;
+    let had_records = if previous_fetch.has_backlog {
+        true
+    } else if is_fetch_api(api) {
+        previous_fetch.records > 0 && tracker.outcome.fetch.is_some_and(|fetch| fetch.records > 0)
+    } else if let Some(previous_end) = tracker.accounted_until {
+        let pause = exchange.fact.first_byte_at - tracker.delay(client_side) - previous_end;
+        has_lingered(first_record_age(exchange, tracker, client_side), pause)
+    } else {
+        false
+    };
+    if had_records { Phase::Client } else { Phase::Idle }
+}
+
+/// The longest time for which the broker may have held a request in a long poll.
+fn max_long_poll(api: i16, tracker: &LatencyTracker, config: &FetchConfig) -> TimeDelta {
+    if !is_fetch_api(api) {
+        return TimeDelta::ZERO;
+    }
+    // If enough records were already waiting, the broker had no reason to hold the request.
+    let fetched_bytes = tracker.outcome.fetch.map_or(0, |fetch| fetch.bytes);
+    if tracker.last_fetch.has_backlog && fetched_bytes >= config.min_bytes.into() {
+        return TimeDelta::ZERO;
+    }
+    config.max_wait
+}
+
+/// The phase of the time in which the broker handles a request.
+fn service_phase(exchange: &Exchange<PendingRequest>) -> Phase {
+    let (api, _) = exchange.api;
+    let is_acks_all = exchange.fact.info.produce().is_some_and(|produce| produce.is_acks_all);
+    if is_acks_all || REPLICATED_APIS.contains(&api) {
+        Phase::Replication
+    } else if exchange.waits_for_group() {
+        Phase::Rebalance
+    } else {
+        Phase::Broker
+    }
+}
+
+/// The age of the first record of a Produce request when the request left the client; `None` for other requests.
+fn first_record_age(
+    exchange: &Exchange<PendingRequest>,
+    tracker: &LatencyTracker,
+    client_side: Side,
+) -> Option<TimeDelta> {
+    let created_at = exchange.fact.info.produce()?.first_timestamp?;
+    let left_client_at = exchange.fact.first_byte_at - tracker.delay(client_side) / 2;
+    Some(left_client_at - created_at)
+}
+
+/// A completed exchange whose time has been divided into phases.
 struct FinishedExchange<'a> {
-    call: &'a Exchange<PendingRequest>,
-    seen: PduRef,
-    /// The side of the client.
-    side: Side,
-    booking: &'a ExchangeLatency,
-    fetching: FetchConfig,
+    exchange: &'a Exchange<PendingRequest>,
+    /// The API key.
+    api: i16,
+    /// The response, or the request if it gets no response.
+    last_pdu: PduRef,
+    client_side: Side,
+    latency: &'a ExchangeLatency,
+    fetch_config: FetchConfig,
     outcome: ResponseOutcome,
 }
 
 impl FinishedExchange<'_> {
-    /// Adds it to its account. The clock still has the API of the call before.
-    fn count(&self, account: &mut LatencyBreakdown, clock: &mut LatencyTracker) {
-        let FinishedExchange {
-            call,
-            seen,
-            side,
-            booking,
-            ..
-        } = *self;
-        let api = self.call.api.0;
-        account.exchanges = Occurrences::after(Some(account.exchanges), seen);
-        account.phases.add(&booking.before);
-        account.phases.add(&booking.during);
-        account.round_trip = clock.round_trip().or(account.round_trip);
-        account.is_captured_at_broker = clock.delay(side.other()) < clock.delay(side);
-        account.has_worked |= is_workload_api(api);
-        account.sent += clock.wire.take_stats(side);
-        account.received += clock.wire.take_stats(side.other());
-        if let Some(straggler) = self.outcome.slowest_follower {
-            account.record_follower_wait(straggler.follower, booking.during[Phase::SlowFollower]);
+    /// Adds the exchange to its breakdown. `tracker` must still have the API key of the previous exchange.
+    fn add_to_breakdown(&self, breakdown: &mut LatencyBreakdown, tracker: &mut LatencyTracker) {
+        let client = self.client_side;
+        let broker = client.other();
+        breakdown.exchanges.record(self.last_pdu);
+        breakdown.phases.add(&self.latency.before);
+        breakdown.phases.add(&self.latency.during);
+        breakdown.round_trip = tracker.round_trip().or(breakdown.round_trip);
+        breakdown.is_captured_at_broker = tracker.delay(broker) < tracker.delay(client);
+        breakdown.has_worked |= is_workload_api(self.api);
+        breakdown.sent += tracker.wire.take_stats(client);
+        breakdown.received += tracker.wire.take_stats(broker);
+
+        if let Some(slowest) = self.outcome.slowest_follower {
+            breakdown.record_follower_wait(slowest.follower, self.latency.during[Phase::SlowFollower]);
         }
-        if let Some(haul) = self.outcome.fetch {
-            self.count_haul(haul, account);
+        if let Some(stats) = self.outcome.fetch {
+            self.count_fetch(stats, &mut breakdown.fetches);
         }
-        if clock.role == ConnectionRole::Other
-            || clock.role == ConnectionRole::Cluster
-            || api == PRODUCE_REQUEST.key
-            || FETCHES.contains(&api)
-        {
-            self.count_load(account);
+
+        let carries_records = self.api == PRODUCE_REQUEST.key || is_fetch_api(self.api);
+        if carries_records || matches!(tracker.role, ConnectionRole::Other | ConnectionRole::Cluster) {
+            self.count_request(&mut breakdown.load);
         }
-        let Some((queue, _)) = booking.timing.queue_and_service else {
+        self.record_if_delayed(breakdown, tracker);
+    }
+
+    fn count_request(&self, stats: &mut RequestStats) {
+        let records = match self.exchange.fact.info.produce() {
+            Some(produce) => produce.records.into(),
+            None => self.outcome.fetch.map_or(0, |fetch| fetch.records),
+        };
+        stats.requests = stats.requests.saturating_add(1);
+        stats.records = stats.records.saturating_add(records);
+        if self.exchange.fact.shares_segment {
+            stats.coalesced = stats.coalesced.saturating_add(1);
+        }
+
+        let Some((queue, service)) = self.latency.timing.queue_and_service else {
             return;
         };
-        match clock.last_api.filter(|_| queue >= NOTICEABLE_DELAY) {
-            Some(before) if FETCHES.contains(&before) && !FETCHES.contains(&api) && is_workload_api(api) => {
-                let earlier = account.behind_fetch.as_deref().copied();
-                let now = (
-                    Occurrences::after(earlier.map(|(seen, _)| seen), seen),
-                    earlier.map_or(queue, |(_, sum)| sum + queue),
-                );
-                **account.behind_fetch.get_or_insert_with(|| Box::new(now)) = now;
+        // Long polls and throttling are not the broker's own work.
+        let own_service =
+            (service - self.latency.timing.long_poll - self.latency.during[Phase::Throttle]).max(TimeDelta::ZERO);
+        stats.timed = stats.timed.saturating_add(1);
+        if queue >= NOTICEABLE_DELAY {
+            stats.queued = stats.queued.saturating_add(1);
+        }
+        stats.queue = stats.queue + queue;
+        stats.service = stats.service + own_service;
+        stats.longest = stats.longest.max(own_service);
+    }
+
+    fn count_fetch(&self, fetch: FetchStats, counters: &mut FetchCounters) {
+        /// A pause of about librdkafka's default of `fetch.queue.backoff.ms`.
+        const BACKOFF: Range<TimeDelta> = TimeDelta::from_millis(950)..TimeDelta::from_millis(1100);
+        let config = &self.fetch_config;
+
+        if fetch.has_backlog {
+            counters.with_backlog = counters.with_backlog.saturating_add(1);
+            counters.bytes = counters.bytes.saturating_add(fetch.bytes);
+            counters.limits = config.limits;
+        }
+
+        let pause = self.latency.before[Phase::Client];
+        if pause >= NOTICEABLE_DELAY {
+            counters.pauses = counters.pauses.saturating_add(1);
+        }
+        if BACKOFF.contains(&pause) {
+            counters.backoffs = counters.backoffs.saturating_add(1);
+        }
+
+        let is_below_min_bytes = fetch.records > 0 && fetch.bytes < config.min_bytes.into();
+        let long_hold = SlowRequests::THRESHOLD.max(config.max_wait * 9 / 10) - NOTICEABLE_DELAY;
+        if is_below_min_bytes && self.latency.timing.long_poll >= long_hold {
+            counters.held_back = counters.held_back.saturating_add(1);
+            counters.held_max_wait = config.max_wait;
+            counters.held_min_bytes = config.min_bytes;
+        }
+    }
+
+    /// Records the exchange if it was queued behind a Fetch request, or if it was slow.
+    fn record_if_delayed(&self, breakdown: &mut LatencyBreakdown, tracker: &LatencyTracker) {
+        let Some((queue, _)) = self.latency.timing.queue_and_service else {
+            return;
+        };
+
+        let queued_behind = if queue >= NOTICEABLE_DELAY {
+            tracker.last_api
+        } else {
+            None
+        };
+        if let Some(previous_api) = queued_behind {
+            if is_fetch_api(previous_api) && !is_fetch_api(self.api) && is_workload_api(self.api) {
+                match &mut breakdown.behind_fetch {
+                    Some(queued) => queued.record(self.last_pdu, queue),
+                    None => breakdown.behind_fetch = Some(Box::new(TimedResponses::new(self.last_pdu, queue))),
+                }
+                return;
             }
-            // On a connection with long polls or rebalances, the queue is asked for.
-            Some(_) if clock.role != ConnectionRole::Producer && api != OFFSET_COMMIT_REQUEST.key => {}
-            _ => self.count_if_slow(call.fact.first_byte_at, account),
-        }
-    }
-
-    fn count_load(&self, LatencyBreakdown { load, .. }: &mut LatencyBreakdown) {
-        let sent = self.call.fact.info.produce().map(|sending| sending.records.into());
-        load.requests = load.requests.saturating_add(1);
-        load.records = load
-            .records
-            .saturating_add(sent.or(self.outcome.fetch.map(|haul| haul.records)).unwrap_or(0));
-        load.coalesced = load.coalesced.saturating_add(self.call.fact.shares_segment.into());
-        if let Some((queue, service)) = self.booking.timing.queue_and_service {
-            let own =
-                (service - self.booking.timing.long_poll - self.booking.during[Phase::Throttle]).max(TimeDelta::ZERO);
-            load.timed = load.timed.saturating_add(1);
-            load.queued = load.queued.saturating_add((queue >= NOTICEABLE_DELAY).into());
-            load.queue = load.queue + queue;
-            load.service = load.service + own;
-            load.longest = load.longest.max(own);
-        }
-    }
-
-    fn count_haul(&self, haul: FetchStats, LatencyBreakdown { fetches: reads, .. }: &mut LatencyBreakdown) {
-        /// librdkafka's default of `fetch.queue.backoff.ms`.
-        const BACKOFF: std::ops::Range<TimeDelta> = TimeDelta::from_millis(950)..TimeDelta::from_millis(1100);
-        let FetchConfig {
-            max_wait: wait,
-            min_bytes,
-            limits,
-            ..
-        } = self.fetching;
-        let pause = self.booking.before[Phase::Client];
-        let asked = self.booking.timing.long_poll;
-        if haul.has_backlog {
-            reads.with_backlog = reads.with_backlog.saturating_add(1);
-            reads.bytes = reads.bytes.saturating_add(haul.bytes);
-            reads.limits = limits;
-        }
-        reads.pauses = reads.pauses.saturating_add((pause >= NOTICEABLE_DELAY).into());
-        reads.backoffs = reads.backoffs.saturating_add(BACKOFF.contains(&pause).into());
-        if haul.records > 0
-            && haul.bytes < min_bytes.into()
-            && asked >= SlowRequests::THRESHOLD.max(wait * 9 / 10) - NOTICEABLE_DELAY
-        {
-            reads.held_back = reads.held_back.saturating_add(1);
-            reads.held_for = (wait, min_bytes);
-        }
-    }
-
-    fn count_if_slow(&self, began: Timestamp, account: &mut LatencyBreakdown) {
-        let whole = self.seen.time - began;
-        let mut shares = self.booking.during;
-        let unasked = whole - shares.sum(&[Phase::LongPoll, Phase::Rebalance]) - self.booking.before[Phase::Throttle];
-        // A broker that has just started takes long for its first greetings and logins.
-        if unasked >= SlowRequests::THRESHOLD && is_regular_api(self.call.api.0) {
-            (shares[Phase::LongPoll], shares[Phase::Rebalance]) = (TimeDelta::ZERO, TimeDelta::ZERO);
-            shares[Phase::Queue] = (unasked - shares.total()).max(TimeDelta::ZERO);
-            account.record_slow_request(self.call.api.0, began, &shares);
-        }
-    }
-
-    fn learn_habit(&self, habits: &mut ClientPatterns, clock: &LatencyTracker) {
-        let FinishedExchange {
-            call,
-            seen,
-            side,
-            outcome,
-            ..
-        } = *self;
-        let busy = self.booking.during.sum(&Phase::BUSY);
-        if let Some(sends) = habits.produce.as_deref_mut() {
-            sends.busy = sends.busy + busy;
-            sends.transactions = sends
-                .transactions
-                .saturating_add((call.api.0 == END_TXN_REQUEST.key).into());
-        }
-        match (call.fact.info.produce(), outcome.commit) {
-            _ if outcome.has_error || !call.fact.is_complete => {}
-            (Some(sending), _) => {
-                let began = call.fact.first_byte_at;
-                let delay = clock.delay(side);
-                let is_delay_sure = clock.is_delay_reliable;
-                habits.record_produce(
-                    ProduceSample {
-                        began,
-                        delay,
-                        is_delay_sure,
-                        records: sending.records,
-                        age: age(call, clock, side),
-                        round_trip: clock.round_trip(),
-                    },
-                    seen,
-                );
+            // On a connection with long polls or rebalances, queueing is expected.
+            if tracker.role != ConnectionRole::Producer && self.api != OFFSET_COMMIT_REQUEST.key {
+                return;
             }
-            (_, Some(step)) => habits.record_commit(step, busy, seen),
-            _ if call.api.0 == METADATA_REQUEST.key => habits.record_metadata(busy, seen),
-            _ => {}
+        }
+        self.record_if_slow(breakdown);
+    }
+
+    fn record_if_slow(&self, breakdown: &mut LatencyBreakdown) {
+        // A broker that has just started is slow with its first ApiVersions and SASL requests.
+        if !is_regular_api(self.api) {
+            return;
+        }
+
+        let began = self.exchange.fact.first_byte_at;
+        let mut phases = self.latency.during;
+        let requested_wait = phases.sum(&[Phase::LongPoll, Phase::Rebalance]);
+        let latency = self.last_pdu.time - began - requested_wait - self.latency.before[Phase::Throttle];
+        if latency < SlowRequests::THRESHOLD {
+            return;
+        }
+
+        phases[Phase::LongPoll] = TimeDelta::ZERO;
+        phases[Phase::Rebalance] = TimeDelta::ZERO;
+        // The rest of the latency was attributed to earlier requests on the connection.
+        phases[Phase::Queue] = (latency - phases.total()).max(TimeDelta::ZERO);
+        breakdown.record_slow_request(self.api, began, &phases);
+    }
+
+    fn add_to_patterns(&self, patterns: &mut ClientPatterns, tracker: &LatencyTracker) {
+        let request = &self.exchange.fact;
+        let busy = self.latency.during.sum(&Phase::BUSY);
+        if let Some(produce) = patterns.produce.as_deref_mut() {
+            produce.busy = produce.busy + busy;
+            if self.api == END_TXN_REQUEST.key {
+                produce.transactions = produce.transactions.saturating_add(1);
+            }
+        }
+        if self.outcome.has_error || !request.is_complete {
+            return;
+        }
+
+        if let Some(produce) = request.info.produce() {
+            let sample = ProduceSample {
+                began: request.first_byte_at,
+                client_delay: tracker.delay(self.client_side),
+                is_delay_reliable: tracker.is_delay_reliable,
+                records: produce.records,
+                record_age: first_record_age(self.exchange, tracker, self.client_side),
+                round_trip: tracker.round_trip(),
+            };
+            patterns.record_produce(sample, self.last_pdu);
+        } else if let Some(progress) = self.outcome.commit {
+            patterns.record_commit(progress, busy, self.last_pdu);
+        } else if self.api == METADATA_REQUEST.key {
+            patterns.record_metadata(busy, self.last_pdu);
         }
     }
 }

@@ -1,241 +1,303 @@
-//! Updates the state from what consumers fetch and commit, and from what producers write.
+//! Updates the state from the offsets that consumers fetch and commit, and that producers are assigned.
 
 use foldhash::HashSet;
 
 use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{PduId, PduRef};
+use crate::bytes::pdu::PduRef;
 use crate::bytes::tape::StructView;
 use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::{ResponseError, TopicPartition};
 use crate::facts::fetch::FetchedPartition;
-use crate::facts::group::PendingGroupRequest;
-use crate::facts::message::{Facts, RequestInfo};
-use crate::facts::offsets::{self, OffsetCommit};
+use crate::facts::message::{Facts, PendingCommit, RequestInfo};
+use crate::facts::offsets;
 use crate::facts::produce::{self, ProduceInfo};
 use crate::state::State;
 use crate::state::client::FetchHistory;
-use crate::state::group::{CommittedOffset, GroupProgress, LagSample, record_lag};
+use crate::state::group::{CommittedOffset, GroupProgress, LagSample, Restarts, record_lag};
 use crate::state::latency::breakdown::NOTICEABLE_DELAY;
 use crate::state::latency::patterns::CommitProgress;
 use crate::state::latency::tracker::FetchStats;
 use crate::state::occurrences::RepeatedOffset;
-use crate::state::partition::{PendingResume, ProducedPartition, Truncation};
+use crate::state::partition::{LastAppend, PendingResume, ProducedPartition, TransactionStart, Truncation};
 
-/// A consumer gets the response to a Fetch request.
+/// Applies a Fetch response to a consumer.
 pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
-    let seen = facts.pdu_ref();
+    let response = facts.pdu_ref();
     let client = state.clients.all.entry(facts.client);
-    let longest_pause = client.fetches.map_or(TimeDelta::ZERO, |before| {
-        before.longest_pause.max(seen.time - before.last.time)
-    });
+    let longest_pause = match client.fetches {
+        Some(previous) => previous.longest_pause.max(response.time - previous.last.time),
+        None => TimeDelta::ZERO,
+    };
+    let connection = if facts.errors.errors.is_empty() {
+        Some(facts.connection)
+    } else {
+        None
+    };
     client.fetches = Some(FetchHistory {
-        last: seen,
-        connection: facts.errors.errors.is_empty().then_some(facts.connection),
+        last: response,
+        connection,
         longest_pause,
     });
-    let own_group = client.group().filter(|_| facts.client.id.is_some());
-    let clock = &mut state.connection_mut(facts.connection).latency;
-    clock.outcome.fetch = facts.is_complete.then(|| FetchStats::of(partitions));
-    let has_paused = clock
+    // Without a client id, the membership may be that of another program on the same host.
+    let client_group = if facts.client.id.is_some() {
+        client.group()
+    } else {
+        None
+    };
+
+    let tracker = &mut state.connection_mut(facts.connection).latency;
+    tracker.outcome.fetch = if facts.is_complete {
+        Some(FetchStats::of(partitions))
+    } else {
+        None
+    };
+    let has_paused = tracker
         .accounted_until
-        .is_some_and(|answered| clock.last_request_at - answered >= NOTICEABLE_DELAY);
-    let mut read_for = None;
+        .is_some_and(|previous_response| tracker.last_request_at - previous_response >= NOTICEABLE_DELAY);
+
+    let mut last_group = None;
     for fetched in partitions {
-        let reading = state.consumed.entry((facts.client, fetched.target));
-        let resuming = reading.resuming;
-        match reading.last {
-            None => _ = state.consumed_topics.insert(fetched.target.topic, ()),
-            Some(last) if last.response.time > state.topic_deleted_at && last.is_truncated_by(fetched) => {
-                state.truncations.get_or_insert_with(fetched.target, || Truncation {
+        let consumed = state.consumed.entry((facts.client, fetched.target));
+        if let Some(last) = consumed.last {
+            if last.response.time > state.topic_deleted_at && last.is_truncated_by(fetched) {
+                let truncation = Truncation {
                     client: facts.client,
                     from: last.next_offset,
                     to: fetched.end_offset,
-                    response: seen,
-                });
+                    response,
+                };
+                state.truncations.get_or_insert_with(fetched.target, || truncation);
             }
-            Some(_) => {}
+        } else {
+            state.consumed_topics.insert(fetched.target.topic, ());
         }
-        reading.record_fetch(fetched, facts.connection, seen);
-        reading.update_backlog_trend(fetched, facts.now, has_paused);
-        if let Some(group) = reading.group.or(own_group) {
-            let has_ended = |client| {
-                state
-                    .clients
-                    .get(client)
-                    .is_none_or(|it| it.connections.iter().all(|id| state.connection(*id).is_closed()))
-            };
-            let before = resuming.and_then(|_| {
-                state
-                    .groups
-                    .get(&group)?
-                    .partitions
-                    .get(&fetched.target)?
-                    .restarts
-                    .as_deref()
-            });
-            // Instances that run side by side have not failed.
-            let before = before
-                .filter(|(_, client)| *client == facts.client || has_ended(*client))
-                .map(|(starts, _)| *starts);
-            let progress = state.groups.entry(group).partitions.entry(fetched.target);
-            progress.record_fetch_position(LagSample::of(fetched, facts.now));
-            resuming
-                .into_iter()
-                .for_each(|resuming| starts(facts, fetched, (resuming, before), progress));
-            progress.record_fetch_response(fetched.data_end, facts.client, seen);
-            read_for = Some(group);
+
+        let resuming = consumed.resuming;
+        consumed.record_fetch(fetched, facts.connection, response);
+        consumed.update_backlog_trend(fetched, facts.now, has_paused);
+
+        if let Some(group) = consumed.group.or(client_group) {
+            record_group_fetch(facts, fetched, group, resuming, state);
+            last_group = Some(group);
         }
     }
-    read_for
-        .into_iter()
-        .for_each(|group| record_lag(&mut state.groups, group, facts.now));
+    if let Some(group) = last_group {
+        record_lag(&mut state.groups, group, facts.now);
+    }
 }
 
-/// A consumer fetches for the first time since it has asked where its group stands. `before` are the starts that it repeats.
-fn starts(
+/// Applies one fetched partition to the progress of its group. `resuming` is set for the consumer's first fetch since
+/// it has requested the committed offset.
+fn record_group_fetch(
     facts: &Facts,
     fetched: &FetchedPartition,
-    (resuming, before): (PendingResume, Option<RepeatedOffset>),
-    progress: &mut GroupProgress,
+    group: Name,
+    resuming: Option<PendingResume>,
+    state: &mut State,
 ) {
-    if let Some(offset) = resuming
-        .committed
-        .filter(|offset| progress.committed.is_none_or(|known| known.offset != *offset))
-    {
-        progress.committed = Some(CommittedOffset { offset, by: None });
-        progress.stalled_commits = None;
+    let earlier_starts = if resuming.is_some() {
+        earlier_starts(facts.client, group, fetched.target, state)
+    } else {
+        None
+    };
+
+    let progress = state.groups.entry(group).partitions.entry(fetched.target);
+    progress.record_fetch_position(LagSample::of(fetched, facts.now));
+    if let Some(resuming) = resuming {
+        record_start(facts, fetched, resuming, earlier_starts, progress);
     }
-    // An application may keep its offsets elsewhere.
-    let is_at_offset = resuming.committed.is_none_or(|offset| offset == fetched.fetch_offset);
-    progress.uncommitted_backlog = None;
-    progress.restarts = (is_at_offset && fetched.data_end.is_some()).then(|| {
-        Box::new((
-            RepeatedOffset::after(before, fetched.fetch_offset, facts.pdu_ref()),
-            facts.client,
-        ))
-    });
+    progress.record_fetch_response(fetched.data_end, facts.client, facts.pdu_ref());
 }
 
-/// A client learns where a group stands.
+/// The earlier starts of a group in a partition, if a start of `client` counts as a restart of those.
+fn earlier_starts(client: ClientKey, group: Name, target: TopicPartition, state: &State) -> Option<RepeatedOffset> {
+    let progress = state.groups.get(&group)?.partitions.get(&target)?;
+    let restarts = progress.restarts.as_deref()?;
+    // Another instance that is still connected runs in parallel, and has not failed.
+    if restarts.client != client
+        && state
+            .connections_of(restarts.client)
+            .any(|connection| !connection.is_closed())
+    {
+        return None;
+    }
+    Some(restarts.starts)
+}
+
+/// Records the first fetch of a consumer since it has requested the committed offset.
+fn record_start(
+    facts: &Facts,
+    fetched: &FetchedPartition,
+    resuming: PendingResume,
+    earlier_starts: Option<RepeatedOffset>,
+    progress: &mut GroupProgress,
+) {
+    if let Some(offset) = resuming.committed {
+        if progress.committed.is_none_or(|known| known.offset != offset) {
+            progress.committed = Some(CommittedOffset { offset, by: None });
+            progress.stalled_commits = None;
+        }
+    }
+    progress.uncommitted_backlog = None;
+
+    // An application may store its offsets elsewhere, and then starts at another offset than the committed one.
+    let starts_at_committed = resuming.committed.is_none_or(|offset| offset == fetched.fetch_offset);
+    if starts_at_committed && fetched.data_end.is_some() {
+        let starts = RepeatedOffset::after(earlier_starts, fetched.fetch_offset, facts.pdu_ref());
+        progress.restarts = Some(Box::new(Restarts {
+            starts,
+            client: facts.client,
+        }));
+    } else {
+        progress.restarts = None;
+    }
+}
+
+/// Applies an OffsetFetch response, which tells a consumer where to start.
 pub(super) fn on_offset_fetch_response(facts: &Facts, state: &mut State) {
-    let (RequestInfo::Lookup(group), true) = (facts.request_info, facts.errors.errors.is_empty()) else {
+    let RequestInfo::Lookup(group) = *facts.request_info else {
         return;
     };
+    if !facts.errors.errors.is_empty() {
+        return;
+    }
     for (target, offset) in offsets::committed_offsets(&facts.message, &state.names) {
+        let committed = if offset >= 0 { Some(offset) } else { None };
         let resuming = PendingResume {
-            group: *group,
-            committed: (offset >= 0).then_some(offset),
+            group,
+            committed,
             has_sought_end: false,
         };
         state.consumed.entry((facts.client, target)).resuming = Some(resuming);
     }
 }
 
-/// A client asks for the start or the end of partitions. If it then goes back, it wants to.
+/// Applies a ListOffsets request. If the consumer moves back after it, it does so on purpose.
 pub(super) fn on_list_offsets_request(facts: &Facts, state: &mut State) {
-    for (target, is_end) in offsets::list_offsets_partitions(&facts.message, &state.names) {
-        if let Some(reading) = state.consumed.get_mut(&(facts.client, target)) {
-            reading.rewinds = None;
-            reading
-                .resuming
-                .iter_mut()
-                .for_each(|resuming| resuming.has_sought_end = is_end);
+    for (target, timestamp) in offsets::list_offsets_partitions(&facts.message, &state.names) {
+        let Some(consumed) = state.consumed.get_mut(&(facts.client, target)) else {
+            continue;
+        };
+        consumed.rewinds = None;
+        if let Some(resuming) = &mut consumed.resuming {
+            resuming.has_sought_end = timestamp == offsets::LATEST_TIMESTAMP;
         }
     }
 }
 
-/// A coordinator answers a commit.
-pub(super) fn on_commit_response(
-    facts: &Facts,
-    (commit, member): &(OffsetCommit, Option<PendingGroupRequest>),
-    state: &mut State,
-) {
-    let refused: HashSet<Option<TopicPartition>> = facts.errors.errors.iter().map(ResponseError::target).collect();
-    let by = (!commit.is_transactional).then_some((facts.client, facts.server));
-    let seen = facts.pdu_ref();
+/// Applies an OffsetCommit or TxnOffsetCommit response.
+pub(super) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: &mut State) {
+    let commit = &pending.commit;
+    let response = facts.pdu_ref();
+    let failed: HashSet<TopicPartition> = facts.errors.errors.iter().filter_map(ResponseError::target).collect();
+    let by = if commit.is_transactional {
+        None
+    } else {
+        Some((facts.client, facts.server))
+    };
+
     let group = state.groups.entry(commit.group);
     let mut has_advanced = false;
-    let mut step = CommitProgress::default();
-    for &(target, offset) in commit
-        .offsets
-        .iter()
-        .filter(|(target, offset)| *offset >= 0 && !refused.contains(&Some(*target)))
-    {
-        let mut reading = state.consumed.get_mut(&(facts.client, target));
-        reading.iter_mut().for_each(|reading| reading.record_commit(offset));
-        let has_records = reading.is_some_and(|reading| reading.has_records_from(offset));
+    let mut total = CommitProgress::default();
+    for &(target, offset) in &commit.offsets {
+        if offset < 0 || failed.contains(&target) {
+            continue;
+        }
+
+        let mut has_backlog = false;
+        if let Some(consumed) = state.consumed.get_mut(&(facts.client, target)) {
+            consumed.record_commit(offset);
+            has_backlog = consumed.has_records_from(offset);
+        }
+
         let progress = group.partitions.entry(target);
-        let records = progress
-            .committed
-            .map_or(0, |before| offset.saturating_sub(before.offset).max(0));
-        step = CommitProgress {
-            records: step.records.saturating_add(records),
-            has_records: step.has_records || has_records,
-        };
-        has_advanced |= progress.record_commit(CommittedOffset { offset, by }, has_records, seen);
+        if let Some(previous) = progress.committed {
+            let records = offset.saturating_sub(previous.offset).max(0);
+            total.records = total.records.saturating_add(records);
+        }
+        total.has_backlog |= has_backlog;
+        has_advanced |= progress.record_commit(CommittedOffset { offset, by }, has_backlog, response);
     }
+
     if has_advanced {
-        group.advanced_at = Some(seen.time);
-        let member = member.and_then(|member| group.members.get_mut(&member.member?));
-        member.into_iter().for_each(|member| member.last_advance = Some(seen));
+        group.advanced_at = Some(response.time);
+        let member_id = pending.member.and_then(|request| request.member);
+        if let Some(member) = member_id.and_then(|id| group.members.get_mut(&id)) {
+            member.last_advance = Some(response);
+        }
     }
     record_lag(&mut state.groups, commit.group, facts.now);
-    state.connection_mut(facts.connection).latency.outcome.commit = Some(step);
+    state.connection_mut(facts.connection).latency.outcome.commit = Some(total);
 }
 
-/// A Produce response says where records have gone. It is the most common message, so nothing else is read of it.
+/// Applies the offsets in a Produce response.
+///
+/// This is the most common message, so it is applied directly from its fields, without building [`Facts`].
 pub(crate) fn on_produce_response(
     view: &StructView,
-    seen: PduRef,
-    (client, server): (ClientKey, Endpoint),
-    sending: Option<&ProduceInfo>,
+    response: PduRef,
+    client: ClientKey,
+    server: Endpoint,
+    request: Option<&ProduceInfo>,
     state: &mut State,
 ) {
-    let State {
-        names,
-        produced: writings,
-        clients,
-        servers,
-        truncations,
-        topic_deleted_at: topic_gone_at,
-        ..
-    } = state;
-    let stale_time = sending.and_then(|sending| sending.expired_timestamp);
-    produce::for_each_appended(view, names, |target, offset, start| {
-        let writing = writings.get_or_insert_with((client, target), || ProducedPartition {
-            first_offset: offset,
-            first_response: seen,
-            expired_timestamp: stale_time,
-            last: (offset, server, seen.time),
-            log_start_offset: None,
-            transaction: None,
-        });
-        if writing.last.2 > *topic_gone_at && writing.is_truncated_by(offset, server, seen.time) {
-            truncations.get_or_insert_with(target, || Truncation {
-                client,
-                from: writing.last.0.saturating_add(1),
-                to: offset,
-                response: seen,
+    let expired_timestamp = request.and_then(|request| request.expired_timestamp);
+    let transactional_id = request.and_then(|request| request.transactional_id);
+
+    produce::for_each_appended(view, &state.names, |appended| {
+        let offset = appended.base_offset;
+        let append = LastAppend {
+            offset,
+            server,
+            time: response.time,
+        };
+        let produced = state
+            .produced
+            .get_or_insert_with((client, appended.target), || ProducedPartition {
+                first_offset: offset,
+                first_response: response,
+                expired_timestamp,
+                last: append,
+                log_start_offset: None,
+                transaction: None,
             });
+
+        if produced.last.time > state.topic_deleted_at && produced.is_truncated_by(append) {
+            let truncation = Truncation {
+                client,
+                from: produced.last.offset.saturating_add(1),
+                to: offset,
+                response,
+            };
+            state.truncations.get_or_insert_with(appended.target, || truncation);
         }
-        writing.last = (offset, server, seen.time);
-        writing.log_start_offset = start;
-        if let Some(name) = sending.and_then(|sending| sending.transactional_id) {
-            let ended = clients
+        produced.last = append;
+        produced.log_start_offset = appended.log_start_offset;
+
+        if let Some(transactional_id) = transactional_id {
+            let last_end = state
+                .clients
                 .get(client)
                 .map(|client| client.transaction_end)
                 .unwrap_or_default();
-            let is_open = |(known, _, seen): &(Name, i64, PduId)| *known == name && *seen > ended;
-            writing.transaction = writing.transaction.filter(is_open).or(Some((name, offset, seen.pdu)));
+            let is_open = produced
+                .transaction
+                .is_some_and(|start| start.transactional_id == transactional_id && start.response > last_end);
+            if !is_open {
+                produced.transaction = Some(TransactionStart {
+                    transactional_id,
+                    first_offset: offset,
+                    response: response.pdu,
+                });
+            }
         }
-        if clients.has_two_clusters {
-            let cluster = servers.get(server).broker_of;
-            clients
-                .all
-                .get_mut(&client)
-                .into_iter()
-                .for_each(|client| client.record_produce(target.topic, cluster));
+
+        if state.clients.has_two_clusters {
+            let cluster = state.servers.get(server).broker_of;
+            if let Some(client) = state.clients.all.get_mut(&client) {
+                client.record_produce(appended.target.topic, cluster);
+            }
         }
     });
 }
