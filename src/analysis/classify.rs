@@ -1,4 +1,5 @@
-//! Decides whose data a segment is. Hosts ask, and pass the data on as the answer says.
+//! Decides which protocol a TCP segment carries. Wireshark and the offline reader both ask, and then pass the data on
+//! accordingly.
 
 use super::Analysis;
 use crate::bytes::name::Endpoint;
@@ -9,35 +10,35 @@ use crate::net::proxy;
 use crate::net::recognize::{SenderRole, Side, find_produce, is_kafka_connection};
 use crate::net::route::Route;
 
-/// Whose data a segment is.
+/// The protocol of the data in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SegmentProtocol {
-    /// It is split into PDUs.
+    /// Kafka. The data is split into PDUs.
     Kafka,
-    /// It is split into records of TLS, like all that follows on its connection.
+    /// TLS. The data is split into TLS records, like all that follows on its connection.
     Tls,
-    /// It is left to others.
+    /// Another protocol. The data is left to other dissectors.
     Other,
 }
 
-/// A segment of a connection that is taken for Kafka's.
+/// A segment of a connection that is assumed to be Kafka.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct IncomingSegment<'a> {
-    /// Its bytes.
+    /// The payload.
     pub(crate) segment: Segment<'a>,
-    /// Its connection.
+    /// The connection.
     pub(crate) connection: ConnectionId,
-    /// The side that has sent it.
+    /// The side that has sent the segment.
     pub(crate) sender: Side,
-    /// Its frame.
+    /// The frame number.
     pub(crate) frame: u32,
-    /// Whether it is seen for the first time.
+    /// Whether the segment is seen for the first time.
     pub(crate) is_first_pass: bool,
-    /// The port, if nothing else speaks for Kafka.
+    /// The port, if it is the only evidence that the connection is Kafka.
     pub(crate) found_by_port: Option<u16>,
 }
 
-/// Whether a segment is worth asking [`Analysis::starts_kafka`] about. Nearly none of another protocol is.
+/// A quick check before [`Analysis::starts_kafka`]. Hardly any segment of another protocol passes it.
 #[inline]
 pub(crate) fn may_start_kafka(captured: &[u8]) -> bool {
     may_start_request(&captured[proxy::header_length(captured) as usize..])
@@ -47,63 +48,75 @@ impl Analysis {
     /// Adds a connection.
     pub(crate) fn add_connection(&mut self, route: &Route) -> ConnectionId {
         let id = self.state.add_connection(route.socket_addrs());
-        let expected = route.client(&self.state.ports);
+        let expected_client = route.client(&self.state.ports);
         let connection = self.state.connection_mut(id);
-        connection.expected_client = expected;
+        connection.expected_client = expected_client;
+        // Without the TCP handshake, the capture may begin in the middle of a message.
         if route.server_port.is_none() {
             connection.flows = [Framer::mid_stream(); 2];
         }
         id
     }
 
-    /// Whether a connection that nobody owns uses Kafka from this segment on. The sender is then its [client](Analysis::client_speaks).
+    /// Whether a connection that no dissector has claimed is Kafka from this segment on. The sender is then its
+    /// [client](Analysis::set_client).
+    ///
     /// Some responses look like requests, so data from the server never counts.
     pub(crate) fn starts_kafka(&self, route: &Route, segment: &Segment, tape: &mut Tape) -> bool {
-        // The search takes time for each byte, so it is only for what is sent to a port of Kafka.
-        let is_joined = || route.server_port.is_none() && route.client(&self.state.ports) == Some(route.sender);
-        self.begins_with_request(route, segment, tape)
-            || (is_joined() && find_produce(segment.captured, segment.max_size).is_some())
+        if self.begins_with_request(route, segment, tape) {
+            return true;
+        }
+        // The search for a Produce request costs time for each byte, so it is only done for data to a Kafka port.
+        let is_mid_stream = route.server_port.is_none();
+        is_mid_stream
+            && route.client(&self.state.ports) == Some(route.sender)
+            && find_produce(segment.captured, segment.max_size).is_some()
     }
 
     fn begins_with_request(&self, route: &Route, segment: &Segment, tape: &mut Tape) -> bool {
-        let state = &self.state;
-        let opener = route.initiator();
-        let receiver = route.sender.other() as usize;
-        let Some(rest) = segment.slice_from(proxy::header_length(segment.captured)) else {
+        let Some(payload) = segment.slice_from(proxy::header_length(segment.captured)) else {
             return false;
         };
-        if !may_start_request(rest.captured) || opener.is_some_and(|opener| opener != route.sender) {
+        let initiator = route.initiator();
+        if !may_start_request(payload.captured) || initiator.is_some_and(|initiator| initiator != route.sender) {
             return false;
         }
-        let host = route.hosts.and_then(|hosts| state.names.known_host(hosts[receiver]));
-        let is_known = host.is_some_and(|host| {
-            state
-                .servers
-                .get(Endpoint {
-                    host,
-                    port: route.ports[receiver],
-                })
-                .is_kafka
-        });
-        let sender = match (is_known, opener) {
-            (true, _) => SenderRole::ClientOfKnownServer,
-            (false, Some(_)) => SenderRole::Client,
-            (false, None) => SenderRole::Unknown,
+
+        let role = if self.is_receiver_known_as_kafka(route) {
+            SenderRole::ClientOfKnownServer
+        } else if initiator.is_some() {
+            SenderRole::Client
+        } else {
+            SenderRole::Unknown
         };
-        is_kafka_connection(rest.captured, rest.length, rest.max_size, sender, tape)
+        is_kafka_connection(payload.captured, payload.length, payload.max_size, role, tape)
     }
 
-    /// A side has [opened](Analysis::opens) a connection with a request.
+    /// Whether the receiver of a segment has responded to Kafka requests before.
+    fn is_receiver_known_as_kafka(&self, route: &Route) -> bool {
+        let receiver = route.sender.other() as usize;
+        let Some(addresses) = route.hosts else { return false };
+        let Some(host) = self.state.names.known_host(addresses[receiver]) else {
+            return false;
+        };
+        let server = Endpoint {
+            host,
+            port: route.ports[receiver],
+        };
+        self.state.servers.get(server).is_kafka
+    }
+
+    /// Records which side is the client, after it has [started](Analysis::starts_kafka) a connection with a request.
     pub(crate) fn set_client(&mut self, connection: ConnectionId, sender: Side) {
         self.state.connection_mut(connection).client = Some(sender);
     }
 
-    /// Whether requests were read on a connection without TLS. From then on, it belongs to Kafka whatever its port is.
+    /// Whether requests were read on a connection without TLS. From then on, it is Kafka whatever its port is.
     pub(crate) fn is_plaintext_kafka(&self, connection: ConnectionId) -> bool {
         self.state.connection(connection).is_plaintext()
     }
 
-    /// A segment has come in the first pass, as it was captured.
+    /// Records whether a segment was truncated by the capture. Call this in the first pass, before any reassembly.
     #[inline]
     pub(crate) fn on_segment(&mut self, connection: ConnectionId, segment: &Segment) {
         if segment.captured.len() < segment.length as usize {
@@ -111,48 +124,50 @@ impl Analysis {
         }
     }
 
-    /// The number of stray bytes at the start of a segment that is Kafka's: all of them if no PDU starts in it. Only for the first
-    /// pass; later ones have the recorded PDUs.
+    /// The number of bytes at the start of a Kafka segment that belong to no known PDU: all of them if no PDU starts in
+    /// the segment.
+    ///
+    /// Call this only in the first pass; later passes use the recorded PDUs.
     pub(crate) fn stray_bytes(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> u32 {
-        self.state
-            .connection_mut(connection)
-            .first_pdu(sender, segment)
-            .unwrap_or(segment.length)
+        let first_pdu = self.state.connection_mut(connection).first_pdu(sender, segment);
+        first_pdu.unwrap_or(segment.length)
     }
 
-    /// Returns the length of the PROXY header that a segment starts with, and whose the data behind it is.
+    /// Returns the length of the PROXY protocol header at the start of a segment, and the protocol of the data after it.
     #[inline]
-    pub(crate) fn classify_segment(&mut self, arrival: &IncomingSegment) -> (u32, SegmentProtocol) {
-        let IncomingSegment {
-            segment,
-            connection,
-            sender,
-            frame,
-            is_first_pass: is_new,
-            found_by_port,
-        } = *arrival;
-        let connection = self.state.connection_mut(connection);
-        let header = proxy::header_length(segment.captured);
-        let rest = &segment.captured[header as usize..];
-        let is_tls = detect_foreign_protocol(rest) == Some(ForeignProtocol::Tls);
-        let owner = match found_by_port {
-            _ if header > 0 && rest.is_empty() => SegmentProtocol::Other,
-            // A server may answer a client without TLS with an alert.
-            _ if is_tls && !connection.is_plaintext() => SegmentProtocol::Tls,
-            Some(port) if header == 0 => {
-                if is_new {
-                    let has_port = |side: Side| connection.endpoints[side as usize].port == port;
-                    let from_client = has_port(sender.other()) && !has_port(sender);
-                    connection.release_if_foreign(sender, from_client, frame, &segment);
-                }
-                if connection.is_kafka_at(frame) {
-                    SegmentProtocol::Kafka
-                } else {
-                    SegmentProtocol::Other
-                }
-            }
-            _ => SegmentProtocol::Kafka,
+    pub(crate) fn classify_segment(&mut self, incoming: &IncomingSegment) -> (u32, SegmentProtocol) {
+        let header_length = proxy::header_length(incoming.segment.captured);
+        (header_length, self.payload_protocol(incoming, header_length))
+    }
+
+    #[inline]
+    fn payload_protocol(&mut self, incoming: &IncomingSegment, header_length: u32) -> SegmentProtocol {
+        let connection = self.state.connection_mut(incoming.connection);
+        let payload = &incoming.segment.captured[header_length as usize..];
+        if header_length > 0 && payload.is_empty() {
+            return SegmentProtocol::Other;
+        }
+        // A TLS listener may respond to a plaintext client with an alert. That connection stays Kafka.
+        if detect_foreign_protocol(payload) == Some(ForeignProtocol::Tls) && !connection.is_plaintext() {
+            return SegmentProtocol::Tls;
+        }
+
+        let Some(port) = incoming.found_by_port else {
+            return SegmentProtocol::Kafka;
         };
-        (header, owner)
+        if header_length > 0 {
+            return SegmentProtocol::Kafka;
+        }
+        if incoming.is_first_pass {
+            let sender = incoming.sender;
+            let has_port = |side: Side| connection.endpoints[side as usize].port == port;
+            let from_client = has_port(sender.other()) && !has_port(sender);
+            connection.release_if_foreign(sender, from_client, incoming.frame, &incoming.segment);
+        }
+        if connection.is_kafka_at(incoming.frame) {
+            SegmentProtocol::Kafka
+        } else {
+            SegmentProtocol::Other
+        }
     }
 }

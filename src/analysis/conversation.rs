@@ -1,7 +1,8 @@
-//! Finds the place of a PDU in its conversation.
+//! Places a PDU in its conversation: finds its direction and its API, and matches a response with its request.
 
 use super::pdu::{Pass, Pdu, Summary};
 use crate::bytes::pdu::PduId;
+use crate::facts::client::intern_client_id;
 use crate::net::correlation::{CorrelationIdPrefix, Exchange};
 use crate::net::pdus::{PduHeader, PduKind};
 use crate::net::recognize::{RequestLikelihood, direction, request_likelihood};
@@ -14,146 +15,19 @@ use crate::schema::{self, Direction, header};
 use crate::state::State;
 use crate::state::connection::{Connection, PendingRequest, is_regular_api};
 
-/// What only the first look knows of a PDU.
-#[derive(Debug)]
-pub(crate) struct NewPdu {
-    /// Its id.
-    pub(crate) id: PduId,
-    /// The correlation id, if it is a request.
-    pub(crate) correlation_id: Option<i32>,
-    /// The call that it answers.
-    pub(crate) exchange: Option<Exchange<PendingRequest>>,
-}
+/// The byte offset of the API key and version in a request, after the size prefix.
+const REQUEST_API_AT: usize = 4;
+/// The byte offset of the correlation id in a request.
+const REQUEST_CORRELATION_ID_AT: usize = 8;
+/// The byte offset of the client id in a request.
+const REQUEST_CLIENT_ID_AT: usize = 12;
+/// The byte offset of the correlation id in a response, after the size prefix.
+const RESPONSE_CORRELATION_ID_AT: usize = 4;
+/// The byte offset of the body of a response whose header has no tagged fields.
+const RESPONSE_BODY_AT: usize = 8;
 
-/// Returns the id, direction, API and partner of a PDU. The first look records it.
-pub(crate) fn identify(pdu: &Pdu, look: Pass, state: &mut State) -> (Summary, Option<NewPdu>) {
-    let known = match look {
-        Pass::First => None,
-        Pass::Again(id) => id.filter(|id| state.pdus.frame(*id) == Some(pdu.frame.frame)),
-    };
-    let direction = known.and_then(|id| state.pdus.direction(id));
-    let direction = direction.unwrap_or_else(|| direction_of(pdu, look, state.connection_mut(pdu.connection)));
-    let nature = known.and_then(|id| state.pdus.kind(id));
-    let nature = nature.unwrap_or_else(|| kind_of(pdu, direction, state.connection(pdu.connection)));
-    let heading = heading(direction, nature, pdu);
-    let placed = (look == Pass::First).then(|| record(pdu, &heading, state));
-    let id = placed.as_ref().map(|placed| placed.id).or(known);
-    let pdus = &state.pdus;
-    let other = id.and_then(|id| pdus.partner_id(id));
-    let request = other.filter(|_| direction == Direction::Response);
-    let partner = other.and_then(|id| pdus.frame_ref(id));
-    let api = heading.api.or_else(|| pdus.api(request?));
-    let time = request.and(partner).map(|asked| pdu.frame.time - asked.time);
-    (
-        Summary {
-            id,
-            direction,
-            kind: nature,
-            api,
-            body: None,
-            body_version: 0,
-            inner: None,
-            request,
-            partner,
-            response_time: time,
-        },
-        placed,
-    )
-}
-
-/// Records a PDU, and pairs a response with its request.
-fn record(pdu: &Pdu, heading: &PduHeader, state: &mut State) -> NewPdu {
-    let id = state.pdus.next_id();
-    let time = pdu.frame.time;
-    state.now = time;
-    if heading.direction == Direction::Request {
-        state.pdus.record(pdu.frame, heading, None);
-        heading.api.into_iter().for_each(|api| asks(pdu, id, api, state));
-        return NewPdu {
-            id,
-            correlation_id: heading.correlation_id,
-            exchange: None,
-        };
-    }
-    let connection = state.connection_mut(pdu.connection);
-    connection.has_server_data = true;
-    connection.gaps.on_message(pdu.sender, heading.kind == PduKind::Message);
-    let call = heading
-        .correlation_id
-        .and_then(|correlation_id| connection.exchanges.match_response(correlation_id, id, time));
-    let request = call
-        .as_ref()
-        .map(|call| call.request)
-        .or_else(|| connection.exchanges.match_partial_response(heading.id_prefix));
-    state.pdus.record(pdu.frame, heading, request);
-    if heading.kind == PduKind::Message {
-        answers(pdu, id, request.and_then(|request| state.pdus.api(request)), state);
-    }
-    NewPdu {
-        id,
-        correlation_id: None,
-        exchange: call,
-    }
-}
-
-/// Learns from the header of a request.
-fn asks(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
-    let connection = state.connection_mut(pdu.connection);
-    connection.sasl_tokens = false;
-    connection.gaps.on_message(pdu.sender, false);
-    connection.count_request(api, pdu.frame.time);
-    // A client that sends other requests has logged in, even if the last response of the login was not captured.
-    connection.session.sasl_turn.take_if(|_| is_regular_api(api.0));
-    let is_known = schema::api(api.0).is_some_and(|known| known.versions().contains(api.1));
-    let last = connection.client_ids.last().flatten();
-    let is_at_work = connection.activity.is_some();
-    state.clients.is_any_at_work |= is_at_work;
-    // A client that is newer than the schema asks for the versions once more in an older way, if the server is not.
-    if !is_known && api.0 != API_VERSIONS_REQUEST.key {
-        state.coverage.count_unknown(api);
-    }
-    let Some(bytes) = client_id(pdu, api).filter(|bytes| !last.is_some_and(|last| state.names.equals(last, bytes)))
-    else {
-        return;
-    };
-    let name = crate::facts::client::intern_client_id(bytes, &state.names);
-    let connection = state.connection_mut(pdu.connection);
-    if connection.client_ids.set(id, name) && name.is_some() {
-        let client = connection.client_key(pdu.sender, id);
-        state.record_client_connection(client, pdu.connection);
-    }
-}
-
-/// Learns from the header of a response. `api` is that of its request.
-fn answers(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, state: &mut State) {
-    let connection = state.connection_mut(pdu.connection);
-    let is_first = connection.count_response(id, api.map(|(key, _)| key));
-    let Some((key, version)) = api else { return };
-    // Raw SASL tokens follow a successful SaslHandshake v0. The response starts with its error code, after the size prefix and the
-    // correlation id.
-    let tokens_follow = schema::api(key).is_some_and(|api| api.quirks.raw_tokens_follow.contains(version));
-    connection.sasl_tokens |= tokens_follow && pdu.captured.get(8..10) == Some(&[0, 0]);
-    let server = connection.endpoints[pdu.sender as usize];
-    let is_plain = connection.is_plaintext();
-    if connection.first_regular_response == Some(id) {
-        let client = connection.client_key(pdu.sender.other(), id);
-        state
-            .clients
-            .all
-            .get_mut(&client)
-            .into_iter()
-            .for_each(|client| client.is_served = true);
-    }
-    if is_first {
-        state.servers.record_first_response(server, is_plain);
-    }
-    if OF_CONTROLLERS.contains(&key) {
-        state.servers.record_controller_response(server, pdu.frame.time);
-    }
-}
-
-/// APIs that only controllers support.
-const OF_CONTROLLERS: [i16; 8] = [
+/// The keys of the APIs that only controllers support.
+const CONTROLLER_APIS: [i16; 8] = [
     VOTE_REQUEST.key,
     BEGIN_QUORUM_EPOCH_REQUEST.key,
     END_QUORUM_EPOCH_REQUEST.key,
@@ -164,16 +38,195 @@ const OF_CONTROLLERS: [i16; 8] = [
     CONTROLLER_REGISTRATION_REQUEST.key,
 ];
 
-/// The kind of data in a PDU. While raw SASL tokens are exchanged, only certain requests and expected responses are messages.
-fn kind_of(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduKind {
+/// The data about a PDU that is only available in the first pass.
+#[derive(Debug)]
+pub(crate) struct NewPdu {
+    /// The id that the PDU was given.
+    pub(crate) id: PduId,
+    /// For a request: its correlation id.
+    pub(crate) correlation_id: Option<i32>,
+    /// For a response: the exchange that it completes, if its request was captured.
+    pub(crate) exchange: Option<Exchange<PendingRequest>>,
+}
+
+/// Determines the id, direction, API and partner of a PDU. In the first pass, also records the PDU and returns a
+/// [`NewPdu`].
+pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Option<NewPdu>) {
+    let recorded_id = match pass {
+        Pass::First => None,
+        Pass::Again(id) => id.filter(|id| state.pdus.frame(*id) == Some(pdu.frame.frame)),
+    };
+    let direction = match recorded_id.and_then(|id| state.pdus.direction(id)) {
+        Some(direction) => direction,
+        None => detect_direction(pdu, pass, state.connection_mut(pdu.connection)),
+    };
+    let kind = match recorded_id.and_then(|id| state.pdus.kind(id)) {
+        Some(kind) => kind,
+        None => detect_kind(pdu, direction, state.connection(pdu.connection)),
+    };
+    let header = read_header(pdu, direction, kind);
+
+    let new_pdu = if pass == Pass::First {
+        Some(record(pdu, &header, state))
+    } else {
+        None
+    };
+    let id = new_pdu.as_ref().map(|new_pdu| new_pdu.id).or(recorded_id);
+    let partner_id = id.and_then(|id| state.pdus.partner_id(id));
+
+    let mut summary = Summary {
+        id,
+        direction,
+        kind,
+        api: header.api,
+        body: None,
+        body_version: 0,
+        inner: None,
+        request: None,
+        partner: partner_id.and_then(|id| state.pdus.frame_ref(id)),
+        response_time: None,
+    };
+    if let (Direction::Response, Some(request)) = (direction, partner_id) {
+        summary.request = Some(request);
+        summary.api = state.pdus.api(request);
+        summary.response_time = summary.partner.map(|request| pdu.frame.time - request.time);
+    }
+    (summary, new_pdu)
+}
+
+/// Records a PDU in the first pass.
+fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
+    let id = state.pdus.next_id();
+    state.now = pdu.frame.time;
+    if header.direction == Direction::Response {
+        let exchange = record_response(pdu, id, header, state);
+        return NewPdu {
+            id,
+            correlation_id: None,
+            exchange,
+        };
+    }
+
+    state.pdus.record(pdu.frame, header, None);
+    if let Some(api) = header.api {
+        on_request_header(pdu, api, state);
+        record_client_id(pdu, id, api, state);
+    }
+    NewPdu {
+        id,
+        correlation_id: header.correlation_id,
+        exchange: None,
+    }
+}
+
+/// Records a response and matches it with its request. Returns the exchange that it completes.
+fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) -> Option<Exchange<PendingRequest>> {
+    let is_message = header.kind == PduKind::Message;
+    let connection = state.connection_mut(pdu.connection);
+    connection.has_server_data = true;
+    connection.gaps.on_message(pdu.sender, is_message);
+
+    let exchange = match header.correlation_id {
+        Some(correlation_id) => connection.exchanges.match_response(correlation_id, id, pdu.frame.time),
+        None => None,
+    };
+    let request = match &exchange {
+        Some(exchange) => Some(exchange.request),
+        None => connection.exchanges.match_partial_response(header.id_prefix),
+    };
+    state.pdus.record(pdu.frame, header, request);
+
+    if is_message {
+        let api = request.and_then(|request| state.pdus.api(request));
+        on_response_header(pdu, id, api, state);
+    }
+    exchange
+}
+
+/// Updates the state from the API key and version of a request.
+fn on_request_header(pdu: &Pdu, api: (i16, i16), state: &mut State) {
+    let (key, version) = api;
+    let connection = state.connection_mut(pdu.connection);
+    connection.sasl_tokens = false;
+    connection.gaps.on_message(pdu.sender, false);
+    connection.count_request(api, pdu.frame.time);
+    // A client that sends a regular request has authenticated, even if the last SASL response was not captured.
+    if is_regular_api(key) {
+        connection.session.sasl_turn = None;
+    }
+    if connection.activity.is_some() {
+        state.clients.is_any_at_work = true;
+    }
+
+    // An unknown version of ApiVersions loses nothing: if the server is older too, the client repeats the request in an
+    // older version.
+    let is_known = schema::api(key).is_some_and(|known| known.versions().contains(version));
+    if !is_known && key != API_VERSIONS_REQUEST.key {
+        state.coverage.count_unknown(api);
+    }
+}
+
+/// Records the client id of a request if it differs from that of the previous request.
+fn record_client_id(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
+    let Some(bytes) = read_client_id(pdu, api) else { return };
+    let previous = state.connection(pdu.connection).client_ids.last().flatten();
+    if previous.is_some_and(|previous| state.names.equals(previous, bytes)) {
+        return;
+    }
+
+    let name = intern_client_id(bytes, &state.names);
+    let connection = state.connection_mut(pdu.connection);
+    let has_changed = connection.client_ids.set(id, name);
+    if has_changed && name.is_some() {
+        let client = connection.client_key(pdu.sender, id);
+        state.record_client_connection(client, pdu.connection);
+    }
+}
+
+/// Updates the state from the header of a response. `api` is the key and version of its request, if that was captured.
+fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, state: &mut State) {
+    let connection = state.connection_mut(pdu.connection);
+    let is_first_response = connection.count_response(id, api.map(|(key, _)| key));
+    let Some((key, version)) = api else { return };
+
+    // Raw SASL tokens follow a successful SaslHandshake v0, whose body starts with its error code.
+    let tokens_may_follow = schema::api(key).is_some_and(|api| api.quirks.raw_tokens_follow.contains(version));
+    if tokens_may_follow && pdu.captured.get(RESPONSE_BODY_AT..RESPONSE_BODY_AT + 2) == Some(&[0, 0]) {
+        connection.sasl_tokens = true;
+    }
+
+    let server = connection.endpoints[pdu.sender as usize];
+    let is_plaintext = connection.is_plaintext();
+    if connection.first_regular_response == Some(id) {
+        let client = connection.client_key(pdu.sender.other(), id);
+        if let Some(client) = state.clients.all.get_mut(&client) {
+            client.is_served = true;
+        }
+    }
+    if is_first_response {
+        state.servers.record_first_response(server, is_plaintext);
+    }
+    if CONTROLLER_APIS.contains(&key) {
+        state.servers.record_controller_response(server, pdu.frame.time);
+    }
+}
+
+/// Determines the kind of data in a PDU.
+fn detect_kind(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduKind {
     if pdu.is_stray {
         return PduKind::Stray;
     }
-    let is_message = !connection.sasl_tokens
-        || match direction {
-            Direction::Request => request_likelihood(pdu.captured, pdu.length) == RequestLikelihood::Strong,
-            Direction::Response => i32_at(pdu.captured, 4).is_some_and(|id| connection.exchanges.contains(id)),
-        };
+    if !connection.sasl_tokens {
+        return PduKind::Message;
+    }
+
+    // While raw SASL tokens are exchanged, only unmistakable requests and expected responses are messages.
+    let is_message = match direction {
+        Direction::Request => request_likelihood(pdu.captured, pdu.length) == RequestLikelihood::Strong,
+        Direction::Response => {
+            i32_at(pdu.captured, RESPONSE_CORRELATION_ID_AT).is_some_and(|id| connection.exchanges.contains(id))
+        }
+    };
     if is_message {
         PduKind::Message
     } else {
@@ -181,61 +234,57 @@ fn kind_of(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduKind 
     }
 }
 
-/// The direction of a PDU. The first certain request determines the client of the connection. Some responses look like requests,
-/// so if the TCP handshake or the ports show who the client is, only its own requests count.
-fn direction_of(pdu: &Pdu, look: Pass, connection: &mut Connection) -> Direction {
-    let Connection {
-        client,
-        expected_client: expected,
-        ..
-    } = *connection;
-    let likeness = if client.is_some() {
-        RequestLikelihood::None
-    } else {
-        request_likelihood(pdu.captured, pdu.length)
-    };
-    if likeness == RequestLikelihood::Strong
-        && look == Pass::First
-        && expected.is_none_or(|client| client == pdu.sender)
-    {
+/// Determines the direction of a PDU. The first unmistakable request also determines the client of the connection.
+fn detect_direction(pdu: &Pdu, pass: Pass, connection: &mut Connection) -> Direction {
+    if connection.client.is_some() {
+        return direction(pdu.sender, connection.client, pdu.server, RequestLikelihood::None);
+    }
+
+    let likelihood = request_likelihood(pdu.captured, pdu.length);
+    // Some responses look like requests. So if the TCP handshake or the ports show which side is the client, only the
+    // requests of that side count.
+    let may_be_client = connection.expected_client.is_none_or(|client| client == pdu.sender);
+    if likelihood == RequestLikelihood::Strong && pass == Pass::First && may_be_client {
         connection.client = Some(pdu.sender);
     }
-    direction(pdu.sender, client.or(expected), pdu.server, likeness)
+    direction(pdu.sender, connection.expected_client, pdu.server, likelihood)
 }
 
-/// The fields of the header, as far as they were captured. With an invalid size prefix, there is no header.
-fn heading(direction: Direction, nature: PduKind, pdu: &Pdu) -> PduHeader {
-    let framed = i32_at(pdu.captured, 0).is_some_and(|size| i64::from(size) + 4 == i64::from(pdu.length));
-    let captured = if framed && nature == PduKind::Message {
+/// Reads the fields of the header, as far as they were captured. A PDU with an invalid size prefix has no header.
+fn read_header(pdu: &Pdu, direction: Direction, kind: PduKind) -> PduHeader {
+    let has_valid_size = i32_at(pdu.captured, 0).is_some_and(|size| i64::from(size) + 4 == i64::from(pdu.length));
+    let bytes = if has_valid_size && kind == PduKind::Message {
         pdu.captured
     } else {
         &[]
     };
+
     let (api, correlation_id) = match direction {
-        Direction::Request => (
-            i32_at(captured, 4).map(|word| ((word >> 16) as i16, word as i16)),
-            i32_at(captured, 8),
-        ),
-        Direction::Response => (None, i32_at(captured, 4)),
+        Direction::Request => {
+            let key_and_version = i32_at(bytes, REQUEST_API_AT);
+            let api = key_and_version.map(|both| ((both >> 16) as i16, both as i16));
+            (api, i32_at(bytes, REQUEST_CORRELATION_ID_AT))
+        }
+        Direction::Response => (None, i32_at(bytes, RESPONSE_CORRELATION_ID_AT)),
     };
-    let id_beginning = CorrelationIdPrefix::new(captured.get(4..).unwrap_or_default());
+    let id_prefix = CorrelationIdPrefix::new(bytes.get(RESPONSE_CORRELATION_ID_AT..).unwrap_or_default());
     PduHeader {
         direction,
         correlation_id,
         api,
-        kind: nature,
-        id_prefix: id_beginning,
+        kind,
+        id_prefix,
     }
 }
 
-/// The client id of a request, which the response does not repeat.
-fn client_id<'a>(pdu: &Pdu<'a>, (key, version): (i16, i16)) -> Option<&'a [u8]> {
-    let rest = pdu
-        .captured
-        .get(12..)
-        .filter(|_| header::request_version(key, version) > 0)?;
-    let length = i16::from_be_bytes(*rest.first_chunk()?);
-    rest.get(2..2 + usize::try_from(length).ok()?)
+/// Reads the client id of a request. Returns `None` if it is null, was not captured, or the header version has none.
+fn read_client_id<'a>(pdu: &Pdu<'a>, (key, version): (i16, i16)) -> Option<&'a [u8]> {
+    if header::request_version(key, version) <= 0 {
+        return None;
+    }
+    let (length, rest) = pdu.captured.get(REQUEST_CLIENT_ID_AT..)?.split_first_chunk()?;
+    let length = usize::try_from(i16::from_be_bytes(*length)).ok()?;
+    rest.get(..length)
 }
 
 fn i32_at(captured: &[u8], at: usize) -> Option<i32> {

@@ -1,21 +1,24 @@
-//! Reads the facts of a PDU, applies the rules to them, and then updates the state. Otherwise, a rule would compare a message with itself.
+//! Reads the facts of a PDU, applies the rules to them, and then updates the state.
+//!
+//! The order matters: if the state were updated first, a rule would compare a message with itself.
 
 use super::conversation::NewPdu;
 use super::pdu::{Pdu, Summary};
 use super::{events, resolve};
 use crate::bytes::pdu::{FrameRef, PduRef};
-use crate::bytes::tape::{FieldIndex, StructView, Tape};
+use crate::bytes::tape::{ByteRange, FieldIndex, StructView, Tape};
 use crate::bytes::time::TimeDelta;
 use crate::decode::message::ForwardedMessage;
 use crate::facts::client::{ClientKey, ForwardedClient, raft_node_id};
 use crate::facts::errors::ResponseErrors;
 use crate::facts::fetch::{self, FetchConfig, FetchedPartition};
+use crate::facts::group::{self, GroupRequest, GroupResponse};
 use crate::facts::message::{Facts, MessageContent, RequestInfo};
 use crate::facts::produce::ProduceInfo;
 use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, Registration};
 use crate::facts::sasl::SaslStep;
 use crate::facts::versions::ApiVersions;
-use crate::facts::{group, log, quorum};
+use crate::facts::{log, quorum};
 use crate::findings::check::RuleContext;
 use crate::findings::journal::Journal;
 use crate::findings::problem::Site;
@@ -29,376 +32,429 @@ use crate::rules;
 use crate::schema::messages::*;
 use crate::schema::{self, Direction, MessageSpec};
 use crate::state::connection::PendingRequest;
+use crate::state::latency::tracker::MessageTimes;
 use crate::state::update::{STATE_ONLY_MESSAGES, apply_message, latency, progress};
 use crate::state::{State, raft};
 
-/// Judges the message in a PDU and the one inside it. A request then waits for its response.
+/// Processes the message in a new PDU, and the message that it forwards if it is an Envelope. A request is then stored
+/// until its response arrives.
 pub(crate) fn diagnose(
     summary: &Summary,
-    placed: &NewPdu,
+    new_pdu: &NewPdu,
     pdu: &Pdu,
     tape: &Tape,
     state: &mut State,
     journal: &mut Journal,
 ) {
-    let side = if summary.direction == Direction::Request {
-        pdu.sender
-    } else {
-        pdu.sender.other()
-    };
+    let is_request = summary.direction == Direction::Request;
     let connection = state.connection_mut(pdu.connection);
-    let is_plain = connection.is_plaintext();
-    let began = connection
-        .latency
-        .wire
-        .on_message_complete(pdu.sender, pdu.frame.time, is_plain);
+    let is_plaintext = connection.is_plaintext();
     let mut pending = PendingRequest {
         is_complete: summary.body.is_some() && tape.stop().is_none(),
-        first_byte_at: began,
+        first_byte_at: connection
+            .latency
+            .wire
+            .on_message_complete(pdu.sender, pdu.frame.time, is_plaintext),
         ..PendingRequest::default()
     };
-    let mut is_awaited = true;
+    let mut expects_response = true;
+
     if let Some(kind) = summary.body {
-        let view = StructView::new(tape.body(), pdu.captured, kind.id);
         let message = MessageContext {
             summary,
-            placed,
+            new_pdu,
             pdu,
             tape,
-            side,
+            client_side: if is_request { pdu.sender } else { pdu.sender.other() },
             kind,
             version: summary.body_version,
-            view,
+            view: StructView::new(tape.body(), pdu.captured, kind.id),
             forwarded: None,
         };
-        pending.info = message.judge(state, journal);
-        if let Some(ForwardedMessage { api, message: kind }) = summary.inner {
-            let forwarded = match &placed.exchange {
-                Some(call) => call.fact.forwarded,
-                None => (summary.direction == Direction::Request).then(|| ForwardedClient::read(&view, &state.names)),
-            };
-            if summary.direction == Direction::Request {
-                state.pdus.set_forwarded_api(placed.id, api);
-            }
-            let inner = StructView::nested(tape.events(), pdu.captured, kind.id).map(|view| MessageContext {
-                kind,
-                version: api.1,
-                view,
-                forwarded,
-                ..message
-            });
-            pending.info = inner.map(|inner| inner.judge(state, journal)).unwrap_or_default();
-            pending.forwarded = forwarded;
+        pending.info = message.process(state, journal);
+        if let Some(inner) = summary.inner {
+            pending.forwarded = message.forwarded_client(state);
+            pending.info = message.process_forwarded(inner, pending.forwarded, state, journal);
         }
-        is_awaited = !expects_no_response(kind, || view);
-        if summary.direction == Direction::Request {
-            state.connection_mut(pdu.connection).is_one_way = !is_awaited;
+
+        expects_response = !expects_no_response(kind, || message.view);
+        if is_request {
+            state.connection_mut(pdu.connection).is_one_way = !expects_response;
         }
-    } else if let (PduKind::Stray, Direction::Response) = (summary.kind, summary.direction) {
-        detect_foreign_protocol(pdu.captured)
-            .into_iter()
-            .for_each(|protocol| events::on_foreign_response(protocol, placed.id, pdu, state, journal));
+    } else if summary.kind == PduKind::Stray && !is_request {
+        if let Some(protocol) = detect_foreign_protocol(pdu.captured) {
+            events::on_foreign_response(protocol, new_pdu.id, pdu, state, journal);
+        }
     }
-    keep_time(summary, placed, pdu, (pending, is_awaited), state);
-    if let Some(call) = placed.exchange.as_ref().filter(|_| journal.awaits_any()) {
-        resolve::on_response(call, placed.id, pdu, state, journal);
+
+    track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
+    if let Some(exchange) = &new_pdu.exchange {
+        if journal.awaits_any() {
+            resolve::on_response(exchange, new_pdu.id, pdu, state, journal);
+        }
     }
 }
 
-/// Lets a request wait for its response, or books the time of a call that ends.
-fn keep_time(
+/// Stores a request until its response arrives, or adds a completed exchange to the latency state.
+fn track_exchange(
     summary: &Summary,
-    placed: &NewPdu,
+    new_pdu: &NewPdu,
     pdu: &Pdu,
-    (mut fact, is_awaited): (PendingRequest, bool),
+    mut pending: PendingRequest,
+    expects_response: bool,
     state: &mut State,
 ) {
-    let seen = PduRef::new(placed.id, pdu.frame);
+    let pdu_ref = PduRef::new(new_pdu.id, pdu.frame);
     let id = pdu.connection;
-    match (summary.kind, &placed.exchange, placed.correlation_id.zip(summary.api)) {
-        (PduKind::Stray, ..) => state.connection_mut(id).latency.wire.has_missing_bytes = true,
-        (_, Some(call), _) => {
-            latency::on_exchange_end(call, Some(fact.first_byte_at), (id, pdu.sender.other()), seen, state)
+    let receiver = pdu.sender.other();
+
+    if summary.kind == PduKind::Stray {
+        state.connection_mut(id).latency.wire.has_missing_bytes = true;
+    } else if let Some(exchange) = &new_pdu.exchange {
+        latency::on_exchange_end(exchange, Some(pending.first_byte_at), id, receiver, pdu_ref, state);
+    } else if let (Some(correlation_id), Some(api)) = (new_pdu.correlation_id, summary.api) {
+        let (key, _) = api;
+        let times = MessageTimes {
+            first_byte: pending.first_byte_at,
+            last_byte: pdu.frame.time,
+        };
+        let connection = state.connection_mut(id);
+        pending.shares_segment = latency::on_request(key, times, connection);
+
+        let exchange = Exchange {
+            request: new_pdu.id,
+            api,
+            sent_at: pdu.frame.time,
+            length: pdu.length,
+            fact: pending,
+        };
+        if expects_response {
+            connection.exchanges.add_request(correlation_id, exchange);
+        } else if connection.exchanges.next_expected().is_none() {
+            latency::on_exchange_end(&exchange, None, id, pdu.sender, pdu_ref, state);
         }
-        (_, None, Some((correlation_id, api))) => {
-            let connection = state.connection_mut(id);
-            fact.shares_segment = latency::on_request(api.0, (fact.first_byte_at, seen.time), connection);
-            let call = Exchange {
-                request: placed.id,
-                api,
-                sent_at: seen.time,
-                length: pdu.length,
-                fact,
-            };
-            if is_awaited {
-                connection.exchanges.add_request(correlation_id, call);
-            } else if connection.exchanges.next_expected().is_none() {
-                latency::on_exchange_end(&call, None, (id, pdu.sender), seen, state);
-            }
-        }
-        (PduKind::Message, None, None) if summary.direction == Direction::Response => {
-            latency::on_unmatched_response((id, pdu.sender.other()), seen, state)
-        }
-        _ => {}
+    } else if summary.kind == PduKind::Message && summary.direction == Direction::Response {
+        latency::on_unmatched_response(id, receiver, pdu_ref, state);
     }
 }
 
-/// A message in a PDU.
+/// A decoded message, and the PDU that contains it.
 #[derive(Clone, Copy)]
 struct MessageContext<'a> {
     summary: &'a Summary,
-    placed: &'a NewPdu,
+    new_pdu: &'a NewPdu,
     pdu: &'a Pdu<'a>,
     tape: &'a Tape,
-    /// The side of the client.
-    side: Side,
+    client_side: Side,
     kind: &'static MessageSpec,
     version: i16,
     view: StructView<'a>,
-    /// Whose request it is, if it is inside an Envelope.
+    /// The original sender, if the message is inside an Envelope.
     forwarded: Option<ForwardedClient>,
 }
 
 impl<'a> MessageContext<'a> {
-    /// Returns what has to be kept of a request.
-    fn judge(&self, state: &mut State, journal: &mut Journal) -> RequestInfo {
-        let MessageContext { kind, view, .. } = *self;
+    /// Applies the rules to the message and updates the state. For a request, returns the data to keep until its
+    /// response.
+    fn process(&self, state: &mut State, journal: &mut Journal) -> RequestInfo {
+        let kind = self.kind;
         if kind.id == PRODUCE_REQUEST.id {
-            return RequestInfo::Produce(ProduceInfo::read(
-                &view,
-                (self.pdu.length, self.pdu.frame.time),
-                &state.names,
-            ));
+            let info = ProduceInfo::read(&self.view, self.pdu.length, self.pdu.frame.time, &state.names);
+            return RequestInfo::Produce(info);
         }
-        self.learn_offsets(state);
-        let refusals = if rules::has_error_rules(kind.id) {
-            ResponseErrors::read(kind, &view, &state.names)
+        self.record_offsets(state);
+
+        let errors = if rules::has_error_rules(kind.id) {
+            ResponseErrors::read(kind, &self.view, &state.names)
         } else {
             ResponseErrors::default()
         };
-        if !refusals.is_empty() {
+        if !errors.is_empty() {
+            let throttle_ms = errors.throttle.map_or(0, |(millis, _)| millis.max(0));
             let outcome = &mut state.connection_mut(self.pdu.connection).latency.outcome;
-            outcome.throttle = refusals
-                .throttle
-                .map_or(TimeDelta::ZERO, |(ms, _)| TimeDelta::from_millis(ms.max(0)));
-            outcome.has_error = !refusals.errors.is_empty();
+            outcome.throttle = TimeDelta::from_millis(throttle_ms);
+            outcome.has_error = !errors.errors.is_empty();
         }
-        // Most messages have no rules, refuse nothing, end no trouble, and tell nothing that is remembered.
-        let may_end = || self.summary.request.is_some() && journal.awaits_any();
-        if refusals.is_empty()
-            && !rules::has_rules(kind.id)
-            && !STATE_ONLY_MESSAGES.contains(&kind.id)
-            && !may_end()
-            && schema::broker_id_ord(kind).is_none()
-        {
+
+        // Most messages have no errors and no rules, do not change the state, and cannot resolve a problem.
+        let needs_facts = !errors.is_empty()
+            || rules::has_rules(kind.id)
+            || STATE_ONLY_MESSAGES.contains(&kind.id)
+            || (self.summary.request.is_some() && journal.awaits_any())
+            || schema::broker_id_ord(kind).is_some();
+        if !needs_facts {
             return RequestInfo::Other;
         }
-        self.judge_facts(&refusals, state, journal)
+        self.process_facts(&errors, state, journal)
     }
 
-    fn judge_facts(&self, refusals: &ResponseErrors<'a>, state: &mut State, journal: &mut Journal) -> RequestInfo {
-        let MessageContext {
-            summary,
-            placed,
-            pdu,
-            tape,
-            kind,
-            version,
-            ..
-        } = *self;
-        let firsts = FieldIndex::new(&self.view);
-        let message = self.view.indexed(&firsts);
-        let broker = schema::broker_id_ord(kind).and_then(|ord| message.int(ord)?.try_into().ok());
-        if let Some(broker) = broker.filter(|_| summary.direction == Direction::Request) {
-            state.pdus.set_named_broker(placed.id, broker);
+    /// The original sender of the request in an Envelope exchange.
+    fn forwarded_client(&self, state: &State) -> Option<ForwardedClient> {
+        if let Some(exchange) = &self.new_pdu.exchange {
+            return exchange.fact.forwarded;
         }
+        match self.summary.direction {
+            Direction::Request => Some(ForwardedClient::read(&self.view, &state.names)),
+            Direction::Response => None,
+        }
+    }
+
+    /// Processes the message inside this Envelope.
+    fn process_forwarded(
+        &self,
+        inner: ForwardedMessage,
+        client: Option<ForwardedClient>,
+        state: &mut State,
+        journal: &mut Journal,
+    ) -> RequestInfo {
+        if self.summary.direction == Direction::Request {
+            state.pdus.set_forwarded_api(self.new_pdu.id, inner.api);
+        }
+        let Some(view) = StructView::nested(self.tape.events(), self.pdu.captured, inner.message.id) else {
+            return RequestInfo::Other;
+        };
+        let (_, version) = inner.api;
+        let message = MessageContext {
+            kind: inner.message,
+            version,
+            view,
+            forwarded: client,
+            ..*self
+        };
+        message.process(state, journal)
+    }
+
+    /// Builds the [`Facts`] of the message, runs the rules on them, and applies them to the state.
+    fn process_facts(&self, errors: &ResponseErrors<'a>, state: &mut State, journal: &mut Journal) -> RequestInfo {
+        let pdu = self.pdu;
+        let kind = self.kind;
+        let field_index = FieldIndex::new(&self.view);
+        let message = self.view.indexed(&field_index);
+        if self.summary.direction == Direction::Request {
+            if let Some(broker) = read_broker_id(kind, &message) {
+                state.pdus.set_named_broker(self.new_pdu.id, broker);
+            }
+        }
+
         let connection = state.connection(pdu.connection);
-        let asked = placed
-            .exchange
-            .as_ref()
-            .map_or(&RequestInfo::Other, |call| &call.fact.info);
-        let own = connection.client_key(self.side, summary.request.unwrap_or(placed.id));
-        let client = self.forwarded.map_or(own, |forwarded| ClientKey {
-            id: forwarded.client_id,
-            ..own
-        });
-        let quorum_message = quorum::read(kind.id, &message, asked.quorum_request().is_some());
-        let has_log = kind.id == FETCH_RESPONSE.id || kind.id == FETCH_SNAPSHOT_RESPONSE.id;
+        let request = self.summary.request;
+        let mut client = connection.client_key(self.client_side, request.unwrap_or(self.new_pdu.id));
+        let mut user = connection.session.user;
+        if let Some(forwarded) = self.forwarded {
+            client.id = forwarded.client_id;
+            user = forwarded.user;
+        }
+        let request_info = match &self.new_pdu.exchange {
+            Some(exchange) => &exchange.fact.info,
+            None => &RequestInfo::Other,
+        };
+
+        let quorum_message = quorum::read(kind.id, &message, request_info.quorum_request().is_some());
+        let content = self
+            .read_content(&message, client, state)
+            .unwrap_or(MessageContent::Other);
+        let log = self.read_log_entries(state);
         let facts = Facts {
             kind,
             message,
-            direction: summary.direction,
-            version,
-            id: placed.id,
+            direction: self.summary.direction,
+            version: self.version,
+            id: self.new_pdu.id,
             now: pdu.frame.time,
             frame: pdu.frame.frame,
             connection: pdu.connection,
             client,
-            user: self
-                .forwarded
-                .map_or(connection.session.user, |forwarded| forwarded.user),
-            server: connection.endpoints[self.side.other() as usize],
+            user,
+            server: connection.endpoints[self.client_side.other() as usize],
             is_local: connection.is_local,
-            is_complete: tape.stop().is_none(),
-            request: summary.request,
-            request_info: asked,
-            error: schema::error_code_ord(kind)
-                .and_then(|ord| message.find(ord))
-                .and_then(|found| Some((found.int()?, found.range()))),
-            errors: refusals,
-            correlation_id: placed.correlation_id,
-            content: &self.content(&message, client, state),
-            log: &if has_log {
-                log::entries(tape, pdu.captured, &state.names)
-            } else {
-                Vec::new()
-            },
+            is_complete: self.tape.stop().is_none(),
+            request,
+            request_info,
+            error: read_error_code(kind, &message),
+            errors,
+            correlation_id: self.new_pdu.correlation_id,
+            content: &content,
+            log: &log,
             quorum_message: quorum_message
                 .as_ref()
-                .map(|it| (it, raft::cluster_of_message(it, pdu.connection, state))),
+                .map(|message| (message, raft::cluster_of_message(message, pdu.connection, state))),
         };
-        look(&facts, pdu.frame, state, journal);
+
+        run_rules(&facts, pdu.frame, state, journal);
         apply_message(&facts, state)
     }
 
-    /// Reads what both rules and the state need of the message.
-    fn content<'v>(&self, view: &StructView<'v>, client: ClientKey, state: &State) -> MessageContent<'v> {
+    /// Reads the content that both the rules and the state need. Returns `None` if the message has none.
+    fn read_content<'v>(&self, view: &StructView<'v>, client: ClientKey, state: &State) -> Option<MessageContent<'v>> {
         let content = match self.kind.id {
-            id if id == FETCH_RESPONSE.id => self.fetched(view, state).map(MessageContent::Fetched),
-            id if id == FETCH_REQUEST.id => None,
+            id if id == FETCH_RESPONSE.id => MessageContent::Fetched(self.read_fetched_partitions(view, state)?),
+            // This is a shortcut for a very common message.
+            id if id == FETCH_REQUEST.id => return None,
             id if id == BROKER_HEARTBEAT_REQUEST.id => {
-                HeartbeatRequest::read(view, state.cluster_of_heartbeats(self.pdu.connection))
-                    .map(MessageContent::Heartbeat)
+                let cluster = state.cluster_of_heartbeats(self.pdu.connection);
+                MessageContent::Heartbeat(HeartbeatRequest::read(view, cluster)?)
             }
             id if id == BROKER_HEARTBEAT_RESPONSE.id => {
-                Some(MessageContent::HeartbeatResponse(HeartbeatResponse::read(view)))
+                MessageContent::HeartbeatResponse(HeartbeatResponse::read(view))
             }
             id if id == BROKER_REGISTRATION_REQUEST.id => {
-                Registration::read(view, client.host, self.tape.stop().is_none(), &state.names)
-                    .map(MessageContent::Registration)
+                let is_complete = self.tape.stop().is_none();
+                MessageContent::Registration(Registration::read(view, client.host, is_complete, &state.names)?)
             }
             id if id == API_VERSIONS_RESPONSE.id => {
-                Some(MessageContent::ApiVersions(ApiVersions::read(view, self.placed.id)))
+                MessageContent::ApiVersions(ApiVersions::read(view, self.new_pdu.id))
             }
-            id if group::REQUESTS.contains(&id) => {
-                group::GroupRequest::read(self.kind, view).map(MessageContent::GroupRequest)
-            }
+            id if group::REQUESTS.contains(&id) => MessageContent::GroupRequest(GroupRequest::read(self.kind, view)?),
             id if group::RESPONSES.contains(&id) => {
-                group::GroupResponse::read(self.kind, view).map(MessageContent::GroupResponse)
+                MessageContent::GroupResponse(GroupResponse::read(self.kind, view)?)
             }
-            id => SaslStep::read(id, view, &state.names).map(MessageContent::Sasl),
+            id => MessageContent::Sasl(SaslStep::read(id, view, &state.names)?),
         };
-        content.unwrap_or(MessageContent::Other)
+        Some(content)
     }
 
-    /// Records what a Fetch request asks for, how far its response leaves the reader behind, or where records were written.
-    fn learn_offsets(&self, state: &mut State) {
-        let MessageContext { kind, view, pdu, .. } = self;
-        if [PRODUCE_RESPONSE.id, FETCH_RESPONSE.id].contains(&kind.id) && !view.has_error_or_throttle() {
-            state.clients.last_traffic_at = Some(pdu.frame.time);
+    /// Reads the records of the metadata log, which only Fetch and FetchSnapshot responses can have.
+    fn read_log_entries(&self, state: &State) -> Vec<log::LogEntry> {
+        if self.kind.id != FETCH_RESPONSE.id && self.kind.id != FETCH_SNAPSHOT_RESPONSE.id {
+            return Vec::new();
         }
-        if let Some(fetching) = FetchConfig::read(kind.id, view) {
-            state.connection_mut(pdu.connection).fetch_config = fetching;
-        }
-        if kind.id == FETCH_REQUEST.id {
-            latency::on_follower_fetch(view, pdu.connection, pdu.frame.time, state);
-            let connection = state.connection_mut(pdu.connection);
-            fetch::partitions(kind.id, view).for_each(|partition| connection.record_fetch_offset(&partition));
-            fetch::forgotten_partitions(view).for_each(|partition| _ = connection.fetch_offsets.remove(&partition));
-        } else if let (Some(call), true) = (&self.placed.exchange, kind.id == PRODUCE_RESPONSE.id) {
-            let connection = state.connection(pdu.connection);
-            let ends = (
-                connection.client_key(self.side, call.request),
-                connection.endpoints[self.side.other() as usize],
-            );
-            progress::on_produce_response(
-                view,
-                PduRef::new(self.placed.id, pdu.frame),
-                ends,
-                call.fact.info.produce(),
-                state,
-            );
-            if call.fact.info.produce().is_some_and(|sending| sending.is_acks_all) {
-                latency::find_slowest_follower(view, pdu.connection, call.sent_at, state);
-            }
-        } else if kind.id == FETCH_RESPONSE.id {
-            for partition in fetch::partitions(kind.id, view) {
-                let lag = state.connection(pdu.connection).lag(&partition);
-                lag.into_iter()
-                    .for_each(|lag| state.lags.add(self.placed.id, partition.place.at, lag));
-            }
-        }
+        log::entries(self.tape, self.pdu.captured, &state.names)
     }
 
-    /// The partitions in a Fetch response, if a consumer gets it.
-    fn fetched<'v>(&self, view: &StructView<'v>, state: &State) -> Option<Vec<FetchedPartition<'v>>> {
-        let fetching = Some(state.connection(self.pdu.connection).fetch_config).filter(|it| it.replica_id.is_none())?;
-        let all = fetch::partitions(self.kind.id, view).filter_map(|partition| {
-            let asked = partition
-                .offset
-                .saturating_sub(state.lags.get(self.placed.id, partition.place.at)?);
-            partition.to_fetched(asked, fetching.is_read_committed, &state.names)
+    /// Reads the partitions of a Fetch response whose fetch offset is known. Returns `None` if a replica gets them.
+    fn read_fetched_partitions<'v>(&self, view: &StructView<'v>, state: &State) -> Option<Vec<FetchedPartition<'v>>> {
+        let config = state.connection(self.pdu.connection).fetch_config;
+        if config.replica_id.is_some() {
+            return None;
+        }
+
+        let partitions = fetch::partitions(self.kind.id, view).filter_map(|partition| {
+            // `record_offsets` has already stored the lag, which is the high watermark minus the fetch offset.
+            let lag = state.lags.get(self.new_pdu.id, partition.place.at)?;
+            let fetch_offset = partition.offset.saturating_sub(lag);
+            partition.to_fetched(fetch_offset, config.is_read_committed, &state.names)
         });
-        Some(all.collect())
+        Some(partitions.collect())
+    }
+
+    /// Applies the offsets in a Fetch or Produce message. These messages are too common to build [`Facts`] for that.
+    fn record_offsets(&self, state: &mut State) {
+        let id = self.kind.id;
+        let is_data_response = id == PRODUCE_RESPONSE.id || id == FETCH_RESPONSE.id;
+        if is_data_response && !self.view.has_error_or_throttle() {
+            state.clients.last_traffic_at = Some(self.pdu.frame.time);
+        }
+        if let Some(config) = FetchConfig::read(id, &self.view) {
+            state.connection_mut(self.pdu.connection).fetch_config = config;
+        }
+
+        if id == FETCH_REQUEST.id {
+            self.record_fetch_offsets(state);
+        } else if id == FETCH_RESPONSE.id {
+            self.record_lags(state);
+        } else if id == PRODUCE_RESPONSE.id {
+            self.record_produced_offsets(state);
+        }
+    }
+
+    fn record_fetch_offsets(&self, state: &mut State) {
+        latency::on_follower_fetch(&self.view, self.pdu.connection, self.pdu.frame.time, state);
+
+        let connection = state.connection_mut(self.pdu.connection);
+        for partition in fetch::partitions(self.kind.id, &self.view) {
+            connection.record_fetch_offset(&partition);
+        }
+        for key in fetch::forgotten_partitions(&self.view) {
+            connection.fetch_offsets.remove(&key);
+        }
+    }
+
+    fn record_lags(&self, state: &mut State) {
+        for partition in fetch::partitions(self.kind.id, &self.view) {
+            if let Some(lag) = state.connection(self.pdu.connection).lag(&partition) {
+                state.lags.add(self.new_pdu.id, partition.place.at, lag);
+            }
+        }
+    }
+
+    fn record_produced_offsets(&self, state: &mut State) {
+        let Some(exchange) = &self.new_pdu.exchange else { return };
+        let connection = state.connection(self.pdu.connection);
+        let client = connection.client_key(self.client_side, exchange.request);
+        let server = connection.endpoints[self.client_side.other() as usize];
+        let response = PduRef::new(self.new_pdu.id, self.pdu.frame);
+        let request = exchange.fact.info.produce();
+
+        progress::on_produce_response(&self.view, response, client, server, request, state);
+        if request.is_some_and(|request| request.is_acks_all) {
+            latency::find_slowest_follower(&self.view, self.pdu.connection, exchange.sent_at, state);
+        }
     }
 }
 
-/// Applies all rules to a message. If none calls it refused, its request has succeeded.
-fn look(facts: &Facts, at: FrameRef, state: &State, journal: &mut Journal) {
-    let case = RuleContext::new(facts, state);
-    let mut all = rules::rules_for(facts.kind.id)
+/// Reads the broker id of a message type that has one.
+fn read_broker_id(kind: &'static MessageSpec, message: &StructView) -> Option<i32> {
+    message.int(schema::broker_id_ord(kind)?)?.try_into().ok()
+}
+
+/// Reads the top-level error code of a response, and its bytes in the PDU.
+fn read_error_code(kind: &'static MessageSpec, message: &StructView) -> Option<(i64, ByteRange)> {
+    let error = message.find(schema::error_code_ord(kind)?)?;
+    Some((error.int()?, error.range()))
+}
+
+/// Applies all rules to a message. Unless one of them reports a rejection, the request counts as successful.
+fn run_rules(facts: &Facts, at: FrameRef, state: &State, journal: &mut Journal) {
+    let context = RuleContext::new(facts, state);
+    let mut rule_sets = rules::rules_for(facts.kind.id)
         .iter()
-        .filter(|rules| rules.may_apply(&case))
+        .filter(|rules| rules.may_apply(&context))
         .peekable();
-    let may_end = facts.request.is_some() && journal.awaits_any();
-    if all.peek().is_none() && !may_end {
+    let may_resolve = facts.request.is_some() && journal.awaits_any();
+    if rule_sets.peek().is_none() && !may_resolve {
         return;
     }
-    let who = who(facts, state);
+
+    let who = identify_requester(facts, state);
     let scope = who.cluster().and_then(|cluster| state.known_cluster_id(cluster));
-    let subject = Subject {
-        who,
-        scope,
-        target: None,
-        server: facts.server,
-    };
-    let api = Some(facts.kind.key);
-    let library = state.library_of(facts.client);
-    let occasion = Trigger {
+    let trigger = Trigger {
         at,
         site: Site::Pdu(facts.id),
         event: None,
-        subject,
-        api,
-        group_or_transaction: case.group_or_transaction(),
-        library,
+        subject: Subject {
+            who,
+            scope,
+            target: None,
+            server: facts.server,
+        },
+        api: Some(facts.kind.key),
+        group_or_transaction: context.group_or_transaction(),
+        library: state.library_of(facts.client),
     };
-    let mut report = Reporter::new(journal, occasion);
-    all.for_each(|rules| rules.run(&case, &mut report));
-    let is_refused = report.is_rejected();
-    if may_end {
-        resolve::on_checked_response(facts, &occasion, is_refused, state, journal);
+    let mut reporter = Reporter::new(journal, trigger);
+    for rules in rule_sets {
+        rules.run(&context, &mut reporter);
+    }
+
+    let is_rejected = reporter.is_rejected();
+    if may_resolve {
+        resolve::on_checked_response(facts, &trigger, is_rejected, state, journal);
     }
 }
 
-/// Who sends a request or gets a response.
-fn who(facts: &Facts, state: &State) -> Who {
-    let node = || {
-        let (message, cluster) = facts.quorum_message?;
+/// The broker, quorum node or client that has sent the request of an exchange.
+fn identify_requester(facts: &Facts, state: &State) -> Who {
+    if let Some((cluster, id)) = facts.broker() {
+        return Who::Broker(cluster, id);
+    }
+    if let Some((message, cluster)) = facts.quorum_message {
         let sender = message.content.sender(message.leader).filter(|id| *id >= 0);
-        Some(Who::Node(
-            cluster,
-            sender.or_else(|| facts.request_info.quorum_request()?.node)?,
-        ))
-    };
-    let by_name = || {
-        let node = raft_node_id(&state.names.bytes(facts.client.id?))?;
-        Some(Who::Node(state.cluster_of_log(facts.connection), node))
-    };
-    facts
-        .broker()
-        .map(|(cluster, id)| Who::Broker(cluster, id))
-        .or_else(node)
-        .or_else(by_name)
-        .unwrap_or(Who::Client(facts.client))
+        if let Some(node) = sender.or_else(|| facts.request_info.quorum_request()?.node) {
+            return Who::Node(cluster, node);
+        }
+    }
+    if let Some(node) = facts.client.id.and_then(|id| raft_node_id(&state.names.bytes(id))) {
+        return Who::Node(state.cluster_of_log(facts.connection), node);
+    }
+    Who::Client(facts.client)
 }

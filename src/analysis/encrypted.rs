@@ -1,4 +1,4 @@
-//! Learns from connections that nobody can decrypt, and from the names that their clients may look for.
+//! Draws conclusions from TLS connections that cannot be decrypted, and from the DNS lookups of their clients.
 
 use std::net::IpAddr;
 
@@ -12,83 +12,87 @@ use crate::net::dns::DnsResponse;
 use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
 use crate::rules::security::encrypted::LOGIN_REQUESTS;
 use crate::state::State;
-use crate::state::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS};
+use crate::state::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName};
 
-fn party(host: Name) -> (Party, Option<Name>) {
-    (Party::Client(ClientKey { host, id: None }), None)
+/// Resolves the problems that the clients on `host` have with `goal`. Their client ids are encrypted.
+fn resolve_for_host(host: Name, goal: Goal, at: FrameRef, journal: &mut Journal) {
+    let party = Party::Client(ClientKey { host, id: None });
+    journal.resolve((party, None), goal, (at, None));
 }
 
-/// A server has answered a request.
+/// Processes an encrypted response of a server.
 pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, journal: &mut Journal) {
     let connection = state.connection(id);
-    let Some(exchange) = connection.undecrypted().filter(|exchange| exchange.has_short_record) else {
+    let Some(session) = connection.undecrypted().filter(|session| session.has_short_record) else {
         return;
     };
-    let host = connection.endpoints[exchange.client as usize].host;
-    let server = connection.endpoints[exchange.client.other() as usize];
-    let is_admitted = exchange.has_client_hello && exchange.responses == LOGIN_REQUESTS + 1;
-    let purposes = [Goal::Served(server), Goal::Kafka]
-        .into_iter()
-        .chain(is_admitted.then_some(Goal::Admits(server)));
-    purposes.for_each(|purpose| journal.resolve(party(host), purpose, (at, None)));
-    let opened_at = (exchange.has_client_hello && exchange.responses <= MAX_BOOTSTRAP_REQUESTS).then_some(at.time);
-    if opened_at.is_none()
-        && state.encrypted.servers.get(&server).is_some()
-        && state.encrypted.contacts.get(&host).is_some()
-    {
+    let host = connection.endpoints[session.client as usize].host;
+    let server = connection.endpoints[session.client.other() as usize];
+
+    resolve_for_host(host, Goal::Served(server), at, journal);
+    resolve_for_host(host, Goal::Kafka, at, journal);
+    let has_passed_authentication = session.has_client_hello && session.responses == LOGIN_REQUESTS + 1;
+    if has_passed_authentication {
+        resolve_for_host(host, Goal::Admits(server), at, journal);
+    }
+
+    let may_be_bootstrapping = session.has_client_hello && session.responses <= MAX_BOOTSTRAP_REQUESTS;
+    let previous = state.encrypted.contacts.get(&host);
+    if !may_be_bootstrapping && previous.is_some() && state.encrypted.servers.get(&server).is_some() {
         return;
     }
-    let new = BootstrapContact {
+
+    let contact = BootstrapContact {
         server,
-        server_by_name: state.server_by_sni(server, exchange),
-        opened_at,
+        server_by_name: state.server_by_sni(server, session),
+        opened_at: if may_be_bootstrapping { Some(at.time) } else { None },
         connection: id,
         has_moved_on: false,
     };
-    let before = state
-        .encrypted
-        .contacts
-        .get(&host)
-        .map(|old| old.connection)
-        .filter(|old| *old != id);
-    let is_beside = before.is_some_and(|old| !state.connection(old).is_closed());
-    state.encrypted.record_response(host, new, is_beside);
+    let is_parallel = previous
+        .is_some_and(|previous| previous.connection != id && !state.connection(previous.connection).is_closed());
+    state.encrypted.record_response(host, contact, is_parallel);
 }
 
-/// Records that a request is given up, or gets lost on an idle connection: TCP repeats it in vain, or it is answered with a reset.
+/// Records that the client has abandoned an encrypted request, or that the request was lost on an idle connection: TCP
+/// retransmits it in vain, or gets a reset.
 pub(super) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, state: &mut State) {
     let connection = state.connection(id);
+    let Some(session) = connection.undecrypted_without_gaps() else {
+        return;
+    };
+    let Some(request) = session.pending_request else { return };
+    if !session.has_short_record || session.responses == 0 {
+        return;
+    }
+
     let now = frame.frame_ref.time;
-    let Some(exchange) = connection
-        .undecrypted_without_gaps()
-        .filter(|it| it.has_short_record && it.responses > 0)
-    else {
-        return;
-    };
-    let (Some(request), client) = (exchange.pending_request, exchange.client) else {
-        return;
-    };
+    let client = session.client;
     let path = (
         connection.endpoints[client as usize].host,
         connection.endpoints[client.other() as usize],
     );
-    let is_reset = frame.has(seen::RST) && !frame.has(seen::FIN) && exchange.alert.is_none();
-    let is_lost = match event {
-        TcpEvent::Closed if frame.sender == client => {
-            if exchange.is_overdue(now) && connection.retransmitted_at.is_none() {
-                state.encrypted.abandoned_at.insert(path, now);
-            }
-            return;
+    if event == TcpEvent::Closed && frame.sender == client {
+        if session.is_overdue(now) && connection.retransmitted_at.is_none() {
+            state.encrypted.abandoned_at.insert(path, now);
         }
-        TcpEvent::Closed => is_reset && now - request.started_at < LOSS_TIMEOUT,
-        // TCP goes on repeating after a new connection has replaced this one. And a large request may get lost because of its size.
+        return;
+    }
+
+    let waited = now - request.started_at;
+    let is_lost = match event {
+        TcpEvent::Closed => {
+            let is_reset = frame.has(seen::RST) && !frame.has(seen::FIN) && session.alert.is_none();
+            is_reset && waited < LOSS_TIMEOUT
+        }
         TcpEvent::DataRetransmitted => {
-            let is_known = connection
+            // The loss only counts once, because TCP keeps retransmitting after a new connection has replaced this one.
+            let was_counted = connection
                 .retransmitted_at
-                .is_some_and(|at| at - request.started_at >= LOSS_TIMEOUT);
-            !is_known
-                && now - request.started_at >= LOSS_TIMEOUT
-                && frame.lost_segment_size[client as usize] < LARGE_SEGMENT
+                .is_some_and(|time| time - request.started_at >= LOSS_TIMEOUT);
+            // A large request may be lost because of its size.
+            let is_small = frame.lost_segment_size[client as usize] < LARGE_SEGMENT;
+            waited >= LOSS_TIMEOUT && is_small && !was_counted
         }
         _ => false,
     };
@@ -97,36 +101,61 @@ pub(super) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
     }
 }
 
-/// A name server answers `asker`. If a broker may have advertised a name that it lacks, returns that event, its client and the broker.
+/// A failed DNS lookup of a name that a broker may have advertised.
+pub(super) struct UnresolvedBroker {
+    /// The event for the rules.
+    pub(super) event: NetworkEvent,
+    /// The host that has looked up the name.
+    pub(super) client: Endpoint,
+    /// The broker from which the client may have received the name.
+    pub(super) server: Endpoint,
+}
+
+/// Processes a DNS response to the address `querier`. Returns `None` unless the name does not exist and a broker may
+/// have advertised it.
 pub(super) fn on_dns_response(
-    answer: &DnsResponse,
-    asker: Option<IpAddr>,
+    response: &DnsResponse,
+    querier: Option<IpAddr>,
     at: FrameRef,
-    State { encrypted, names, .. }: &mut State,
+    state: &mut State,
     journal: &mut Journal,
-) -> Option<(NetworkEvent, [Endpoint; 2])> {
-    if answer.exists {
-        let (name, host) = encrypted.record_resolved(&answer.name, at.time, |name| names.equals(name, &answer.name))?;
-        journal.resolve(party(host), Goal::Connects(Endpoint::host_only(name)), (at, None));
+) -> Option<UnresolvedBroker> {
+    let names = &state.names;
+    if response.exists {
+        let is_same_name = |name| names.equals(name, &response.name);
+        if let Some(cleared) = state.encrypted.record_resolved(&response.name, at.time, is_same_name) {
+            resolve_for_host(
+                cleared.client_host,
+                Goal::Connects(Endpoint::host_only(cleared.name)),
+                at,
+                journal,
+            );
+        }
         return None;
     }
-    // A resolver on the same machine is asked from an address that says nothing of the client.
-    let suspect = |known: &EncryptedClients| {
-        let asker = match asker? {
-            address if address.is_loopback() => None,
-            address => Some(names.known_host(address)?),
+
+    let find_suspect = |clients: &EncryptedClients| {
+        let address = querier?;
+        // A resolver on the same machine is queried from a loopback address, which says nothing about the client.
+        let querying_host = if address.is_loopback() {
+            None
+        } else {
+            Some(names.known_host(address)?)
         };
-        let host = known.recently_connected_host(asker, at.time)?;
-        Some((names.intern(NameKind::Host, &answer.name), host))
+        let client_host = clients.recently_connected_host(querying_host, at.time)?;
+        Some(SuspectName {
+            name: names.intern(NameKind::Host, &response.name),
+            client_host,
+        })
     };
-    let lookup = encrypted.record_nxdomain(&answer.name, at.time, suspect);
-    let (name, host) = lookup.suspect?;
-    let server = encrypted.contacts.get(&host)?.server;
-    Some((
-        NetworkEvent::UnknownHost {
-            name,
+    let lookup = state.encrypted.record_nxdomain(&response.name, at.time, find_suspect);
+    let suspect = lookup.suspect?;
+    Some(UnresolvedBroker {
+        event: NetworkEvent::UnknownHost {
+            name: suspect.name,
             since: lookup.first,
         },
-        [Endpoint::host_only(host), server],
-    ))
+        client: Endpoint::host_only(suspect.client_host),
+        server: state.encrypted.contacts.get(&suspect.client_host)?.server,
+    })
 }

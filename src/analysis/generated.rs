@@ -1,4 +1,5 @@
-//! Values that are shown with a message, but are not in its bytes. Wireshark's tree and the messages of the library have the same.
+//! Generated fields: values that are shown with a message, but are not in its bytes. Wireshark's protocol tree and the
+//! messages of the library show the same ones.
 
 use super::Analysis;
 use super::pdu::Summary;
@@ -11,19 +12,29 @@ use crate::schema::{self, Direction, header};
 use crate::state::latency::tracker::Timing;
 
 impl Summary {
-    /// The header fields of a request that are also shown in its response, with their values.
+    /// For a response: the API key and version fields of its request, with their values.
+    ///
+    /// Returns `None` for a request, or if the request was not captured.
     #[inline]
     pub(crate) fn api_of_request(&self) -> Option<[(FieldId, i16); 2]> {
-        let (key, version) = self.api.filter(|_| self.direction == Direction::Response)?;
+        if self.direction != Direction::Response {
+            return None;
+        }
+        let (key, version) = self.api?;
         Some([(header::API_KEY, key), (header::API_VERSION, version)])
     }
 }
 
 impl Analysis {
     /// For a response: the field of its request that names a broker, and the broker id.
+    ///
+    /// Returns `None` for a request, or if the request names no broker or was not captured.
     #[inline]
     pub(crate) fn broker_of_request(&self, response: &Summary) -> Option<(FieldId, i32)> {
-        let (key, _) = response.api.filter(|_| response.direction == Direction::Response)?;
+        if response.direction != Direction::Response {
+            return None;
+        }
+        let (key, _) = response.api?;
         let NamedBroker::Id(broker) = self.state.pdus.named_broker(response.id?)? else {
             return None;
         };
@@ -31,28 +42,33 @@ impl Analysis {
         Some((request.field_id(schema::broker_id_ord(request)?), broker))
     }
 
-    /// For a response: the client id of its request.
+    /// For a response: the client id of its request, or `None` if that has none or was not captured.
     #[inline]
     pub(crate) fn client_of_request(&self, response: &Summary, connection: ConnectionId) -> Option<Name> {
         let request = response.request?;
         self.state.connection(connection).client_id(request)
     }
 
-    /// For a response: the times of its call.
+    /// For a response: the timing of its exchange. Returns `None` for a request, or if the request was not captured.
     pub fn timing_of(&self, response: &Summary) -> Option<Timing> {
-        self.state.latency.timings.get(response.request.and(response.id)?)
+        let (Some(id), Some(_)) = (response.id, response.request) else {
+            return None;
+        };
+        self.state.latency.timings.get(id)
     }
 
-    /// Reads the name of a topic id, if it is known. The state shares the name, so it is only lent.
+    /// Calls `read` with the name of a topic id, which the name table only lends. Returns `None` if the name is unknown.
     pub(crate) fn read_topic_name<T>(&self, id: [u8; 16], read: impl FnOnce(&[u8]) -> T) -> Option<T> {
         match self.state.names.topic_name(id) {
             Some((name, _)) => Some(read(&self.state.names.bytes(name))),
-            None => (id == METADATA_TOPIC_ID).then(|| read(METADATA_TOPIC)),
+            None if id == METADATA_TOPIC_ID => Some(read(METADATA_TOPIC)),
+            None => None,
         }
     }
 
-    /// The frame that has the name of a topic id.
+    /// The number of the frame that gives the name of a topic id, or `None` if no frame does.
     pub(crate) fn frame_of_topic_name(&self, id: [u8; 16]) -> Option<u32> {
-        self.state.pdus.frame(self.state.names.topic_name(id)?.1)
+        let (_, pdu) = self.state.names.topic_name(id)?;
+        self.state.pdus.frame(pdu)
     }
 }

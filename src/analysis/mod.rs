@@ -1,5 +1,7 @@
-//! The only entry. A host passes PDUs and what TCP, TLS and DNS show; Wireshark and the offline tests get the same tape and the
-//! same troubles.
+//! The single entry point of the analysis.
+//!
+//! The Wireshark plugin and the offline reader both pass in PDUs and TCP, TLS and DNS events. Both get the same tape and
+//! the same problems.
 
 mod classify;
 mod conversation;
@@ -37,125 +39,147 @@ pub(crate) use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
 pub use events::TlsSegment;
 pub use pdu::{Pass, Pdu, Summary};
 
-/// Everything that is known of a capture. The first pass fills it.
+/// Everything that is known about a capture. The first pass fills it.
 #[derive(Debug, Default)]
 pub struct Analysis {
-    /// What was learned.
+    /// The state of the clusters, clients and connections.
     pub state: State,
-    /// What was found.
+    /// The findings and problems.
     pub journal: Journal,
-    /// Whether the user does not have messages put together from segments.
+    /// Whether the user has turned off the reassembly of messages from TCP segments.
     pub(crate) is_reassembly_off: bool,
-    /// The snap length, for a host that cannot put cut segments together.
+    /// The snap length, for a caller that cannot reassemble truncated segments.
     pub(crate) snap: SnapLength,
 }
 
 impl Analysis {
-    /// Nothing is known yet.
+    /// Creates an empty analysis.
     pub fn new() -> Analysis {
         Analysis::default()
     }
 
-    /// Dissects one PDU in three steps: finds its place in the conversation, decodes its bytes onto the tape, and applies the
-    /// rules. The first look records the PDU; later looks only read.
-    pub fn dissect(&mut self, pdu: &Pdu, look: Pass, tape: &mut Tape) -> Summary {
+    /// Dissects one PDU in three steps: places it in its conversation, decodes its bytes onto `tape`, and applies the
+    /// rules. The first pass records the PDU; later passes only decode it.
+    pub fn dissect(&mut self, pdu: &Pdu, pass: Pass, tape: &mut Tape) -> Summary {
         tape.clear();
-        let (mut summary, placed) = conversation::identify(pdu, look, &mut self.state);
-        read::decode_pdu(&mut summary, pdu, look, self.is_reassembly_off, &mut self.state, tape);
-        if let Some(placed) = placed {
-            diagnose::diagnose(&summary, &placed, pdu, tape, &mut self.state, &mut self.journal);
+        let (mut summary, new_pdu) = conversation::identify(pdu, pass, &mut self.state);
+        read::decode_pdu(&mut summary, pdu, pass, self.is_reassembly_off, &mut self.state, tape);
+        if let Some(new_pdu) = new_pdu {
+            diagnose::diagnose(&summary, &new_pdu, pdu, tape, &mut self.state, &mut self.journal);
         }
         summary
     }
 
-    /// A frame has passed, whatever is in it. `start` is the time of the first one in the file.
+    /// Counts a frame of any protocol. `start` is the time of the first frame in the file.
     pub fn on_frame(&mut self, at: FrameRef, start: Timestamp) {
         self.state.now = at.time;
         self.state.coverage.frames = at.frame;
         self.state.coverage.start = start;
     }
 
-    /// A frame of a connection has come in the first pass. The messages in it are not yet read.
+    /// Processes the TCP header of a segment in the first pass. Call this before the messages in it are dissected.
     #[inline]
-    pub fn on_tcp_header(&mut self, connection: ConnectionId, tick: &TcpHeader) {
-        latency::on_tcp_header(connection, tick, &mut self.state);
+    pub fn on_tcp_header(&mut self, connection: ConnectionId, header: &TcpHeader) {
+        latency::on_tcp_header(connection, header, &mut self.state);
     }
 
-    /// Processes a frame of TCP. `connection` is set if anything was read on it.
+    /// Processes a TCP frame. `connection` is `None` if no Kafka message or TLS record was read on its stream.
     pub fn on_tcp_frame(&mut self, frame: &TcpFrame, connection: Option<ConnectionId>) {
         events::on_tcp_frame(frame, connection, &mut self.state, &mut self.journal);
     }
 
-    /// Reads a segment with TLS records. Returns whether more of the connection could tell something.
+    /// Processes a segment with TLS records. Returns whether later segments of the connection could still reveal
+    /// something.
     pub fn on_tls_segment(&mut self, tls: &TlsSegment) -> bool {
         events::on_tls_segment(tls, &mut self.state, &mut self.journal)
     }
 
-    /// Reads a DNS message that is sent to `asker`.
-    pub(crate) fn on_dns_message(&mut self, message: &[u8], asker: Option<IpAddr>, at: FrameRef) {
-        if let Some(answer) = DnsResponse::parse(message) {
-            events::on_dns_response(&answer, asker, at, &mut self.state, &mut self.journal);
+    /// Processes a DNS message that is sent to the address `querier`.
+    pub(crate) fn on_dns_message(&mut self, message: &[u8], querier: Option<IpAddr>, at: FrameRef) {
+        if let Some(response) = DnsResponse::parse(message) {
+            events::on_dns_response(&response, querier, at, &mut self.state, &mut self.journal);
         }
     }
 
-    /// Whether a trouble may be lost if a connection is forgotten now.
+    /// Whether a request on the connection becomes a problem if it never gets a response. Evicting the connection now
+    /// would lose that problem.
     pub(crate) fn has_overdue_request(&self, connection: ConnectionId) -> bool {
         owed(self.state.connection(connection)).is_some()
     }
 
-    /// Forgets what only a later pass would need. A host without one calls this now and then, between two frames, and says which streams
-    /// and connections it still follows.
+    /// Evicts the data that only a later pass would need.
+    ///
+    /// A caller that makes no later pass calls this now and then, between two frames. The two predicates say which TCP
+    /// streams and which connections it still tracks.
     pub(crate) fn evict_history(
         &mut self,
-        stream_goes_on: impl Fn(u32) -> bool,
-        goes_on: impl Fn(ConnectionId) -> bool,
+        is_stream_active: impl Fn(u32) -> bool,
+        is_connection_active: impl Fn(ConnectionId) -> bool,
     ) {
-        let Analysis { state, journal, .. } = self;
-        state.streams.retain(stream_goes_on);
-        state.evict_connections(goes_on);
-        let mut needed: HashSet<PduId> = state.referenced_pdus().collect();
-        // What has become of the attempt before the last one may be the newest news of a broker.
-        let attempts = state
-            .brokers
-            .values()
-            .filter_map(|broker| Some(broker.last_attempt?.request));
-        let earlier = attempts
-            .flat_map(|request| journal.findings_of(request))
-            .filter(|it| it.rule.evidence == Evidence::RetryOf);
-        needed.extend(earlier.filter_map(|finding| finding.evidence));
-        let answers = needed
+        self.state.streams.retain(is_stream_active);
+        self.state.evict_connections(is_connection_active);
+
+        let needed = self.needed_pdus();
+        self.state.evict_pdus(&needed);
+        self.journal.retain_pdus(&needed);
+    }
+
+    /// The PDUs that must survive an eviction.
+    fn needed_pdus(&self) -> HashSet<PduId> {
+        let mut needed: HashSet<PduId> = self.state.referenced_pdus().collect();
+
+        // The outcome of a broker's second to last registration may be the latest that is known about the broker.
+        for broker in self.state.brokers.values() {
+            let Some(attempt) = broker.last_attempt else { continue };
+            let findings = self.journal.findings_of(attempt.request);
+            let retries = findings
+                .iter()
+                .filter(|finding| finding.rule.evidence == Evidence::RetryOf);
+            needed.extend(retries.filter_map(|finding| finding.evidence));
+        }
+
+        let pdus = &self.state.pdus;
+        let responses: Vec<PduId> = needed
             .iter()
-            .filter(|pdu| state.pdus.direction(**pdu) == Some(Direction::Request));
-        let answers: Vec<PduId> = answers.filter_map(|request| state.pdus.partner_id(*request)).collect();
-        needed.extend(answers);
-        state.evict_pdus(&needed);
-        journal.retain_pdus(&needed);
+            .filter(|pdu| pdus.direction(**pdu) == Some(Direction::Request))
+            .filter_map(|request| pdus.partner_id(*request))
+            .collect();
+        needed.extend(responses);
+        needed
     }
 
     /// Writes the text of a finding.
     pub fn write_finding(&self, finding: &Finding, out: &mut impl TextSink) {
         match self.journal.explanation(finding) {
-            Some(said) => said.write(&self.state.names, out),
+            Some(explanation) => explanation.write(&self.state.names, out),
             None => out.text().push_str(finding.rule.summary),
         }
     }
 
-    /// The frame that proves a finding. For one about a connection, it is the first event of its kind.
+    /// The number of the frame that proves a finding. For a finding about a connection, this is the first event of its
+    /// kind.
+    ///
+    /// Returns `None` if the finding has no evidence apart from its own frame.
     pub fn evidence_frame(&self, finding: &Finding) -> Option<u32> {
         match finding.site {
             Site::Pdu(_) => self.state.pdus.frame(finding.evidence?),
-            Site::Frame(frame) => {
-                Some(self.journal.problem(finding.problem)?.occurrences.first.frame).filter(|first| *first != frame)
+            Site::Frame(own_frame) => {
+                let first_frame = self.journal.problem(finding.problem)?.occurrences.first.frame;
+                if first_frame == own_frame {
+                    None
+                } else {
+                    Some(first_frame)
+                }
             }
         }
     }
 
-    /// How often a finding has happened, if it stands for several times.
+    /// The occurrences that a finding stands for, or `None` if it stands for only one.
     pub fn occurrences(&self, finding: &Finding) -> Option<Occurrences> {
-        let trouble = self
-            .journal
-            .problem(finding.problem)
-            .filter(|_| finding.counts_repetitions)?;
-        (trouble.occurrences.count > 1).then_some(trouble.occurrences)
+        if !finding.counts_repetitions {
+            return None;
+        }
+        let occurrences = self.journal.problem(finding.problem)?.occurrences;
+        if occurrences.count > 1 { Some(occurrences) } else { None }
     }
 }

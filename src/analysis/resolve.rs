@@ -1,4 +1,6 @@
-//! Which purposes a response reaches. The troubles of the same party that wait for them are over.
+//! Determines which goals a response reaches. That resolves the problems of the same party that wait for those goals.
+
+use smallvec::SmallVec;
 
 use super::pdu::Pdu;
 use crate::bytes::pdu::PduId;
@@ -14,99 +16,120 @@ use crate::schema::messages::{DESCRIBE_TOPIC_PARTITIONS_REQUEST, METADATA_REQUES
 use crate::state::State;
 use crate::state::connection::{PendingRequest, is_regular_api, is_workload_api};
 
-/// A server has answered a call, with whatever result.
+/// Resolves the problems that wait for a server to respond, whatever the result of the request is.
 pub(crate) fn on_response(
-    call: &Exchange<PendingRequest>,
+    exchange: &Exchange<PendingRequest>,
     response: PduId,
     pdu: &Pdu,
     state: &State,
     journal: &mut Journal,
 ) {
     let connection = state.connection(pdu.connection);
-    let client = connection.client_key(pdu.sender.other(), call.request);
+    let named_client = connection.client_key(pdu.sender.other(), exchange.request);
     let server = connection.endpoints[pdu.sender as usize];
-    // A connection that fails early does not say whose it is. A new one from the same host that works is then the next attempt
-    // of that party. An old one belongs to somebody else.
-    let is_new = connection.first_regular_response == Some(response);
-    for (client, is_same) in [(client, true), (ClientKey { id: None, ..client }, is_new)] {
-        if !journal.awaits_server(Party::Client(client)) {
+    let (api, _) = exchange.api;
+
+    // A connection that fails early does not reveal its client id, so its problem belongs to an anonymous client. A new
+    // connection from the same host that works is the next attempt of that client. An old one belongs to somebody else.
+    let anonymous_client = ClientKey {
+        id: None,
+        ..named_client
+    };
+    let is_new_connection = connection.first_regular_response == Some(response);
+
+    for (client, is_own_connection) in [(named_client, true), (anonymous_client, is_new_connection)] {
+        let party = Party::Client(client);
+        if !journal.awaits_server(party) {
             continue;
         }
-        let broker = state
-            .advertised
-            .find(server, &state.names)
-            .filter(|it| it.is_certain && connection.activity.is_some());
-        let served = [Goal::Served(server), Goal::Connects(server), Goal::Kafka];
-        let others = [
-            is_new.then_some(Goal::Admits(server)),
-            (is_same && is_workload_api(call.api.0)).then_some(Goal::Works(server)),
-            (connection.first_leader_response == Some(response)).then_some(Goal::Leader),
-            (call.length.max(pdu.length) > 2 * LARGE_SEGMENT).then_some(Goal::Carries(server)),
-            broker.and_then(|it| it.broker).map(Goal::Broker),
-        ];
-        for purpose in served
-            .into_iter()
-            .filter(|_| is_same && is_regular_api(call.api.0))
-            .chain(others.into_iter().flatten())
-        {
-            journal.resolve((Party::Client(client), None), purpose, (pdu.frame, Some(response)));
+        let mut resolve = |goal| journal.resolve((party, None), goal, (pdu.frame, Some(response)));
+
+        if is_own_connection && is_regular_api(api) {
+            resolve(Goal::Served(server));
+            resolve(Goal::Connects(server));
+            resolve(Goal::Kafka);
+        }
+        if is_new_connection {
+            resolve(Goal::Admits(server));
+        }
+        if is_own_connection && is_workload_api(api) {
+            resolve(Goal::Works(server));
+        }
+        if connection.first_leader_response == Some(response) {
+            resolve(Goal::Leader);
+        }
+        if exchange.length.max(pdu.length) > 2 * LARGE_SEGMENT {
+            resolve(Goal::Carries(server));
+        }
+        if connection.activity.is_some() {
+            let advertised = state
+                .advertised
+                .find(server, &state.names)
+                .filter(|found| found.is_certain);
+            if let Some(broker) = advertised.and_then(|found| found.broker) {
+                resolve(Goal::Broker(broker));
+            }
         }
     }
 }
 
-/// The rules have seen a response. Its request has succeeded unless they or its error say otherwise, and so have its topics and
-/// partitions without errors.
+/// Resolves the problems that wait for a request to succeed, after the rules have seen its response.
+///
+/// The request has succeeded unless a rule has reported a rejection or the response has an error. The topics and
+/// partitions without an error have succeeded in any case.
 pub(crate) fn on_checked_response(
     facts: &Facts,
-    occasion: &Trigger,
-    is_refused: bool,
+    trigger: &Trigger,
+    is_rejected: bool,
     state: &State,
     journal: &mut Journal,
 ) {
-    let Trigger {
-        subject,
-        at,
-        group_or_transaction: aim,
-        ..
-    } = *occasion;
-    let party = subject.who.party();
-    let api = facts.kind.key;
+    let party = trigger.subject.who.party();
     if !journal.awaits(party) {
         return;
     }
-    let who = (party, subject.scope.or(facts.user));
-    let at = (at, Some(facts.id));
-    let is_challenge = matches!(
+    let api = facts.kind.key;
+    let scoped_party = (party, trigger.subject.scope.or(facts.user));
+    let at = (trigger.at, Some(facts.id));
+
+    if !is_rejected && is_success(facts) {
+        journal.resolve(scoped_party, Goal::Succeeds(api, None), at);
+        if let Some(name) = trigger.group_or_transaction {
+            journal.resolve(scoped_party, Goal::SucceedsFor(api, name), at);
+        }
+        if let Some((voter, _)) = facts.request_info.quorum_request().and_then(|request| request.voter) {
+            journal.resolve(scoped_party, Goal::Succeeds(api, Some(voter)), at);
+        }
+    }
+
+    // A client that can use a topic has also found it, so the problems of its metadata requests are resolved too.
+    let awaited_apis: SmallVec<[i16; 3]> = [api, METADATA_REQUEST.key, DESCRIBE_TOPIC_PARTITIONS_REQUEST.key]
+        .into_iter()
+        .filter(|api| journal.awaits_target(party, *api))
+        .collect();
+    if !facts.is_complete || awaited_apis.is_empty() {
+        return;
+    }
+    for target in facts
+        .errors
+        .successful_targets(facts.kind, &facts.message, &state.names)
+    {
+        for &api in &awaited_apis {
+            journal.resolve(scoped_party, Goal::Uses(api, target), at);
+        }
+    }
+}
+
+/// Whether a response has no top-level error and is final. After a SASL challenge, authentication may still fail.
+fn is_success(facts: &Facts) -> bool {
+    if matches!(
         facts.content,
         MessageContent::Sasl(SaslStep::Response { is_challenge: true, .. })
-    );
-    let error = facts
-        .quorum_message
-        .map_or(facts.error_code(), |(message, _)| Some(message.error));
-    if !is_refused && !is_challenge && error.is_none_or(|code| code == 0) {
-        let voter = facts
-            .request_info
-            .quorum_request()
-            .and_then(|question| question.voter)
-            .map(|(voter, _)| voter);
-        journal.resolve(who, Goal::Succeeds(api, None), at);
-        aim.into_iter()
-            .for_each(|aim| journal.resolve(who, Goal::SucceedsFor(api, aim), at));
-        voter
-            .into_iter()
-            .for_each(|voter| journal.resolve(who, Goal::Succeeds(api, Some(voter)), at));
+    ) {
+        return false;
     }
-    // Whoever can use a topic has found it.
-    let apis = [api, METADATA_REQUEST.key, DESCRIBE_TOPIC_PARTITIONS_REQUEST.key]
-        .map(|api| journal.awaits_target(party, api).then_some(api));
-    if facts.is_complete && apis != [None; 3] {
-        for target in facts
-            .errors
-            .successful_targets(facts.kind, &facts.message, &state.names)
-        {
-            apis.iter()
-                .flatten()
-                .for_each(|api| journal.resolve(who, Goal::Uses(*api, target), at));
-        }
+    match facts.quorum_message {
+        Some((message, _)) => message.error == 0,
+        None => facts.error_code().is_none_or(|code| code == 0),
     }
 }

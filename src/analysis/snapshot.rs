@@ -1,71 +1,72 @@
-//! Prepares chunks of snapshots. They can be cut anywhere, so decoding depends on the previous chunks.
+//! Prepares the chunks of metadata snapshots for decoding. A chunk can be cut anywhere, even inside a batch, so decoding
+//! depends on the previous chunks.
 
 use super::pdu::{Pass, Pdu};
 use crate::bytes::fault::BatchPart;
-use crate::bytes::pdu::{ConnectionId, PduId};
-use crate::bytes::tape::{ByteRange, FieldValue, StructView, Tape};
+use crate::bytes::pdu::PduId;
+use crate::bytes::tape::{FieldValue, StructView, Tape};
 use crate::decode::message::ChunkStart;
-use crate::net::snapshots::{self, ChunkBeginning};
-use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE as SNAPSHOT;
+use crate::net::snapshots::{ChunkBeginning, SnapshotChunk, SnapshotKey, bytes_to_complete_batch};
+use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE as RESPONSE;
 use crate::state::State;
 
-/// The chunk in a response: its snapshot, its position there, and its position in the response. Kafka requests only one
-/// partition at a time.
-pub(crate) fn find_chunk(
-    view: &StructView,
-    connection: ConnectionId,
-) -> Option<(snapshots::SnapshotKey, i64, ByteRange)> {
-    const TOPICS: u16 = SNAPSHOT.ord("Topics");
-    const PARTITIONS: u16 = SNAPSHOT.ord("Topics.Topic.Partitions");
-    const INDEX: u16 = SNAPSHOT.ord("Topics.Topic.Partitions.Partition.Index");
-    const ID: u16 = SNAPSHOT.ord("Topics.Topic.Partitions.Partition.SnapshotId");
-    const END: u16 = SNAPSHOT.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
-    const EPOCH: u16 = SNAPSHOT.ord("Topics.Topic.Partitions.Partition.SnapshotId.Epoch");
-    const POSITION: u16 = SNAPSHOT.ord("Topics.Topic.Partitions.Partition.Position");
-    const BYTES: u16 = SNAPSHOT.ord("Topics.Topic.Partitions.Partition.UnalignedRecords");
-    let partition = view.structs(TOPICS).next()?.structs(PARTITIONS).next()?;
-    let id = partition.nested_struct(ID)?;
-    let bytes = partition.find(BYTES)?;
-    let place = ByteRange {
-        at: bytes.at + u32::from(bytes.value.prefix()),
-        len: bytes.size() as u32,
-    };
-    let fetch = snapshots::SnapshotKey {
-        connection,
+/// Finds the chunk in a FetchSnapshot response. Kafka requests only one partition at a time.
+///
+/// Returns `None` if the chunk is empty or was not captured completely.
+pub(crate) fn find_chunk<'a>(view: &StructView, pdu: &Pdu<'a>) -> Option<SnapshotChunk<'a>> {
+    const TOPICS: u16 = RESPONSE.ord("Topics");
+    const PARTITIONS: u16 = RESPONSE.ord("Topics.Topic.Partitions");
+    const INDEX: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.Index");
+    const SNAPSHOT_ID: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId");
+    const END_OFFSET: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
+    const EPOCH: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId.Epoch");
+    const POSITION: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.Position");
+    const RECORDS: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.UnalignedRecords");
+
+    let topic = view.structs(TOPICS).next()?;
+    let partition = topic.structs(PARTITIONS).next()?;
+    let snapshot_id = partition.nested_struct(SNAPSHOT_ID)?;
+    let snapshot = SnapshotKey {
+        connection: pdu.connection,
         partition: partition.int(INDEX)? as i32,
-        end_offset: id.int(END)?,
-        epoch: id.int(EPOCH)? as i32,
+        end_offset: snapshot_id.int(END_OFFSET)?,
+        epoch: snapshot_id.int(EPOCH)? as i32,
     };
-    (bytes.value != FieldValue::Null && place.len > 0).then_some((fetch, partition.int(POSITION)?, place))
+
+    let records = partition.find(RECORDS)?;
+    let start = records.at + u32::from(records.value.prefix());
+    let length = records.size() as u32;
+    if records.value == FieldValue::Null || length == 0 {
+        return None;
+    }
+    Some(SnapshotChunk {
+        snapshot,
+        position: partition.int(POSITION)?,
+        bytes: pdu.captured.get(start as usize..(start + length) as usize)?,
+    })
 }
 
-/// What is at the start of a chunk. The first look stores the bytes that the next chunk needs.
+/// Determines how the chunk in the PDU `id` starts. The first pass also stores the bytes that the next chunk needs.
 pub(crate) fn chunk_beginning(
-    (fetch, position, place): (snapshots::SnapshotKey, i64, ByteRange),
+    chunk: &SnapshotChunk,
     id: Option<PduId>,
-    pdu: &Pdu,
-    look: Pass,
+    pass: Pass,
     state: &mut State,
     tape: &mut Tape,
-) -> Option<ChunkStart> {
-    let bytes = pdu.captured.get(place.at as usize..(place.at + place.len) as usize)?;
-    let sent = snapshots::SnapshotChunk {
-        snapshot: fetch,
-        position,
-        bytes,
-    };
-    if let (Pass::First, Some(id)) = (look, id) {
-        state.snapshots.add_chunk(id, &sent);
+) -> ChunkStart {
+    if let (Pass::First, Some(id)) = (pass, id) {
+        state.snapshots.add_chunk(id, chunk);
     }
-    Some(match state.snapshots.chunk_start(id, sent.position) {
+    match state.snapshots.chunk_start(id, chunk.position) {
         ChunkBeginning::Batch => ChunkStart::Batch,
-        ChunkBeginning::BatchEnd(beginning) => {
-            let taken = snapshots::bytes_to_complete_batch(&beginning, sent.bytes).unwrap_or(sent.bytes.len());
-            let mut whole = tape.take_spare_buffer();
-            whole.extend_from_slice(&beginning);
-            whole.extend_from_slice(&sent.bytes[..taken]);
+        ChunkBeginning::BatchEnd(batch_start) => {
+            // Join the two parts of the batch in a buffer of the tape.
+            let taken = bytes_to_complete_batch(&batch_start, chunk.bytes).unwrap_or(chunk.bytes.len());
+            let mut batch = tape.take_spare_buffer();
+            batch.extend_from_slice(&batch_start);
+            batch.extend_from_slice(&chunk.bytes[..taken]);
             ChunkStart::End {
-                buffer: tape.store_buffer(whole),
+                buffer: tape.store_buffer(batch),
                 taken: taken as u32,
             }
         }
@@ -73,5 +74,5 @@ pub(crate) fn chunk_beginning(
         ChunkBeginning::BatchMiddle => ChunkStart::Part(BatchPart::Middle),
         ChunkBeginning::Unknown => ChunkStart::Part(BatchPart::Unknown),
         ChunkBeginning::TooLarge => ChunkStart::Part(BatchPart::TooLarge),
-    })
+    }
 }
