@@ -20,9 +20,9 @@ use crate::findings::rule::{Rule, Tier};
 use crate::findings::sentence::{Argument, Sentence, say};
 use crate::schema::error_codes;
 use crate::schema::messages::BROKER_REGISTRATION_RESPONSE as RESPONSE;
-use crate::state::DEFAULT_SESSION_TIMEOUT;
 use crate::state::broker::Broker;
 use crate::state::quorum::Leader;
+use crate::state::{DEFAULT_SESSION_TIMEOUT, LastRegistration};
 
 const THROTTLE_TIME: u16 = RESPONSE.ord("ThrottleTimeMs");
 const EPOCH: u16 = RESPONSE.ord("BrokerEpoch");
@@ -443,7 +443,12 @@ fn other_cluster(case: &RuleContext, report: &mut Reporter) {
         let cause = say!("Controller {server} belongs to another cluster than the broker", server);
         return report.find(place, None, cause, compare);
     };
-    let Some((cluster, broker, request)) = case.state.last_registration() else {
+    let Some(LastRegistration {
+        cluster,
+        broker,
+        request,
+    }) = case.state.last_registration()
+    else {
         let cause = say!(
             "Controller {server} does not belong to cluster {cluster}",
             server,

@@ -8,7 +8,7 @@ use crate::bytes::name::{Endpoint, NameKind};
 use crate::bytes::tape::ByteRange;
 use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
-use crate::facts::metadata::{self, BrokerList};
+use crate::facts::metadata::{self, BrokerAddress, BrokerList};
 use crate::findings::check::{Check, Conclusion, EndCheck, RuleContext, Rules};
 use crate::findings::journal::Journal;
 use crate::findings::problem::Problem;
@@ -84,7 +84,7 @@ fn never_connects(case: &RuleContext, report: &mut Reporter) {
     else {
         return;
     };
-    let Some((id, name, port)) = metadata::addresses(case.kind.id, &case.message).next() else {
+    let Some(BrokerAddress { id, host: name, port }) = metadata::first_address(case.kind.id, &case.message) else {
         return;
     };
     let is_unknown = case.state.advertised.is_nxdomain(name);

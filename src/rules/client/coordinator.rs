@@ -66,9 +66,13 @@ fn no_topic(case: &RuleContext, report: &mut Reporter) {
     };
     let is_group = name.kind() == NameKind::Group;
     // If anybody has found a coordinator, the topic exists.
-    if case.state.clients.has_coordinators[usize::from(!is_group)]
-        || !has_lasted(&report.tally((), still_refused(case)))
-    {
+    let clients = &case.state.clients;
+    let has_coordinator = if is_group {
+        clients.has_group_coordinator
+    } else {
+        clients.has_transaction_coordinator
+    };
+    if has_coordinator || !has_lasted(&report.tally((), still_refused(case))) {
         return;
     }
     let (topic, settings) = TOPICS[usize::from(!is_group)];
@@ -117,7 +121,7 @@ fn no_member(case: &RuleContext, report: &mut Reporter) {
         .known_client()
         .and_then(|client| client.membership)
         .is_some_and(|it| it.join_count > 0);
-    if let Some(asked) = commit.1.filter(|asked| asked.member.is_none() && !was_member) {
+    if let Some(asked) = commit.member.filter(|asked| asked.member.is_none() && !was_member) {
         let who = the_client(case.client);
         let group = asked.group;
         let cause = say!(

@@ -59,7 +59,7 @@ fn records_refused(case: &RuleContext, report: &mut Reporter) {
         .request_info
         .produce()
         .and_then(|sending| sending.largest_batch)
-        .is_some_and(|(_, records)| records > 1);
+        .is_some_and(|batch| batch.records > 1);
     let is_split = has_several && case.state.library_of(case.client) == Library::Java;
     for refusal in case
         .errors
@@ -98,8 +98,11 @@ fn cause_and_remedy(case: &RuleContext, refusal: &ResponseError) -> (Sentence, S
     let (cause, remedy) = match refusal.code {
         TOO_LARGE | TOO_MANY => {
             let batch = case.request_info.produce().and_then(|sending| sending.largest_batch);
-            let size = batch.map_or(say!("A batch"), |(bytes, _)| {
-                say!("A batch of {bytes} bytes", bytes = Argument::Measure(bytes.into()))
+            let size = batch.map_or(say!("A batch"), |batch| {
+                say!(
+                    "A batch of {bytes} bytes",
+                    bytes = Argument::Measure(batch.bytes.into())
+                )
             });
             (
                 say!("{size} from {client} is too large for {topic}", size, client, topic),

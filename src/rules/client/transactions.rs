@@ -36,9 +36,9 @@ pub(crate) static STAYS_OPEN: EndCheck = EndCheck {
 fn standing(reading: &ConsumedPartition, state: &State) -> Option<(RepeatedOffset, bool)> {
     let open = **reading.open_transaction.as_ref()?;
     let last = reading.last?;
-    let connection = state.connection(last.on.0);
+    let connection = state.connection(last.connection);
     // In a session, a response that leaves the partition out says that nothing has changed.
-    let is_watched = connection.fetch_config.has_session && connection.fetch_offsets.get(&last.on.1).is_some();
+    let is_watched = connection.fetch_config.has_session && connection.fetch_offsets.get(&last.key).is_some();
     let asked_at = connection
         .activity
         .filter(|work| is_watched && work.api.0 == FETCH_REQUEST.key)
@@ -58,9 +58,12 @@ fn open(state: &State, are_held_back: bool) -> Vec<Conclusion> {
     let writings = state.produced.iter().filter(|_| !found.is_empty());
     let producers: HashMap<(TopicPartition, i64), _> = writings
         .filter_map(|((client, target), writing)| {
-            writing
-                .transaction
-                .map(|(id, offset, _)| ((target, offset), (client, id, writing.last.2)))
+            writing.transaction.map(|start| {
+                (
+                    (target, start.first_offset),
+                    (client, start.transactional_id, writing.last.time),
+                )
+            })
         })
         .collect();
     let conclude = |((client, target), (open, is_held)): ((ClientKey, TopicPartition), (RepeatedOffset, bool))| {

@@ -102,6 +102,7 @@ fn poll_too_late(case: &RuleContext, report: &mut Reporter) {
     };
     for (leaving, place) in request
         .leaving_members()
+        .into_iter()
         .filter_map(|leaving| Some((leaving, leaving.poll_timeout_reason()?)))
     {
         let group = case.name(NameKind::Group, request.group);

@@ -156,7 +156,7 @@ fn too_large(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let connection = refused(case)?;
     let client = case.side as usize;
     let bytes = match case.pending_request() {
-        Some(_) => call_of_client(case)?.fact.info.produce()?.largest_batch?.0,
+        Some(_) => call_of_client(case)?.fact.info.produce()?.largest_batch?.bytes,
         None => {
             let size = connection.flows[client]
                 .partial_pdu_progress(case.tcp?.sent[client]?)?

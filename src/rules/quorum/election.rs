@@ -18,7 +18,7 @@ use crate::rules::until;
 use crate::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_RESPONSE};
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
-use crate::state::quorum::{Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum};
+use crate::state::quorum::{Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum, Resignation};
 use crate::state::raft::{follows_another_leader, lost_leader, named_leader, resigned_leader};
 
 /// Rules for Vote responses.
@@ -281,6 +281,7 @@ fn leader_resigned(case: &RuleContext, report: &mut Reporter) {
         return;
     }
     let mut successors = quorum::preferred_successors(&case.message)
+        .into_iter()
         .filter_map(|node| node.try_into().ok())
         .peekable();
     if successors.peek().is_none() {
@@ -424,7 +425,7 @@ fn leader_gave_up(case: &RuleContext, report: &mut Reporter) {
     let Some(quorum_case) = QuorumContext::of(case) else {
         return;
     };
-    let Some((node, epoch)) = resigned_leader(case, quorum_case.quorum_message, case.state) else {
+    let Some(Resignation { node, epoch, .. }) = resigned_leader(case, quorum_case.quorum_message, case.state) else {
         return;
     };
     let led = quorum_case

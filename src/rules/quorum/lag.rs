@@ -18,7 +18,7 @@ use crate::rules::until;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE};
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
-use crate::state::quorum::{LONG_FETCH_PAUSE, NodeState, Quorum};
+use crate::state::quorum::{LONG_FETCH_PAUSE, NodeState, Quorum, SnapshotFetch};
 use crate::state::raft::{SLOW_SNAPSHOT, fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
 
 /// Rules for Fetch requests.
@@ -167,9 +167,9 @@ fn controller_id_twice(case: &RuleContext, report: &mut Reporter) {
     else {
         return;
     };
-    let id = (quorum_case.cluster, node);
-    if fetches_from_itself(case.facts, id, case.state)
-        && is_duplicate_node(case.facts, quorum_case.quorum_message, id, case.state)
+    let cluster = quorum_case.cluster;
+    if fetches_from_itself(case.facts, cluster, node, case.state)
+        && is_duplicate_node(case.facts, quorum_case.quorum_message, cluster, node, case.state)
     {
         let server = case.server;
         let client = case.client.host;
@@ -246,7 +246,10 @@ fn snapshot_again(case: &RuleContext, report: &mut Reporter) {
     let Some(known) = known.filter(|_| !carries_only_small(case, report)) else {
         return;
     };
-    let Some((_, first, _)) = known.snapshot.filter(|(of, ..)| *of == end) else {
+    let Some(SnapshotFetch {
+        first_request: first, ..
+    }) = known.snapshot.filter(|snapshot| snapshot.end_offset == end)
+    else {
         return;
     };
     let cause = say!(
@@ -362,7 +365,14 @@ fn snapshot_slow(case: &RuleContext, report: &mut Reporter) {
     let Some(node) = quorum_case.node(case, replica) else {
         return;
     };
-    let Some((_, since, began)) = node.snapshot else { return };
+    let Some(SnapshotFetch {
+        first_request: since,
+        began,
+        ..
+    }) = node.snapshot
+    else {
+        return;
+    };
     let lasted = case.now - began;
     if lasted >= SLOW_SNAPSHOT && quorum_case.quorum_message.error == 0 && read < size {
         let cause = say!("Node {replica} fetches the metadata snapshot slowly", replica);
@@ -379,7 +389,10 @@ fn snapshot_slow(case: &RuleContext, report: &mut Reporter) {
 /// The node has the whole snapshot, or reads the log behind it.
 fn has_snapshot(subject: &Subject, _: &Occurrences, state: &State) -> bool {
     let is_behind = |node: &NodeState, end| node.progress.is_some_and(|reading| reading.offset >= end);
-    until::node(subject, state).is_some_and(|node| node.snapshot.is_none_or(|(end, ..)| is_behind(node, end)))
+    until::node(subject, state).is_some_and(|node| {
+        node.snapshot
+            .is_none_or(|snapshot| is_behind(node, snapshot.end_offset))
+    })
 }
 
 /// A leader was elected since, or most voters have fetched again.

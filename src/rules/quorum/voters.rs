@@ -12,6 +12,7 @@ use crate::findings::sentence::{Argument, say};
 use crate::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE, CONTROLLER_REGISTRATION_REQUEST, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE,
 };
+use crate::state::quorum::ControllerRegistrations;
 use crate::state::raft::MANY_REGISTRATION_ATTEMPTS;
 
 /// Rules for added voters.
@@ -95,7 +96,12 @@ fn controller_unregistered(case: &RuleContext, report: &mut Reporter) {
     let QuorumContent::RegistrationRequest { controller } = quorum_case.quorum_message.content else {
         return;
     };
-    let Some((first, tries, error)) = quorum_case.node(case, controller).and_then(|node| node.registering) else {
+    let Some(ControllerRegistrations {
+        first,
+        attempts: tries,
+        last_error: error,
+    }) = quorum_case.node(case, controller).and_then(|node| node.registering)
+    else {
         return;
     };
     if tries + 1 == MANY_REGISTRATION_ATTEMPTS {

@@ -12,7 +12,7 @@ use crate::findings::subject::Who;
 use crate::rules::stages::{NOTABLE, SEVERAL};
 use crate::rules::words::consumer;
 use crate::state::State;
-use crate::state::group::LagTrend;
+use crate::state::group::{CommitTrend, LagTrend};
 use crate::state::occurrences::Occurrences;
 use crate::state::partition::ConsumedPartition;
 
@@ -50,17 +50,16 @@ impl Backlog {
         let last = reading.last?.response;
         let group = reading.group.or_else(|| state.clients.get(client)?.group());
         let progress = group.and_then(|group| state.groups.get(&group)?.partitions.get(&target));
-        let own = reading
-            .backlog_trend
-            .as_deref()
-            .filter(|(pace, times)| *times >= SEVERAL && pace.last.time - pace.best.time >= NOTABLE);
+        let own = reading.backlog_trend.as_deref().filter(|backlog| {
+            backlog.fetches >= SEVERAL && backlog.trend.last.time - backlog.trend.best.time >= NOTABLE
+        });
         // Another member may have taken the partition over.
         let of_group = progress
             .and_then(|it| it.fetch_trend)
             .filter(|pace| pace.last.time == last.time);
         if let Some(pace) = of_group
             .into_iter()
-            .chain(own.map(|(pace, _)| *pace))
+            .chain(own.map(|backlog| backlog.trend))
             .find(LagTrend::is_growing)
         {
             return Some(Backlog {
@@ -72,7 +71,10 @@ impl Backlog {
                 seen: Occurrences::once(last),
             });
         }
-        let (pace, seen) = **progress?.commit_trend.as_ref()?;
+        let CommitTrend {
+            trend: pace,
+            commits: seen,
+        } = **progress?.commit_trend.as_ref()?;
         let (by, _) = progress?.committed?.by?;
         let grows =
             by == client && seen.count >= SEVERAL && seen.last.time - pace.best.time >= NOTABLE && pace.is_growing();

@@ -8,6 +8,7 @@ use super::patterns::commits_each;
 use crate::bytes::name::Name;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
+use crate::facts::fetch::FetchLimits;
 use crate::findings::check::{Conclusion, EndCheck};
 use crate::findings::journal::Journal;
 use crate::findings::sentence::{Argument, say};
@@ -15,7 +16,7 @@ use crate::findings::subject::Who;
 use crate::rules::stages::SEVERAL;
 use crate::rules::words::consumer;
 use crate::state::State;
-use crate::state::latency::breakdown::{ConnectionRole, FetchCounters, Phase};
+use crate::state::latency::breakdown::{ConnectionRole, FetchCounters, Phase, TimedResponses};
 
 /// Finds requests that wait until a Fetch request on their connection has waited for records.
 pub(crate) static BEHIND_FETCH: EndCheck = EndCheck {
@@ -48,7 +49,13 @@ pub(crate) static SLOW_CONSUMER: EndCheck = EndCheck {
 
 fn behind_fetch(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
-        let (seen, queue) = *it.behind_fetch.as_deref().filter(|(seen, _)| seen.count >= 5)?;
+        let TimedResponses {
+            responses: seen,
+            total: queue,
+        } = *it
+            .behind_fetch
+            .as_deref()
+            .filter(|queued| queued.responses.count >= 5)?;
         let client = it.key.client;
         let queue = Argument::Time(queue / seen.count.into());
         let cause = say!(
@@ -72,9 +79,8 @@ fn behind_fetch(state: &State, _: &Journal) -> Vec<Conclusion> {
 fn min_bytes(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
         let client = it.key.client;
-        let (wait, bytes) = it.fetches.held_for;
-        let wait = Argument::Time(wait);
-        let bytes = Argument::Size(bytes.into());
+        let wait = Argument::Time(it.fetches.held_max_wait);
+        let bytes = Argument::Size(it.fetches.held_min_bytes.into());
         let cause = say!(
             "Records reach {client} up to {wait} late, because it asks the broker to wait for {bytes}",
             client,
@@ -98,7 +104,11 @@ fn small(state: &State, _: &Journal) -> Vec<Conclusion> {
         let FetchCounters {
             with_backlog: behind,
             bytes,
-            limits: (of_partition, of_all),
+            limits:
+                FetchLimits {
+                    per_partition: of_partition,
+                    total: of_all,
+                },
             ..
         } = it.fetches;
         let (limit, setting) = if (1..=of_all).contains(&of_partition) {
@@ -157,7 +167,7 @@ fn hot(state: &State) -> HashMap<TopicPartition, (i64, usize)> {
         state
             .produced
             .iter()
-            .map(|((_, target), it)| (target, it.last.0.saturating_sub(it.first_offset))),
+            .map(|((_, target), it)| (target, it.last.offset.saturating_sub(it.first_offset))),
     ) {
         added
             .entry(target)

@@ -10,6 +10,7 @@ use crate::findings::sentence::{Argument, say};
 use crate::findings::subject::Who;
 use crate::rules::words::{consumer, the_client};
 use crate::state::State;
+use crate::state::latency::breakdown::TimedResponses;
 use crate::state::latency::patterns::{ClientPatterns, ProducePattern};
 use crate::state::occurrences::Occurrences;
 
@@ -187,7 +188,10 @@ fn each_commit(state: &State, _: &Journal) -> Vec<Conclusion> {
 
 fn lookups(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(client, habits): (ClientKey, &ClientPatterns)| {
-        let (seen, busy) = *habits.metadata.as_deref()?;
+        let TimedResponses {
+            responses: seen,
+            total: busy,
+        } = *habits.metadata.as_deref()?;
         (seen.count >= OFTEN
             && seen.duration() >= SHORTEST
             && seen.duration() <= TimeDelta::from_millis(200) * seen.count.into())

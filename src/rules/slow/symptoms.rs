@@ -115,7 +115,8 @@ fn slow_calls(state: &State, _: &Journal) -> Vec<Conclusion> {
         let (slow, is_over) = it.slow_calls()?;
         let client = it.key.client;
         let each = Argument::Time(slow.phases.total() / slow.responses.count.into());
-        let (longest, api) = slow.longest;
+        let longest = slow.longest;
+        let api = slow.longest_api;
         let (why, remedy) = owner(&slow.phases, &it, state);
         let cause = say!(
             "Requests of {client} take {each}, and {api} up to {longest}. {why}",

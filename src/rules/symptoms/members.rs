@@ -23,7 +23,7 @@ use crate::schema::messages::FETCH_REQUEST;
 use crate::state::State;
 use crate::state::client::Client;
 use crate::state::connection::Connection;
-use crate::state::group::{ConsumerGroup, GroupMember};
+use crate::state::group::{ClientOccurrences, ConsumerGroup, GroupMember};
 use crate::state::occurrences::Occurrences;
 
 /// Finds members that have partitions and do not fetch them.
@@ -175,7 +175,10 @@ fn spare(state: &State, _: &Journal) -> Vec<Conclusion> {
 
 fn rebalance_hangs(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(name, group): (Name, &ConsumerGroup)| {
-        let (seen, client) = group.rebalance?;
+        let ClientOccurrences {
+            occurrences: seen,
+            client,
+        } = group.rebalance?;
         let waits = state.connections_of(client).any(|it| {
             !it.is_closed()
                 && !it.gaps.may_hide_response()
@@ -211,9 +214,12 @@ fn restless(state: &State, is_trouble: bool) -> Vec<Conclusion> {
     /// Each consumer that is restarted makes at least two rebalances.
     const SOME: u32 = 5;
     let conclude = |(name, group): (Name, &ConsumerGroup)| {
-        let (seen, client) = group
-            .rebalances
-            .filter(|(seen, _)| seen.duration() >= LASTING && seen.is_ongoing(state.now))?;
+        let ClientOccurrences {
+            occurrences: seen,
+            client,
+        } = group.rebalances.filter(|rebalances| {
+            rebalances.occurrences.duration() >= LASTING && rebalances.occurrences.is_ongoing(state.now)
+        })?;
         let gets_on = group.lag() == Some(0) || group.advanced_at.is_some_and(|at| state.now - at < LASTING);
         // In a rolling restart, each member comes back once.
         let comes_back = || {
@@ -237,7 +243,7 @@ fn restless(state: &State, is_trouble: bool) -> Vec<Conclusion> {
 fn deserted(state: &State, _: &Journal) -> Vec<Conclusion> {
     let mut writes: HashMap<TopicPartition, (Timestamp, Name)> = HashMap::default();
     for ((client, target), writing) in state.produced.iter() {
-        writes.insert(target, (writing.last.2, client.host));
+        writes.insert(target, (writing.last.time, client.host));
     }
     let conclude = |(name, group): (Name, &ConsumerGroup)| {
         let last = group

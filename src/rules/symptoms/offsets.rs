@@ -20,7 +20,7 @@ use crate::findings::subject::Who;
 use crate::rules::stages::{LASTING, NOTABLE, SEVERAL};
 use crate::rules::words::consumer;
 use crate::state::State;
-use crate::state::group::GroupProgress;
+use crate::state::group::{ClientOccurrences, GroupProgress, Restarts};
 use crate::state::occurrences::{Occurrences, RepeatedOffset};
 use crate::state::partition::{ConsumedPartition, RecordDefect};
 
@@ -178,9 +178,13 @@ fn stands(state: &State, _: &Journal) -> Vec<Conclusion> {
 fn stops(state: &State, _: &Journal) -> Vec<Conclusion> {
     let writers = Writers::of(state);
     let conclude = |(group, target, progress): (Name, TopicPartition, &GroupProgress)| {
-        let (seen, client) = **progress.uncommitted_backlog.as_ref()?;
+        let ClientOccurrences {
+            occurrences: seen,
+            client,
+        } = **progress.uncommitted_backlog.as_ref()?;
         let offset = progress.committed?.offset;
-        let (advances, longest) = progress.advances;
+        let advances = progress.advance_count;
+        let longest = progress.longest_commit_delay;
         // Others may commit once a minute, so it takes two commits to know their pace.
         let is_regular = advances > u32::from(state.library_of(client) != Library::Librdkafka);
         // The capture would not have the commits if the coordinator had moved.
@@ -219,13 +223,13 @@ fn goes_on(seen: &Occurrences<PduRef>, client: ClientKey, state: &State) -> bool
 fn restarts(state: &State, _: &Journal) -> Vec<Conclusion> {
     let writers = Writers::of(state);
     let conclude = |(group, target, progress): (Name, TopicPartition, &GroupProgress)| {
-        let (
-            RepeatedOffset {
+        let Restarts {
+            starts: RepeatedOffset {
                 offset,
                 occurrences: seen,
             },
             client,
-        ) = **progress.restarts.as_ref()?;
+        } = **progress.restarts.as_ref()?;
         let reading = Some(state.consumed.get(&(client, target))).filter(|_| goes_on(&seen, client, state))?;
         let stuck = stuck(group, target, offset, reading);
         let symptom = say!(
