@@ -93,7 +93,7 @@ impl<'a> FetchPartition<'a> {
     ///
     /// Returns `None` if the partition has an error.
     pub(crate) fn to_fetched(
-        &self,
+        self,
         fetch_offset: i64,
         is_read_committed: bool,
         names: &NameTable,

@@ -159,7 +159,7 @@ impl RecordPosition {
     }
 }
 
-/// The relevant records of the metadata log in a PDU. Most PDUs have none, which is detected quickly.
+/// The relevant metadata records in a PDU. Most PDUs have none, which is detected quickly.
 pub(crate) fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<LogEntry> {
     let mut entries = Vec::new();
     let opens_record = |event: &TapeEvent| matches!(event, TapeEvent::Open { field, .. } if is_record(*field));

@@ -147,7 +147,7 @@ pub(crate) struct Facts<'a> {
     pub(crate) correlation_id: Option<i32>,
     /// The content that was read for the rules and the state.
     pub(crate) content: &'a MessageContent<'a>,
-    /// The records of the metadata log in the message.
+    /// The metadata records in the message.
     pub(crate) log: &'a [LogEntry],
     /// For a quorum message: its content, and the cluster of the quorum.
     pub(crate) quorum_message: Option<(&'a QuorumMessage<'a>, Name)>,

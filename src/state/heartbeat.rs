@@ -193,7 +193,7 @@ impl SessionTimeoutBounds {
         self.record_survived(silence - FENCING_DELAY);
     }
 
-    /// Records the end offset of the metadata log in a response of the leader.
+    /// Records the end offset of the metadata log, from a response of the leader.
     pub(crate) fn record_log_end(&mut self, offset: i64, now: Timestamp) {
         if offset >= self.log_end {
             self.log_end = offset;

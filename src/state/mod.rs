@@ -326,8 +326,8 @@ impl State {
             + self.controllers.evictions()
             + self.timeouts.evictions()
             + self.logs.evictions();
-        for log in self.logs.values() {
-            count += log.brokers.evictions() + log.feature_levels.evictions();
+        for cluster in self.logs.values() {
+            count += cluster.brokers.evictions() + cluster.feature_levels.evictions();
         }
         for cluster in self.clusters.values() {
             count += cluster.directories.evictions();

@@ -88,7 +88,7 @@ impl QuorumMessage<'_> {
     }
 
     /// The data to keep of a request until its response arrives.
-    pub(crate) fn to_pending(&self, names: &NameTable) -> PendingQuorumRequest {
+    pub(crate) fn to_pending(self, names: &NameTable) -> PendingQuorumRequest {
         let voter = self.content.voter().filter(|id| *id >= 0);
         PendingQuorumRequest {
             content: Some(self.content),

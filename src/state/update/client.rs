@@ -91,7 +91,7 @@ fn count_bootstrap_attempt(facts: &Facts, state: &mut State) {
                 began: facts.now,
                 last_at: facts.now,
                 count: 1,
-            })
+            });
         }
     }
 }
