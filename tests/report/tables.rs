@@ -424,7 +424,7 @@ fn the_report_says_how_many_changes_are_missing() {
         analysis
             .state
             .changes
-            .record(PduId(node as u32), Some(Change::FetchStarted { node, offset: 0 }));
+            .record(PduId(node as u32), Change::FetchStarted { node, offset: 0 });
         if analysis.state.changes.evicted() == 3 {
             break;
         }
