@@ -56,10 +56,20 @@ mod decode;
 #[cfg(feature = "plugin")]
 mod epan;
 mod facts;
+#[expect(
+    clippy::disallowed_methods,
+    reason = "older than the rules of style in CONTRIBUTING.md"
+)]
 mod findings;
 mod net;
 mod offline;
 mod report;
+#[expect(
+    clippy::disallowed_methods,
+    clippy::match_bool,
+    clippy::too_many_lines,
+    reason = "older than the rules of style in CONTRIBUTING.md"
+)]
 mod rules;
 mod schema;
 mod state;

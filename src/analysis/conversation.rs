@@ -155,7 +155,7 @@ fn on_request_header(pdu: &Pdu, api: (i16, i16), state: &mut State) {
         connection.session.sasl_turn = None;
     }
     if connection.activity.is_some() {
-        state.clients.is_any_at_work = true;
+        state.clients.has_any_bootstrapped = true;
     }
 
     // An unknown version of ApiVersions loses nothing: if the server is older too, the client repeats the request in an

@@ -103,7 +103,7 @@ impl Analysis {
 
     /// Whether a request on the connection becomes a problem if it never gets a response. Evicting the connection now
     /// would lose that problem.
-    pub(crate) fn has_overdue_request(&self, connection: ConnectionId) -> bool {
+    pub(crate) fn has_outstanding_request(&self, connection: ConnectionId) -> bool {
         owed(self.state.connection(connection)).is_some()
     }
 

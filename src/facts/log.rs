@@ -142,8 +142,8 @@ impl RecordPosition {
         match field {
             SNAPSHOT_END => self.snapshot_end = Some(value),
             records::LEADER_EPOCH => self.epoch = value,
-            records::OFFSET => self.offset = value,
-            records::WRITTEN => self.time_ms = value,
+            records::RECORD_OFFSET => self.offset = value,
+            records::RECORD_TIMESTAMP => self.time_ms = value,
             _ => {}
         }
     }

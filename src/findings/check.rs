@@ -185,7 +185,7 @@ impl Rules {
         self
     }
 
-    /// Applies the rules only to responses with [refusals](Facts::refusals). Other responses cost nothing.
+    /// Applies the rules only to responses with [refusals](Facts::errors). Other responses cost nothing.
     pub(crate) const fn on_errors(mut self) -> Rules {
         self.only_on_errors = true;
         self
@@ -459,7 +459,7 @@ pub struct EndCheck {
 }
 
 impl EndCheck {
-    /// The troubles that the rule finds, each with the last PDU that shows it.
+    /// The problems that the rule finds, each with the last PDU that shows it.
     pub(crate) fn problems(&'static self, state: &State, journal: &Journal) -> impl Iterator<Item = (PduId, Problem)> {
         (self.look)(state, journal).into_iter().map(
             |Conclusion {

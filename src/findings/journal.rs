@@ -1,6 +1,6 @@
-//! All troubles of a capture, and where they were found.
+//! All problems of a capture, and where they were found.
 //!
-//! A broker in trouble has the same findings for hours. So a repetition is recognized by its key, and only counted.
+//! A broker in problem has the same findings for hours. So a repetition is recognized by its key, and only counted.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hash};
@@ -19,10 +19,10 @@ use crate::bytes::pdu::{FrameRef, PduId};
 use crate::facts::errors::TopicPartition;
 use crate::state::occurrences::Occurrences;
 
-/// The maximum number of troubles in each [`Pool`].
+/// The maximum number of problems in each [`Pool`].
 const MAX_PROBLEMS: usize = 11_000;
 
-/// Where a trouble is kept. Each room has its own limit, so notes never use the room of errors, and what is over does not use that of what
+/// Where a problem is kept. Each room has its own limit, so notes never use the room of errors, and what is over does not use that of what
 /// goes on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Pool {
@@ -34,11 +34,11 @@ enum Pool {
 impl Pool {
     const ALL: [Pool; 3] = [Pool::Open, Pool::Notes, Pool::Resolved];
 
-    fn of(trouble: &Problem) -> Pool {
-        let is_serious = trouble
+    fn of(problem: &Problem) -> Pool {
+        let is_serious = problem
             .explanation()
             .is_some_and(|said| matches!(said.rule.tier, Tier::Problem));
-        match trouble.resolved_at {
+        match problem.resolved_at {
             _ if !is_serious => Pool::Notes,
             None => Pool::Open,
             Some(_) => Pool::Resolved,
@@ -46,53 +46,53 @@ impl Pool {
     }
 }
 
-/// The troubles that wait for each purpose of a party, each with its [scope](Subject::scope).
+/// The problems that wait for each purpose of a party, each with its [scope](Subject::scope).
 type Awaited = BTreeMap<Goal, SmallVec<[(ProblemId, Option<Name>); 1]>>;
 
-/// All troubles and findings.
+/// All problems and findings.
 #[derive(Debug, Default)]
 pub struct Journal {
     pools: [BoundedMap<ProblemId, Box<Problem>, MAX_PROBLEMS>; Pool::ALL.len()],
-    /// The troubles that can still be repeated, by key.
+    /// The problems that can still be repeated, by key.
     open: HashMap<u64, (ProblemId, Pool)>,
     hasher: RandomState,
-    /// The number of the next new trouble.
+    /// The number of the next new problem.
     next: u32,
     awaited: BoundedMap<Party, Awaited, { 5 * MAX_PROBLEMS }>,
     /// The findings in PDUs, in the order of the capture.
     in_pdus: Vec<Finding>,
     /// The findings about connections, in the same order.
     in_frames: Vec<Finding>,
-    /// The PDUs that repeat a trouble without a finding of their own, so that a filter can count them.
+    /// The PDUs that repeat a problem without a finding of their own, so that a filter can count them.
     repeats: Vec<(PduId, ProblemId)>,
-    /// The PDUs that end a trouble with a topic or partition.
+    /// The PDUs that end a problem with a topic or partition.
     endings: Vec<(PduId, ProblemId)>,
     /// Where the last searches in `in_pdus`, `repeats` and `endings` ended.
     places: [SearchCursor; 3],
 }
 
 impl Journal {
-    /// A trouble, unless it had to make room.
+    /// A problem, unless it had to make room.
     pub(crate) fn problem(&self, id: ProblemId) -> Option<&Problem> {
         Pool::ALL
             .iter()
             .find_map(|room| self.pools[*room as usize].get(&id))
-            .map(|trouble| &**trouble)
+            .map(|problem| &**problem)
     }
 
-    /// All troubles, in the order in which they have opened.
+    /// All problems, in the order in which they have opened.
     pub fn problems(&self) -> Vec<(ProblemId, &Problem)> {
         let mut all: Vec<_> = self
             .pools
             .iter()
             .flat_map(BoundedMap::iter)
-            .map(|(id, trouble)| (id, &**trouble))
+            .map(|(id, problem)| (id, &**problem))
             .collect();
         all.sort_unstable_by_key(|(id, _)| *id);
         all
     }
 
-    /// What a finding says, unless its trouble had to make room.
+    /// What a finding says, unless its problem had to make room.
     pub(crate) fn explanation(&self, finding: &Finding) -> Option<&Explanation> {
         self.problem(finding.problem)?.explanation_by(finding.rule)
     }
@@ -108,7 +108,7 @@ impl Journal {
         &rest[..rest.iter().take_while(|finding| finding.site == Site::Pdu(pdu)).count()]
     }
 
-    /// Each PDU in which a trouble was found, with that trouble.
+    /// Each PDU in which a problem was found, with that problem.
     pub(crate) fn occurrences(&self) -> impl Iterator<Item = (PduId, ProblemId)> {
         let shown = self.in_pdus.iter().filter_map(|it| {
             if let Site::Pdu(pdu) = it.site {
@@ -138,17 +138,17 @@ impl Journal {
             .count()]
     }
 
-    /// The troubles that a PDU repeats without a finding of its own.
+    /// The problems that a PDU repeats without a finding of its own.
     pub(crate) fn repeated_in(&self, pdu: PduId) -> impl Iterator<Item = ProblemId> {
         of_pdu(pdu, &self.repeats, &self.places[1])
     }
 
-    /// The troubles with a topic or partition that a PDU ends.
+    /// The problems with a topic or partition that a PDU ends.
     pub(crate) fn ended_in(&self, pdu: PduId) -> impl Iterator<Item = ProblemId> {
         of_pdu(pdu, &self.endings, &self.places[2])
     }
 
-    /// Forgets what was found in all other PDUs than these, and where troubles were found that had to make room.
+    /// Forgets what was found in all other PDUs than these, and where problems were found that had to make room.
     pub(crate) fn retain_pdus(&mut self, needed: &HashSet<PduId>) {
         self.in_pdus
             .retain(|finding| matches!(finding.site, Site::Pdu(pdu) if needed.contains(&pdu)));
@@ -165,18 +165,18 @@ impl Journal {
         [("problems", open + over + self.awaited.evictions()), ("notes", notes)]
     }
 
-    /// The key of a trouble. It is another one in each run, so no capture can be made to confuse two.
+    /// The key of a problem. It is another one in each run, so no capture can be made to confuse two.
     pub(super) fn key(&self, values: impl Hash) -> u64 {
         self.hasher.hash_one(values)
     }
 
-    /// The trouble with this key that can still be repeated.
+    /// The problem with this key that can still be repeated.
     pub(super) fn current(&self, key: u64) -> Option<&Problem> {
         let (id, room) = self.open.get(&key)?;
-        self.pools[*room as usize].get(id).map(|trouble| &**trouble)
+        self.pools[*room as usize].get(id).map(|problem| &**problem)
     }
 
-    /// Counts that something has happened. If it has not before, or `goes_on` denies that it is the same, a trouble opens.
+    /// Counts that something has happened. If it has not before, or `goes_on` denies that it is the same, a problem opens.
     pub(super) fn count(
         &mut self,
         key: u64,
@@ -186,10 +186,10 @@ impl Journal {
     ) -> (ProblemId, &Problem) {
         let known = self.open.get(&key).copied();
         let repeated = known.filter(|(id, room)| {
-            let trouble = self.pools[*room as usize]
+            let problem = self.pools[*room as usize]
                 .get_mut(id)
-                .filter(|trouble| goes_on(&trouble.occurrences));
-            trouble.map(|it| it.occurrences.record(at)).is_some()
+                .filter(|problem| goes_on(&problem.occurrences));
+            problem.map(|it| it.occurrences.record(at)).is_some()
         });
         let (id, room) = repeated.unwrap_or_else(|| {
             let id = ProblemId(self.next);
@@ -201,21 +201,21 @@ impl Journal {
         (id, self.pools[room as usize].get(&id).expect("it was just put there"))
     }
 
-    /// Puts a trouble into its room.
-    fn keep(&mut self, id: ProblemId, trouble: Box<Problem>) -> Pool {
-        let room = Pool::of(&trouble);
-        let key = trouble.key;
+    /// Puts a problem into its room.
+    fn keep(&mut self, id: ProblemId, problem: Box<Problem>) -> Pool {
+        let room = Pool::of(&problem);
+        let key = problem.key;
         // One of several purposes has ended it. While the others wait, each response is compared with them.
-        if trouble.resolved_at.is_some() && trouble.awaits.len() > 1 {
-            self.stop_waiting(id, &trouble);
+        if problem.resolved_at.is_some() && problem.awaits.len() > 1 {
+            self.stop_waiting(id, &problem);
         }
         if self.open.get(&key).is_some_and(|(current, _)| *current == id) {
-            match trouble.resolved_at {
+            match problem.resolved_at {
                 Some(_) => self.open.remove(&key),
                 None => self.open.insert(key, (id, room)),
             };
         }
-        if let Some((id, idlest)) = self.pools[room as usize].insert(id, trouble) {
+        if let Some((id, idlest)) = self.pools[room as usize].insert(id, problem) {
             if self.open.get(&idlest.key) == Some(&(id, room)) {
                 self.open.remove(&idlest.key);
             }
@@ -224,13 +224,13 @@ impl Journal {
         room
     }
 
-    /// A trouble that is over, or has made room, waits for nothing.
-    fn stop_waiting(&mut self, id: ProblemId, trouble: &Problem) {
-        let party = trouble.subject.who.party();
+    /// A problem that is over, or has made room, waits for nothing.
+    fn stop_waiting(&mut self, id: ProblemId, problem: &Problem) {
+        let party = problem.subject.who.party();
         let Some(all) = self.awaited.get_mut(&party) else {
             return;
         };
-        for purpose in &trouble.awaits {
+        for purpose in &problem.awaits {
             let Some(waiting) = all.get_mut(purpose) else { continue };
             if let Some(place) = waiting.iter().position(|(other, _)| *other == id) {
                 waiting.remove(place);
@@ -244,25 +244,25 @@ impl Journal {
         }
     }
 
-    /// Changes a trouble that has not ended in a way that may move it to another room.
+    /// Changes a problem that has not ended in a way that may move it to another room.
     fn change(&mut self, id: ProblemId, change: impl FnOnce(&mut Problem)) {
-        if let Some(mut trouble) = [Pool::Notes, Pool::Open]
+        if let Some(mut problem) = [Pool::Notes, Pool::Open]
             .iter()
             .find_map(|room| self.pools[*room as usize].remove(&id))
         {
-            change(&mut trouble);
-            self.keep(id, trouble);
+            change(&mut problem);
+            self.keep(id, problem);
         }
     }
 
-    /// Adds what a rule says of a trouble.
+    /// Adds what a rule says of a problem.
     pub(super) fn explain(&mut self, id: ProblemId, explanation: Explanation) {
-        self.change(id, |trouble| trouble.explanations.push(explanation));
+        self.change(id, |problem| problem.explanations.push(explanation));
     }
 
-    /// Records that a trouble hits another client, too.
+    /// Records that a problem hits another client, too.
     pub(super) fn hit(&mut self, id: ProblemId, who: Who) {
-        self.change(id, |trouble| trouble.others.push(who));
+        self.change(id, |problem| problem.others.push(who));
     }
 
     /// Adds a finding about the newest PDU or frame.
@@ -273,12 +273,12 @@ impl Journal {
         }
     }
 
-    /// Records that the newest PDU repeats a trouble.
-    pub(super) fn repeat(&mut self, pdu: PduId, trouble: ProblemId) {
-        self.repeats.push((pdu, trouble));
+    /// Records that the newest PDU repeats a problem.
+    pub(super) fn repeat(&mut self, pdu: PduId, problem: ProblemId) {
+        self.repeats.push((pdu, problem));
     }
 
-    /// Lets a trouble wait until its party reaches a purpose. If it waits for several, one is enough.
+    /// Lets a problem wait until its party reaches a purpose. If it waits for several, one is enough.
     pub(super) fn wait(&mut self, id: ProblemId, subject: &Subject, purpose: Goal) {
         self.awaited
             .entry(subject.who.party())
@@ -292,24 +292,24 @@ impl Journal {
             .for_each(|it| it.awaits.push(purpose));
     }
 
-    /// Whether any trouble waits for a purpose. In a healthy capture, none does.
+    /// Whether any problem waits for a purpose. In a healthy capture, none does.
     #[inline]
     pub fn awaits_any(&self) -> bool {
         !self.awaited.is_empty()
     }
 
-    /// Whether any trouble of a party does.
+    /// Whether any problem of a party does.
     pub(crate) fn awaits(&self, party: Party) -> bool {
         self.awaited.get(&party).is_some()
     }
 
-    /// Whether a trouble of a party waits for a server, whatever that answers.
+    /// Whether a problem of a party waits for a server, whatever that answers.
     pub(crate) fn awaits_server(&self, party: Party) -> bool {
         let last = self.awaited.get(&party).and_then(|all| all.last_key_value());
         last.is_some_and(|(purpose, _)| !matches!(purpose, Goal::Succeeds(..) | Goal::SucceedsFor(..) | Goal::Uses(..)))
     }
 
-    /// Whether a trouble of a party waits until an API succeeds for a topic or partition.
+    /// Whether a problem of a party waits until an API succeeds for a topic or partition.
     pub(crate) fn awaits_target(&self, party: Party, api: i16) -> bool {
         let next = self
             .awaited
@@ -318,7 +318,7 @@ impl Journal {
         matches!(next, Some((Goal::Uses(of, _), _)) if *of == api)
     }
 
-    /// A party has reached a purpose. The troubles that wait for it are over, unless they have another scope.
+    /// A party has reached a purpose. The problems that wait for it are over, unless they have another scope.
     pub(crate) fn resolve(
         &mut self,
         (party, scope): (Party, Option<Name>),
@@ -339,20 +339,20 @@ impl Journal {
         }
         for (id, _) in over {
             let mut has_target = false;
-            self.change(id, |trouble| {
-                has_target = trouble.resolved_at.is_none() && trouble.subject.target.is_some();
-                trouble.resolved_at.get_or_insert(at);
+            self.change(id, |problem| {
+                has_target = problem.resolved_at.is_none() && problem.subject.target.is_some();
+                problem.resolved_at.get_or_insert(at);
             });
             self.endings.extend(at.1.filter(|_| has_target).map(|pdu| (pdu, id)));
         }
     }
 }
 
-/// The troubles that a list in the order of the capture has for a PDU.
+/// The problems that a list in the order of the capture has for a PDU.
 fn of_pdu(pdu: PduId, list: &[(PduId, ProblemId)], place: &SearchCursor) -> impl Iterator<Item = ProblemId> {
     let start = place.partition_point(list, |(of, _)| *of < pdu);
     list[start..]
         .iter()
         .take_while(move |(of, _)| *of == pdu)
-        .map(|(_, trouble)| *trouble)
+        .map(|(_, problem)| *problem)
 }

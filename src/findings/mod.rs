@@ -1,5 +1,5 @@
 //! The one engine. A [rule](rule::Rule) runs on a message, on an event of a connection, or at the end ([`check`]). Whatever it
-//! is about, it tells its [`reporter`] a [`sentence`]. The [`journal`] counts that as a [`trouble`], which is open until the
+//! is about, it tells its [`reporter`] a [`sentence`]. The [`journal`] counts that as a [`problem`], which is open until the
 //! same party reaches its purpose.
 
 pub mod check;

@@ -1,4 +1,4 @@
-//! A trouble, and the findings that show it.
+//! A problem, and the findings that show it.
 
 use std::hash::BuildHasher;
 
@@ -16,7 +16,7 @@ use crate::state::occurrences::Occurrences;
 
 use crate::state::State;
 
-/// The number of a trouble, in the order in which they have opened.
+/// The number of a problem, in the order in which they have opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProblemId(pub(crate) u32);
 
@@ -143,12 +143,12 @@ pub enum Site {
     Frame(u32),
 }
 
-/// A place at which a trouble is shown: an expert item.
+/// A place at which a problem is shown: an expert item.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Finding {
     /// The rule that found it.
     pub rule: &'static Rule,
-    /// The trouble, which has the text.
+    /// The problem, which has the text.
     pub(crate) problem: ProblemId,
     /// The PDU or the frame.
     pub site: Site,
@@ -156,7 +156,7 @@ pub struct Finding {
     pub place: ByteRange,
     /// The PDU that is evidence.
     pub evidence: Option<PduId>,
-    /// Whether it stands for the repetitions of its trouble, too. Otherwise, each has its own finding.
+    /// Whether it stands for the repetitions of its problem, too. Otherwise, each has its own finding.
     pub(crate) counts_repetitions: bool,
 }
 

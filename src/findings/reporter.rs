@@ -17,10 +17,10 @@ use crate::facts::errors::TopicPartition;
 use crate::facts::library::Library;
 use crate::state::occurrences::Occurrences;
 
-/// The number of findings in a PDU beyond which each rule only gets its first one. The troubles are counted all the same.
+/// The number of findings in a PDU beyond which each rule only gets its first one. The problems are counted all the same.
 const MAX_FINDINGS: usize = 100;
 
-/// The number of clients of a trouble among which another one is searched.
+/// The number of clients of a problem among which another one is searched.
 const RECENT: usize = 16;
 
 /// What rules run on: a message, an event of a connection, or the end.
@@ -52,11 +52,11 @@ pub struct Reporter<'a> {
     subject: Subject,
     /// The voter that the request is meant for, if only success there ends them.
     voter: Option<i32>,
-    /// The trouble that was counted last.
+    /// The problem that was counted last.
     counted: Option<ProblemId>,
     /// The number of findings, and the rule of the last one.
     shown: (usize, Option<&'static Rule>),
-    /// Whether a trouble waits until the request as a whole succeeds.
+    /// Whether a problem waits until the request as a whole succeeds.
     is_rejected: bool,
     /// Whether the rule has shown or repeated a finding.
     has_spoken: bool,
@@ -114,7 +114,7 @@ impl<'a> Reporter<'a> {
         self.is_rejected
     }
 
-    /// Says which topic or partition the next findings of the rule are about. Their trouble is over when that one works, whatever
+    /// Says which topic or partition the next findings of the rule are about. Their problem is over when that one works, whatever
     /// others do.
     pub(crate) const fn about(&mut self, target: Option<TopicPartition>) -> &mut Self {
         self.subject.target = target;
@@ -227,11 +227,11 @@ impl<'a> Reporter<'a> {
         goes_on: impl Fn(&Occurrences) -> bool,
     ) -> Occurrences {
         let key = self.key_of_path(self.rule, key);
-        let (id, trouble) = self.journal.count(key, &self.subject, self.trigger.at, &goes_on);
-        let streak = trouble.occurrences;
+        let (id, problem) = self.journal.count(key, &self.subject, self.trigger.at, &goes_on);
+        let streak = problem.occurrences;
         let who = self.subject.who;
         let is_named = matches!(who, Who::Client(client) if client.id.is_some());
-        if is_named && trouble.subject.who != who && !trouble.others.iter().rev().take(RECENT).any(|it| *it == who) {
+        if is_named && problem.subject.who != who && !problem.others.iter().rev().take(RECENT).any(|it| *it == who) {
             self.journal.hit(id, who);
         }
         if streak.count == 1 {
@@ -264,10 +264,10 @@ impl<'a> Reporter<'a> {
         place: ByteRange,
         words: impl FnOnce() -> (Sentence, Sentence),
     ) {
-        let Some((id, trouble)) = self.counted.and_then(|id| Some((id, self.journal.problem(id)?))) else {
+        let Some((id, problem)) = self.counted.and_then(|id| Some((id, self.journal.problem(id)?))) else {
             return;
         };
-        if trouble
+        if problem
             .explanation()
             .is_none_or(|said| said.rule.severity < rule.severity)
         {
@@ -304,11 +304,11 @@ impl<'a> Reporter<'a> {
         self.journal.key((rule.name, host, self.subject.server, key))
     }
 
-    /// Counts a cause. Returns its trouble, how often it has happened, and whether something was said of it before.
+    /// Counts a cause. Returns its problem, how often it has happened, and whether something was said of it before.
     fn count_key(&mut self, key: u64, goes_on: &dyn Fn(&Occurrences) -> bool) -> (ProblemId, Occurrences, bool) {
-        let (id, trouble) = self.journal.count(key, &self.subject, self.trigger.at, goes_on);
-        let streak = trouble.occurrences;
-        let is_said = !trouble.explanations.is_empty();
+        let (id, problem) = self.journal.count(key, &self.subject, self.trigger.at, goes_on);
+        let streak = problem.occurrences;
+        let is_said = !problem.explanations.is_empty();
         self.counted = Some(id);
         if let (Until::Succeeds, Some(api)) = (self.rule.until, self.trigger.api) {
             self.is_rejected |= self.subject.target.is_none();
@@ -358,17 +358,17 @@ impl<'a> Reporter<'a> {
         }
     }
 
-    fn show(&mut self, trouble: ProblemId, place: ByteRange, evidence: Option<PduId>, counts_repetitions: bool) {
+    fn show(&mut self, problem: ProblemId, place: ByteRange, evidence: Option<PduId>, counts_repetitions: bool) {
         let rule = self.rule;
         let (count, last) = self.shown;
         if count >= MAX_FINDINGS && last.is_some_and(|last| last == rule) {
-            return self.repeat(trouble);
+            return self.repeat(problem);
         }
         self.shown = (count + 1, Some(rule));
         self.has_spoken = true;
         self.journal.show(Finding {
             rule,
-            problem: trouble,
+            problem,
             site: self.trigger.site,
             place,
             evidence,

@@ -32,7 +32,7 @@ impl Evidence {
     }
 }
 
-/// When a trouble is over.
+/// When a problem is over.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Until {
     /// The same request of the same party has succeeded, for the same topic or partition if the finding is about one.
@@ -52,15 +52,15 @@ pub(crate) enum Tier {
     Event,
     /// Also among the notes, unless they are over.
     Note,
-    /// The same, but among the troubles if this holds at the end. Some things are normal, but only for a while.
+    /// The same, but among the problems if this holds at the end. Some things are normal, but only for a while.
     ProblemIf(fn(&Subject, &Occurrences, &State) -> bool),
-    /// Like a trouble if this holds at the end, also when it is over. Otherwise, like a note.
+    /// Like a problem if this holds at the end, also when it is over. Otherwise, like a note.
     FailureIf(fn(&Subject, &Occurrences, &State) -> bool),
-    /// Among the troubles, or the earlier ones.
+    /// Among the problems, or the earlier ones.
     Problem,
 }
 
-/// How much a finding tells of what is wrong with a client. One that tells less is left out if the same client has a trouble that tells
+/// How much a finding tells of what is wrong with a client. One that tells less is left out if the same client has a problem that tells
 /// more, because it likely follows from that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Depth {
@@ -91,9 +91,9 @@ pub struct Rule {
     pub(crate) tier: Tier,
     /// How sure it is at best.
     pub(crate) certainty: Certainty,
-    /// The error code with which a registration is refused for this cause. The story tells both as one event.
+    /// The error code with which a registration is refused for this cause. The report tells both as one event.
     pub(crate) leads_to: Option<i64>,
-    /// Whether it is a trouble of its own. The other troubles of a node follow from each other, and only the worst is named.
+    /// Whether it is a problem of its own. The other problems of a node follow from each other, and only the worst is named.
     pub(crate) stands_alone: bool,
     /// How much it tells of a client.
     pub(crate) depth: Depth,
@@ -120,7 +120,7 @@ impl PartialEq for Rule {
 
 impl Rule {
     /// A rule whose evidence is a cause. A refused request is over when it succeeds, and anything else lasts. Warnings and
-    /// errors are troubles.
+    /// errors are problems.
     pub(crate) const fn new(name: &'static str, severity: Severity, group: ExpertGroup, summary: &'static str) -> Rule {
         let tier = match severity {
             Severity::Chat => Tier::Detail,
@@ -180,13 +180,13 @@ impl Rule {
         self
     }
 
-    /// Says that it does not follow from other troubles of the same node.
+    /// Says that it does not follow from other problems of the same node.
     pub(crate) const fn stands_alone(mut self) -> Rule {
         self.stands_alone = true;
         self
     }
 
-    /// Says that it may follow from other troubles of the same client.
+    /// Says that it may follow from other problems of the same client.
     pub(crate) const fn depth(mut self, depth: Depth) -> Rule {
         self.depth = depth;
         self

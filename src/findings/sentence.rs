@@ -61,9 +61,9 @@ pub(crate) enum Argument {
     Measure(i64),
     /// A name from the wire.
     Name(Name),
-    /// The client that has the trouble, by its id or else by its host. The cause is the same if it hits another one.
+    /// The client that has the problem, by its id or else by its host. The cause is the same if it hits another one.
     Party(Name),
-    /// The topic or partition that the trouble is about: `orders-0`. The cause is the same if it hits another one.
+    /// The topic or partition that the problem is about: `orders-0`. The cause is the same if it hits another one.
     Target(TopicPartition),
     /// An address.
     Machine(Endpoint),
@@ -294,7 +294,7 @@ impl Sentence {
             .is_some()
     }
 
-    /// Whether it names the client that has the trouble.
+    /// Whether it names the client that has the problem.
     pub(crate) fn names_party(&self) -> bool {
         self.find(&|value| matches!(value, Argument::Party(_))).is_some()
     }

@@ -1,4 +1,4 @@
-//! Who has a trouble, and what they want to reach.
+//! Who has a problem, and what they want to reach.
 
 use crate::bytes::name::{Endpoint, Name};
 use crate::facts::client::ClientKey;
@@ -65,7 +65,7 @@ impl Who {
     }
 }
 
-/// What a trouble is about.
+/// What a problem is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Subject {
     /// Who has it.
@@ -78,7 +78,7 @@ pub struct Subject {
     pub server: Endpoint,
 }
 
-/// What a party wants to reach. When it does, its troubles that wait for this are over. Those of requests sort before those of servers.
+/// What a party wants to reach. When it does, its problems that wait for this are over. Those of requests sort before those of servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Goal {
     /// A request of this API succeeds, at any server. A request for a vote is meant for one voter.

@@ -423,7 +423,7 @@ impl TrackedStream {
             EvictionClass::Inactive
         } else if now - self.last_frame.time <= IDLE_TIMEOUT {
             EvictionClass::Active
-        } else if analysis.has_overdue_request(connection) {
+        } else if analysis.has_outstanding_request(connection) {
             EvictionClass::Waiting
         } else {
             EvictionClass::Inactive

@@ -19,6 +19,10 @@ pub mod text;
 pub mod timeline;
 pub(crate) mod updates;
 pub mod value;
+#[expect(
+    clippy::disallowed_methods,
+    reason = "older than the rules of style in CONTRIBUTING.md"
+)]
 mod verdict;
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Sorts the troubles: what is wrong at the end, what is over, and what may be intended.
+//! Sorts the problems: what is wrong at the end, what is over, and what may be intended.
 
 use std::cmp::Reverse;
 
@@ -17,7 +17,7 @@ use crate::findings::subject::{Subject, Who};
 use crate::rules::END_RULES;
 use crate::state::State;
 
-/// The troubles, the earlier ones and the notes. Each list has the troubles with the same cause together.
+/// The problems, the earlier ones and the notes. Each list has the problems with the same cause together.
 pub(crate) type Causes<'a> = [Vec<Vec<ExplainedProblem<'a>>>; 3];
 
 /// Sorts what was found, and what was [`concluded`] at the end.
@@ -49,8 +49,8 @@ pub(crate) fn concluded(Analysis { state, journal, .. }: &Analysis, selection: &
         .iter()
         .flat_map(|check| check.problems(state, journal))
         .filter(|(pdu, _)| selection.contains(*pdu));
-    let mut all: Vec<Problem> = all.map(|(_, trouble)| trouble).collect();
-    all.sort_by_key(|trouble| trouble.occurrences.first.frame);
+    let mut all: Vec<Problem> = all.map(|(_, problem)| problem).collect();
+    all.sort_by_key(|problem| problem.occurrences.first.frame);
     all
 }
 
@@ -61,26 +61,26 @@ pub(crate) fn sorted<'a>(
     concluded: &'a [Problem],
 ) -> [Vec<ExplainedProblem<'a>>; 3] {
     let Analysis { state, journal, .. } = analysis;
-    let found = selection.problems(journal).into_iter().map(|trouble| (trouble, false));
+    let found = selection.problems(journal).into_iter().map(|problem| (problem, false));
     let is_one_way = state.capture_defects().is_one_way();
     let [mut open, mut over, mut notes] = [const { Vec::new() }; 3];
-    for (trouble, is_of_end) in found.chain(concluded.iter().map(|trouble| (trouble, true))) {
+    for (problem, is_of_end) in found.chain(concluded.iter().map(|problem| (problem, true))) {
         let is_seen = |said: &&Explanation| {
             !(is_one_way && said.rule.outcome.is_some() && said.rule.group == ExpertGroup::Sequence)
         };
-        let Some(said) = trouble.explanation().filter(is_seen) else {
+        let Some(said) = problem.explanation().filter(is_seen) else {
             continue;
         };
         let section = match said.rule.tier {
             Tier::Detail | Tier::Event => continue,
             tier => {
-                let is_trouble = match tier {
+                let is_problem = match tier {
                     Tier::ProblemIf(holds) | Tier::FailureIf(holds) => {
-                        holds(&trouble.subject, &trouble.occurrences, state)
+                        holds(&problem.subject, &problem.occurrences, state)
                     }
                     _ => matches!(tier, Tier::Problem),
                 };
-                match (is_trouble && !trouble.is_harmless, trouble.is_resolved(state)) {
+                match (is_problem && !problem.is_harmless, problem.is_resolved(state)) {
                     (true, false) => &mut open,
                     (true, true) if !matches!(tier, Tier::ProblemIf(_)) => &mut over,
                     (false, false) => &mut notes,
@@ -89,7 +89,7 @@ pub(crate) fn sorted<'a>(
             }
         };
         section.push(ExplainedProblem {
-            problem: trouble,
+            problem,
             explanation: said,
             found_at_end: is_of_end,
         });
@@ -112,7 +112,7 @@ pub(crate) fn sorted<'a>(
     [open, over, notes]
 }
 
-/// Leaves out what likely follows from other troubles.
+/// Leaves out what likely follows from other problems.
 pub(crate) fn keep_what_tells_most(open: &mut Vec<ExplainedProblem>, notes: &mut Vec<ExplainedProblem>, state: &State) {
     keep_worst_of_nodes(open, state);
     let deepest = Deepest::of(open.iter());
@@ -138,7 +138,7 @@ pub(crate) fn keep_what_tells_most(open: &mut Vec<ExplainedProblem>, notes: &mut
     notes.retain(|it| is_cause(it) || deepest.beside(&it.problem.subject) < Some(it.explanation.rule.depth));
 }
 
-/// For each client, how much its troubles tell at most: those about each topic, those about no topic, and all.
+/// For each client, how much its problems tell at most: those about each topic, those about no topic, and all.
 #[derive(Default)]
 struct Deepest {
     by_topic: HashMap<(ClientKey, Option<Name>), Depth>,
@@ -149,14 +149,14 @@ impl Deepest {
     fn of<'a>(open: impl Iterator<Item = &'a ExplainedProblem<'a>>) -> Deepest {
         let mut deepest = Deepest::default();
         for ExplainedProblem {
-            problem: trouble,
+            problem,
             explanation: said,
             ..
         } in open
         {
-            let topic = trouble.subject.target.map(|target| target.topic);
+            let topic = problem.subject.target.map(|target| target.topic);
             let depth = said.rule.depth;
-            for client in trouble.who().filter_map(Who::client) {
+            for client in problem.who().filter_map(Who::client) {
                 for known in [
                     deepest.by_topic.entry((client, topic)).or_insert(depth),
                     deepest.of_all.entry(client).or_insert(depth),
@@ -168,7 +168,7 @@ impl Deepest {
         deepest
     }
 
-    /// The same for the troubles from which one may follow. A connection that cannot be made only tells the host of its client.
+    /// The same for the problems from which one may follow. A connection that cannot be made only tells the host of its client.
     fn beside(&self, subject: &Subject) -> Option<Depth> {
         let client = subject.who.client()?;
         let of_host = self
@@ -186,29 +186,29 @@ impl Deepest {
     }
 }
 
-/// The troubles of a broker or node follow from each other. So it is only named with its worst rule, and with those that stand alone.
+/// The problems of a broker or node follow from each other. So it is only named with its worst rule, and with those that stand alone.
 fn keep_worst_of_nodes(open: &mut Vec<ExplainedProblem>, state: &State) {
     let mut worst = HashMap::default();
     let has_several_clusters = state.has_several_clusters();
     open.retain(
         |ExplainedProblem {
-             problem: trouble,
+             problem,
              explanation: said,
              ..
          }| {
-            let Some(id) = trouble.subject.who.id().filter(|_| !said.rule.stands_alone) else {
+            let Some(id) = problem.subject.who.id().filter(|_| !said.rule.stands_alone) else {
                 return true;
             };
             let kind = (said.rule.name, said.certainty());
             *worst
-                .entry((trouble.subject.scope.filter(|_| has_several_clusters), id))
+                .entry((problem.subject.scope.filter(|_| has_several_clusters), id))
                 .or_insert(kind)
                 == kind
         },
     );
 }
 
-/// Puts troubles with the same cause together, and keeps their order. A cause that was `told` in another section is left out.
+/// Puts problems with the same cause together, and keeps their order. A cause that was `told` in another section is left out.
 pub(crate) fn by_cause<'a>(
     section: Vec<ExplainedProblem<'a>>,
     told: &mut HashSet<u64>,

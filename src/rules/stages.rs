@@ -20,7 +20,7 @@ pub(crate) const NOTABLE: TimeDelta = TimeDelta::from_secs(10);
 /// The number of failures that are no accident.
 pub(crate) const SEVERAL: u32 = 3;
 
-/// The note about a connection that fails. If no server answers at all, it is a trouble. Otherwise it may only come too early or too late.
+/// The note about a connection that fails. If no server answers at all, it is a problem. Otherwise it may only come too early or too late.
 pub(crate) const fn first_sign(name: &'static str, summary: &'static str) -> Rule {
     Rule::new(name, Note, Sequence, summary).tier(Tier::ProblemIf(|_, _, state| {
         !state.servers.is_any_served && state.encrypted.servers.is_empty()

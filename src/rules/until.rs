@@ -1,4 +1,4 @@
-//! When troubles are over that several rules find.
+//! When problems are over that several rules find.
 
 use crate::bytes::name::Name;
 use crate::findings::rule::Until;
@@ -54,13 +54,13 @@ pub(crate) const USABLE: Until = Until::Shown(|subject, found, state| {
         .all(|(began, _)| *began > found.last.time)
 });
 
-/// The quorum that a trouble is about, and its cluster.
+/// The quorum that a problem is about, and its cluster.
 pub(crate) fn quorum<'a>(subject: &Subject, state: &'a State) -> Option<(Name, &'a Quorum)> {
     let cluster = state.quorum_of(subject.who.cluster()?)?;
     Some((cluster, state.quorums.get(cluster)?))
 }
 
-/// The node that has a trouble.
+/// The node that has a problem.
 pub(crate) fn node<'a>(subject: &Subject, state: &'a State) -> Option<&'a NodeState> {
     state.quorums.node(quorum(subject, state)?.0, subject.who.id()?)
 }

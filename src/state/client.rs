@@ -261,7 +261,7 @@ pub(crate) struct Clients {
     /// The users that have authenticated with SASL.
     pub(crate) users: BoundedMap<Name, (), MAX_CLIENTS>,
     /// Whether any client has got beyond bootstrapping, and so has found a broker.
-    pub(crate) is_any_at_work: bool,
+    pub(crate) has_any_bootstrapped: bool,
     /// The time of the last successful Produce or Fetch response to any client.
     pub(crate) last_traffic_at: Option<Timestamp>,
     /// Whether any client has found a group coordinator.

@@ -34,7 +34,7 @@ pub(crate) struct Server {
     /// The last cluster id that the server accepted in a quorum request, and the response.
     pub(crate) cluster: Option<(Name, PduId)>,
     /// The cluster id in the server's last Metadata response.
-    pub(crate) broker_of: Option<Name>,
+    pub(crate) metadata_cluster: Option<Name>,
     /// The quorum node that last responded from this address.
     pub(crate) node: Option<QuorumNodeId>,
     /// The lowest and the highest voter id that requests to this address were meant for.

@@ -41,6 +41,7 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
 }
 
 #[test]
+#[ignore = "prints millions of lines; .ci/run all runs it"]
 fn no_printed_tree_exceeds_the_memory_bound() {
     for worst in TREES {
         let file = tshark().write("hostile-tree-memory.pcap", &TrafficWriter::capture(worst.write));

@@ -222,7 +222,7 @@ fn in_a_browser_no_request_leaves_and_no_script_from_a_name_runs() {
     // Whether a script ran, and whether the page made a request.
     let harm = |load: PageLoad| {
         let page = load.dom;
-        assert!(page.contains("<h2>Trouble"), "{page}");
+        assert!(page.contains("<h2>Problems"), "{page}");
         (page.contains("<title>42"), !load.other_requests.is_empty())
     };
     assert_eq!(

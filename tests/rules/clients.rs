@@ -215,8 +215,7 @@ const RECORDS: &[Pair] = &[
         does_not_trigger: |scenario| produce(scenario, 5, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(3),
-        text: "shop cannot produce to topic orders: it has too few in-sync replicas (ISR). Start the brokers that are down. If none is, min.insync.replicas may be above the replication factor. \
-               A lower one risks losing records",
+        text: "shop cannot produce to topic orders: it has too few in-sync replicas (ISR). Start the brokers that are down. If none is, min.insync.replicas may exceed the replication factor. Lowering it risks data loss",
     },
     Pair {
         rule: "request_failed",
@@ -330,7 +329,7 @@ fn the_timeline_shows_how_long_a_moved_partition_was_unavailable() {
     }
     assert_eq!(
         timeline(&scenario)[1..],
-        ["shop can use partition orders-0, 0.12 s after the first error"]
+        ["shop can use partition orders-0, 120 ms after the first error"]
     );
 }
 

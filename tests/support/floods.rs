@@ -232,7 +232,6 @@ pub const BEFORE_TAGS_V4: &str = "003e0004 00000001 0000 00 00000001 01 00000000
     0000000000000001 ffffffff0f";
 
 /// A message of at most `size` bytes: `prefix`, followed by repetitions of `pattern`. Both are in hex.
-#[cfg(feature = "plugin")]
 pub fn flood(prefix: &str, pattern: &str, size: usize) -> Vec<u8> {
     let mut message = Vec::new();
     write_flood(prefix, pattern, size, &mut message);

@@ -39,9 +39,9 @@ pub(super) const OFFSET_DELTA: FieldId = BATCHES.id_of("RecordBatch.Records.Reco
 /// The timestamp delta and the offset delta of a record. On the tape, the absolute value follows each of them.
 pub(crate) const DELTAS: [FieldId; 2] = [TIMESTAMP_DELTA, OFFSET_DELTA];
 /// The absolute offset of a record.
-pub(crate) const OFFSET: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Offset");
+pub(crate) const RECORD_OFFSET: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Offset");
 /// The absolute timestamp of a record, in milliseconds since the Unix epoch.
-pub(crate) const WRITTEN: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Timestamp");
+pub(crate) const RECORD_TIMESTAMP: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Timestamp");
 /// The key of a record.
 pub(crate) const RECORD_KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Key");
 /// The value of a record.

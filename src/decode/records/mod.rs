@@ -20,8 +20,8 @@ mod record;
 
 pub(super) use self::decoder::BatchDecoder;
 pub(crate) use self::fields::{
-    COMPRESSED_RECORDS, CONTROL_RECORD, DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET, RECORD_HEADER_VALUE, RECORD_KEY,
-    RECORD_VALUE, SET_KEY, WRITTEN,
+    COMPRESSED_RECORDS, CONTROL_RECORD, DELTAS, LEADER_EPOCH, METADATA_RECORD, RECORD_HEADER_VALUE, RECORD_KEY,
+    RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,
 };
 pub use self::fields::{RECORD_BATCH, SET_VALUE};
 pub(crate) use self::header::{batch_checksums, batch_headers, count_records};

@@ -88,11 +88,14 @@ impl BatchDecoder<'_, '_> {
         self.decode_int(fields::RECORD_ATTRIBUTES, i8::from_be_bytes)?;
 
         let timestamp_delta = self.decode_varlong(fields::TIMESTAMP_DELTA)?;
-        self.add_derived(fields::WRITTEN, FieldValue::Int(batch.timestamp(timestamp_delta)));
+        self.add_derived(
+            fields::RECORD_TIMESTAMP,
+            FieldValue::Int(batch.timestamp(timestamp_delta)),
+        );
 
         let offset_delta = self.decode_varint(fields::OFFSET_DELTA)?;
         let offset = batch.base_offset.wrapping_add(offset_delta.into());
-        self.add_derived(fields::OFFSET, FieldValue::Int(offset));
+        self.add_derived(fields::RECORD_OFFSET, FieldValue::Int(offset));
 
         let control_type = self.decode_key(batch.is_control())?;
         self.decode_value(control_type)?;

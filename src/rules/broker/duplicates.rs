@@ -15,9 +15,9 @@ pub(crate) fn for_duplicates<T: Copy + PartialEq>(
     let mut seen = SmallVec::<[T; 8]>::new();
     for (place, value) in values.take(COMPARED) {
         if seen.contains(&value) {
-            found(place, value)
+            found(place, value);
         } else {
-            seen.push(value)
+            seen.push(value);
         }
     }
 }

@@ -176,8 +176,8 @@ fn two_clusters(state: &State, journal: &Journal) -> Vec<Conclusion> {
     if !state.clients.has_two_clusters {
         return Vec::new();
     }
-    let is_refused = |trouble: &&Problem| {
-        trouble.occurrences.count >= SEVERAL && trouble.explanation().is_some_and(|said| said.rule.group == Response)
+    let is_refused = |problem: &&Problem| {
+        problem.occurrences.count >= SEVERAL && problem.explanation().is_some_and(|said| said.rule.group == Response)
     };
     let refused: HashSet<Who> = journal
         .problems()

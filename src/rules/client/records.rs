@@ -85,7 +85,7 @@ fn few_replicas(case: &RuleContext, report: &mut Reporter) {
                 client = case.client,
                 topic = topic(refusal.topic)
             );
-            let remedy = "Start the brokers that are down. If none is, min.insync.replicas may be above the replication factor. A lower one risks losing records";
+            let remedy = "Start the brokers that are down. If none is, min.insync.replicas may exceed the replication factor. Lowering it risks data loss";
             report.say(refusal.place, case.request, cause, remedy);
         }
     }

@@ -135,7 +135,7 @@ fn bootstrap(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let state = case.state;
     let is_usual = state.ports.brokers.contains(&server.port)
         || (is_common_broker_port(server.port) && server.port < FIRST_EPHEMERAL_PORT);
-    client_fails(case).filter(|_| is_usual && state.advertised.is_empty() && !state.clients.is_any_at_work)?;
+    client_fails(case).filter(|_| is_usual && state.advertised.is_empty() && !state.clients.has_any_bootstrapped)?;
     let streak = report.count((), &[Goal::Connects(server), Goal::Kafka], still_fails(case));
     let cause = say!(
         "{server} does not accept connections: is the broker down, or bootstrap.servers wrong?",
@@ -152,7 +152,7 @@ fn advertised(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let is_refused = client_fails(case)?;
     // A capture may begin after the clients have learned the addresses.
     let may_be_controller = case.tcp?.is_controller_port && case.state.servers.has_controllers();
-    let was_used = case.known_server().is_kafka && case.state.clients.is_any_at_work && !may_be_controller;
+    let was_used = case.known_server().is_kafka && case.state.clients.has_any_bootstrapped && !may_be_controller;
     let unnamed = was_used.then_some(AdvertisedBroker {
         address: case.server,
         broker: None,
@@ -170,7 +170,7 @@ fn advertised(case: &EventContext, report: &mut Reporter) -> Option<()> {
         still_fails(case),
     );
     // If the address has worked, or clients work with other brokers, it is likely right: the broker may be restarting.
-    let is_right = case.known_server().is_up || case.state.clients.is_any_at_work;
+    let is_right = case.known_server().is_up || case.state.clients.has_any_bootstrapped;
     if streak.count < ATTEMPTS || streak.duration() < if is_right { DOWN } else { TimeDelta::from_secs(1) } {
         return None;
     }

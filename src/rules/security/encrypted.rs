@@ -86,7 +86,7 @@ static IDLE_DROPPED: Rule = Rule::new(
     "Idle encrypted connections are likely dropped",
 )
 .fails("closed");
-// When a new connection works, the rule above tells more. So this one is not among the earlier troubles.
+// When a new connection works, the rule above tells more. So this one is not among the earlier problems.
 static REQUEST_LOST: Rule = Rule::new(
     "tls_request_lost",
     Warn,

@@ -266,7 +266,7 @@ fn token_expired(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-/// The request and its refusal have the same text, so the story tells them once.
+/// The request and its refusal have the same text, so the report tells them once.
 fn report_expired(late: TimeDelta, place: ByteRange, case: &RuleContext, report: &mut Reporter) {
     let (late, unit) = match late.as_secs_f64() as i64 {
         seconds @ ..120 => (seconds, "s"),

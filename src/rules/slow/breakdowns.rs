@@ -80,7 +80,7 @@ impl AssessedBreakdown<'_> {
         self.phases.percent(&Phase::BUSY) >= 70
     }
 
-    /// The last slow calls, if they were a trouble; and whether fast ones have followed for a while.
+    /// The last slow calls, if they were a problem; and whether fast ones have followed for a while.
     pub(super) fn slow_calls(&self) -> Option<(&SlowRequests, bool)> {
         let slow = self.slow.as_deref().filter(|slow| slow.is_sustained())?;
         Some((slow, self.exchanges.last.time - slow.responses.last.time >= STEADY))

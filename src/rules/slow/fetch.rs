@@ -178,7 +178,7 @@ fn hot(state: &State) -> HashMap<TopicPartition, (i64, usize)> {
     for (target, records) in &added {
         let (sum, partitions) = topics.entry(target.topic).or_default();
         *sum = sum.saturating_add(*records);
-        *partitions = *partitions + 1;
+        *partitions += 1;
     }
     let share = |(target, records): (TopicPartition, i64)| {
         let (sum, partitions) = topics[&target.topic];

@@ -130,13 +130,13 @@ fn each(
 
 fn refused(case: &RuleContext, report: &mut Reporter) {
     each(case, report, ClientReaction::Fatal, |refusal, report| {
-        tell_once(case, refusal, report)
+        tell_once(case, refusal, report);
     });
 }
 
 fn expected(case: &RuleContext, report: &mut Reporter) {
     each(case, report, ClientReaction::Expected, |refusal, report| {
-        tell_once(case, refusal, report)
+        tell_once(case, refusal, report);
     });
 }
 
@@ -183,7 +183,7 @@ fn retried(case: &RuleContext, report: &mut Reporter) {
     });
 }
 
-/// Each success ends the trouble of [`retried`]. This one counts on.
+/// Each success ends the problem of [`retried`]. This one counts on.
 fn often_fails(case: &RuleContext, report: &mut Reporter) {
     /// More than a restart or a rebalance brings.
     const OFTEN: u32 = 3 * SEVERAL;

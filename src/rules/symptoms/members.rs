@@ -210,7 +210,7 @@ fn rebalance_hangs(state: &State, _: &Journal) -> Vec<Conclusion> {
     state.groups.iter().filter_map(conclude).collect()
 }
 
-fn restless(state: &State, is_trouble: bool) -> Vec<Conclusion> {
+fn restless(state: &State, is_problem: bool) -> Vec<Conclusion> {
     /// Each consumer that is restarted makes at least two rebalances.
     const SOME: u32 = 5;
     let conclude = |(name, group): (Name, &ConsumerGroup)| {
@@ -233,7 +233,7 @@ fn restless(state: &State, is_trouble: bool) -> Vec<Conclusion> {
             group = name
         );
         let remedy = "Unless its consumers are being deployed, look for one that keeps restarting or timing out, or that changes its subscription";
-        (seen.count >= SOME && (!gets_on || comes_back()) == is_trouble)
+        (seen.count >= SOME && (!gets_on || comes_back()) == is_problem)
             .then(|| Conclusion::of(Who::Client(client), seen, cause, remedy))
     };
     state.groups.iter().filter_map(conclude).collect()

@@ -34,12 +34,12 @@ const PATIENCE: TimeDelta = TimeDelta::from_secs(35);
 
 /// If another rule has found why a host gets no answers from a server, there is nothing to add.
 fn unexplained(state: &State, journal: &Journal) -> Vec<Conclusion> {
-    let explained = journal.problems().into_iter().filter_map(|(_, trouble)| {
-        let (rule, Who::Client(client)) = (trouble.explanation()?.rule, trouble.subject.who) else {
+    let explained = journal.problems().into_iter().filter_map(|(_, problem)| {
+        let (rule, Who::Client(client)) = (problem.explanation()?.rule, problem.subject.who) else {
             return None;
         };
-        let is_open = rule.outcome.is_some() && matches!(rule.tier, Tier::Problem) && !trouble.is_resolved(state);
-        is_open.then_some((client.host, trouble.subject.server))
+        let is_open = rule.outcome.is_some() && matches!(rule.tier, Tier::Problem) && !problem.is_resolved(state);
+        is_open.then_some((client.host, problem.subject.server))
     });
     let explained: HashSet<_> = explained.collect();
     let others = state.connections().filter(|Connection { endpoints: [a, b], .. }| {
@@ -50,7 +50,7 @@ fn unexplained(state: &State, journal: &Journal) -> Vec<Conclusion> {
         .collect()
 }
 
-/// The call on a connection that is a trouble if it waits long enough.
+/// The call on a connection that is a problem if it waits long enough.
 pub fn owed(connection: &Connection) -> Option<&Exchange<PendingRequest>> {
     // What the capture lacks may have been sent.
     let is_whole = connection.has_server_data

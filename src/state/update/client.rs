@@ -106,7 +106,7 @@ fn record_cluster(facts: &Facts, state: &mut State) {
     };
     client.record_cluster_id(cluster, facts.pdu_ref());
     state.clients.has_two_clusters |= client.other_cluster.is_some();
-    state.servers.all.entry(facts.server).broker_of = Some(cluster);
+    state.servers.all.entry(facts.server).metadata_cluster = Some(cluster);
 }
 
 /// Records the replicas and the ISR of each partition in a Metadata response.

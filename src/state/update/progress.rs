@@ -294,7 +294,7 @@ pub(crate) fn on_produce_response(
         }
 
         if state.clients.has_two_clusters {
-            let cluster = state.servers.get(server).broker_of;
+            let cluster = state.servers.get(server).metadata_cluster;
             if let Some(client) = state.clients.all.get_mut(&client) {
                 client.record_produce(appended.target.topic, cluster);
             }
