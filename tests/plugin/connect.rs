@@ -12,8 +12,8 @@ use crate::support::tshark::tshark;
 
 const SECRET: &str = "hunter2";
 
-/// Keys and values, as workers write them. The last one is from a worker that writes schemas.
-const OF_CONNECT: [(&str, &str); 4] = [
+/// Keys and values as Connect workers produce them. The last one is from a worker with schemas enabled.
+const CONNECT_RECORDS: [(&str, &str); 4] = [
     (
         "connector-db",
         r#"{"properties":{"connection.password":"hunter2","name":"db"}}"#,
@@ -32,7 +32,7 @@ const OF_CONNECT: [(&str, &str); 4] = [
     ),
 ];
 
-const ORDINARY: [(&str, &str); 5] = [
+const ORDINARY_RECORDS: [(&str, &str); 5] = [
     ("commit-db", r#"{"tasks":2}"#),
     ("connector-7", r#"{"plug":"USB-C"}"#),
     ("task-17", r#"{"properties":{"due":"today"}}"#),
@@ -40,31 +40,31 @@ const ORDINARY: [(&str, &str); 5] = [
     ("session-key", "none"),
 ];
 
-/// Produce, Fetch and ShareFetch, each with a version.
+/// API key and version of Produce, Fetch and ShareFetch.
 const APIS_WITH_RECORDS: [(i16, i16); 3] = [(0, 9), (1, 12), (78, 1)];
-/// The fields for all bytes of their records.
-const BYTES: [&str; 2] = ["kraft.partition_produce_data.records", "kraft.partition.records"];
+/// The fields that hold the raw record batches of these APIs.
+const RECORDS_FIELDS: [&str; 2] = ["kraft.partition_produce_data.records", "kraft.partition.records"];
 
 #[test]
 fn the_secrets_of_connect_are_not_shown() {
-    let mut calls = Vec::new();
-    for (key, value) in OF_CONNECT {
-        for records in forms(key, value) {
-            calls.extend(APIS_WITH_RECORDS.map(|api| call(api, &records)));
+    let mut exchanges = Vec::new();
+    for (key, value) in CONNECT_RECORDS {
+        for records in encodings(key, value) {
+            exchanges.extend(APIS_WITH_RECORDS.map(|api| encode_exchange(api, &records)));
         }
-        let [request, response] = call(APIS_WITH_RECORDS[0], &forms(key, value)[0]);
-        let of_unknown_version = [&request[..2], &[0, 99], &request[4..]].concat();
-        calls.push([of_unknown_version, response.clone()]);
-        calls.push([request[..request.len() - 16].to_vec(), response]);
+        let [request, response] = encode_exchange(APIS_WITH_RECORDS[0], &encodings(key, value)[0]);
+        let unknown_version = [&request[..2], &[0, 99], &request[4..]].concat();
+        exchanges.push([unknown_version, response.clone()]);
+        exchanges.push([request[..request.len() - 16].to_vec(), response]);
     }
-    let file = tshark().write("connect.pcap", &capture(&calls));
+    let file = tshark().write("connect.pcap", &capture(&exchanges));
     let tree = tshark().run(&["-r", &file, "-O", "kraft"]);
     assert!(
         tree.contains("Key: task-db-0\n") && tree.contains("Value: 60 bytes, not shown\n"),
         "{tree}"
     );
     assert!(!tree.contains(SECRET), "{tree}");
-    let others = [
+    let record_fields = [
         "record.key",
         "record.key.text",
         "record.value",
@@ -75,13 +75,9 @@ fn the_secrets_of_connect_are_not_shown() {
         "record_batch.compressed",
         "undecoded",
     ];
-    // One at a time, because what is decoded depends on the fields that are asked for.
-    for field in others
-        .map(|name| format!("kraft.{name}"))
-        .iter()
-        .map(String::as_str)
-        .chain(BYTES)
-    {
+    // Filter on one field at a time, because what is decoded depends on the referenced fields.
+    let record_fields = record_fields.map(|name| format!("kraft.{name}"));
+    for field in record_fields.iter().map(String::as_str).chain(RECORDS_FIELDS) {
         let filter = format!("{field} contains \"{SECRET}\"");
         assert_eq!(tshark().run(&["-r", &file, "-Y", &filter]), "", "{filter}");
     }
@@ -92,21 +88,30 @@ fn records_that_only_resemble_those_of_connect_are_shown() {
     let records = batch(
         0,
         0,
-        &ORDINARY.map(|(key, value)| keyed_record(key.as_bytes(), value.as_bytes())),
+        &ORDINARY_RECORDS.map(|(key, value)| keyed_record(key.as_bytes(), value.as_bytes())),
     );
     let file = tshark().write(
         "not-connect.pcap",
-        &capture(&APIS_WITH_RECORDS.map(|api| call(api, &records))),
+        &capture(&APIS_WITH_RECORDS.map(|api| encode_exchange(api, &records))),
     );
     let tree = tshark().run(&["-r", &file, "-O", "kraft"]);
-    for (_, value) in ORDINARY {
+    for (_, value) in ORDINARY_RECORDS {
         assert_eq!(
             tree.matches(&format!("Value: {value}\n")).count(),
             APIS_WITH_RECORDS.len(),
             "{value}: {tree}"
         );
     }
-    let bytes = tshark().run(&["-r", &file, "-T", "fields", "-e", BYTES[0], "-e", BYTES[1]]);
+    let bytes = tshark().run(&[
+        "-r",
+        &file,
+        "-T",
+        "fields",
+        "-e",
+        RECORDS_FIELDS[0],
+        "-e",
+        RECORDS_FIELDS[1],
+    ]);
     assert_eq!(
         bytes.matches(&HEXLOWER.encode(&records)).count(),
         APIS_WITH_RECORDS.len(),
@@ -114,19 +119,19 @@ fn records_that_only_resemble_those_of_connect_are_shown() {
     );
 }
 
-/// A record in all formats and codecs, whole, cut and damaged.
-fn forms(key: &str, value: &str) -> Vec<Vec<u8>> {
+/// Encodes a record in every format and codec: complete, truncated and corrupt.
+fn encodings(key: &str, value: &str) -> Vec<Vec<u8>> {
     const MAGIC: usize = 16;
     let record = keyed_record(key.as_bytes(), value.as_bytes());
     let plain = batch_with_payload(0, 0, 1, &record);
     let old = message_set(0, key.as_bytes(), value.as_bytes());
     let mut whole = vec![plain.clone(), message_set(1, b"", &Framing::Gzip.compress(&old)), old];
-    for form in [Framing::Gzip, Framing::SnappyJava, Framing::Lz4, Framing::Zstd] {
+    for framing in [Framing::Gzip, Framing::SnappyJava, Framing::Lz4, Framing::Zstd] {
         whole.push(batch_with_payload(
             0,
-            form.codec_id().into(),
+            framing.codec_id().into(),
             1,
-            &form.compress(&record),
+            &framing.compress(&record),
         ));
     }
     let cut: Vec<Vec<u8>> = whole.iter().map(|bytes| bytes[..bytes.len() - 10].to_vec()).collect();
@@ -140,21 +145,28 @@ fn forms(key: &str, value: &str) -> Vec<Vec<u8>> {
     .concat()
 }
 
-/// A message of magic 0, without a right checksum.
+/// Encodes a message set with one message of magic 0. Its CRC is not valid.
 fn message_set(codec: u8, key: &[u8], value: &[u8]) -> Vec<u8> {
     [
         &[0; 8][..],
-        &sized(&[&[0, 0, 0, 0, 0, codec][..], &sized(key), &sized(value)].concat()),
+        &with_size_prefix(
+            &[
+                &[0, 0, 0, 0, 0, codec][..],
+                &with_size_prefix(key),
+                &with_size_prefix(value),
+            ]
+            .concat(),
+        ),
     ]
     .concat()
 }
 
-fn sized(bytes: &[u8]) -> Vec<u8> {
+fn with_size_prefix(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u32).to_be_bytes()[..], bytes].concat()
 }
 
-/// A request and its response, without their sizes. One of them has these records.
-fn call((key, version): (i16, i16), records: &[u8]) -> [Vec<u8>; 2] {
+/// Encodes a request and its response without size prefixes. Whichever has a records field contains `records`.
+fn encode_exchange((key, version): (i16, i16), records: &[u8]) -> [Vec<u8>; 2] {
     let choose = |field: &'static FieldSpec| match field.name {
         "RequestApiKey" => Some(key.to_be_bytes().to_vec()),
         "RequestApiVersion" => Some(version.to_be_bytes().to_vec()),
@@ -172,18 +184,18 @@ fn call((key, version): (i16, i16), records: &[u8]) -> [Vec<u8>; 2] {
             header::response_version(key, version),
         ),
     ];
-    headers.map(|(direction, header, of_header)| {
+    headers.map(|(direction, header, header_version)| {
         let body = encode_message(APIS[key as usize].message(direction), version, &choose, b"");
-        [encode_message(header, of_header, &choose, b""), body].concat()
+        [encode_message(header, header_version, &choose, b""), body].concat()
     })
 }
 
-fn capture(calls: &[[Vec<u8>; 2]]) -> Vec<u8> {
+fn capture(exchanges: &[[Vec<u8>; 2]]) -> Vec<u8> {
     let mut writer = CaptureWriter::new();
-    for (port, [request, response]) in (1024..).zip(calls) {
+    for (port, [request, response]) in (1024..).zip(exchanges) {
         let mut connection = writer.open(port, 9093);
-        writer.send(&mut connection, End::Client, &sized(request));
-        writer.send(&mut connection, End::Server, &sized(response));
+        writer.send(&mut connection, End::Client, &with_size_prefix(request));
+        writer.send(&mut connection, End::Server, &with_size_prefix(response));
     }
     writer.finish()
 }

@@ -1,4 +1,4 @@
-//! Tests captures whose packets are cut (`tcpdump -s`): what was captured is shown as in the whole capture.
+//! Tests captures with a snap length (`tcpdump -s`): the captured bytes are shown as in the full capture.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -12,106 +12,111 @@ use crate::support::pdml::{self, Item, Pdus};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::two_pass_output;
 
-/// A capture that is cut in all ways, each of the others is in one.
-const CUT_IN_ALL_WAYS: &str = "v4-kafka-3.9.pcap";
-/// Lengths to which packets are cut: within the headers, the size prefix, Kafka's header, bodies.
+/// This capture is truncated to every snap length. Each of the others is truncated to only one.
+const CUT_TO_ALL_LENGTHS: &str = "v4-kafka-3.9.pcap";
+/// Snap lengths that end within the TCP/IP headers, the size prefix, the Kafka header and the body.
 const SNAP_LENGTHS: [u32; 9] = [60, 68, 73, 80, 96, 128, 160, 220, 300];
-/// Segments of these come out of order. A cut one among them is never put in order, and PDUs are found elsewhere.
+/// Captures with out-of-order segments. Truncated segments are never reordered, so PDUs end up in other frames.
 const OUT_OF_ORDER: [&str; 2] = ["tcp-out-of-order.pcap", "tcp-overlap.pcap"];
 
-/// Nothing is malformed only because it was not captured, and what is shown is what the whole capture shows there.
+/// Missing bytes alone do not make a PDU malformed, and the captured items match those of the full capture.
 #[test]
-fn truncated_packets_are_not_called_malformed() {
-    let is_one = |path: &PathBuf| is_ok(path) && !is_of_clients(path) && !OUT_OF_ORDER.contains(&name(path));
-    let (most, all_ways): (Vec<PathBuf>, Vec<PathBuf>) = captures()
+fn truncated_packets_are_not_reported_as_malformed() {
+    let is_eligible =
+        |path: &PathBuf| is_in_ok_directory(path) && !is_client_capture(path) && !OUT_OF_ORDER.contains(&name(path));
+    let (others, exhaustive): (Vec<PathBuf>, Vec<PathBuf>) = captures()
         .into_iter()
-        .filter(is_one)
-        .partition(|path| name(path) != CUT_IN_ALL_WAYS);
-    let captures = [all_ways, sample(most, 2)].concat();
+        .filter(is_eligible)
+        .partition(|path| name(path) != CUT_TO_ALL_LENGTHS);
+    let captures = [exhaustive, sample(others, 2)].concat();
     let compared = in_parallel(&captures, |capture| {
-        let whole = Whole::of(capture);
-        let number = captures.iter().position(|one| one == capture).unwrap_or(0);
-        let lengths = SNAP_LENGTHS.into_iter().cycle().skip(number);
-        let lengths = lengths.take(if name(capture) == CUT_IN_ALL_WAYS {
+        let full = FullCapture::new(capture);
+        let position = captures.iter().position(|other| other == capture).unwrap_or(0);
+        let count = if name(capture) == CUT_TO_ALL_LENGTHS {
             SNAP_LENGTHS.len()
         } else {
             1
-        });
-        lengths.map(|length| whole.against(capture, length)).sum::<usize>()
+        };
+        let lengths = SNAP_LENGTHS.into_iter().cycle().skip(position).take(count);
+        lengths
+            .map(|length| full.compare_truncated(capture, length))
+            .sum::<usize>()
     });
     let compared: usize = compared.into_iter().sum();
     assert!(compared > 10_000, "only {compared} items were compared");
 }
 
-/// Clients use other ports than controllers. There, the first request of a connection is recognized, but not by its first bytes alone.
-fn is_of_clients(capture: &Path) -> bool {
+/// Client captures use non-default ports, where the heuristic needs more than the first bytes of a request.
+fn is_client_capture(capture: &Path) -> bool {
     name(capture).starts_with("client")
 }
 
-fn is_ok(capture: &Path) -> bool {
+fn is_in_ok_directory(capture: &Path) -> bool {
     capture.parent().is_some_and(|folder| name(folder) == "ok")
 }
 
-/// What is shown of a capture of which nothing is cut.
-struct Whole {
+/// A capture without truncation, and the items that tshark shows for it.
+struct FullCapture {
     file: String,
     shown: &'static Pdus,
-    /// Of each frame that has bytes of TCP, where they begin, and how many there are.
+    /// The offset and length of the TCP payload, for each frame that has one.
     payloads: BTreeMap<u32, (u32, u32)>,
 }
 
-impl Whole {
-    fn of(capture: &Path) -> Whole {
+impl FullCapture {
+    fn new(capture: &Path) -> FullCapture {
         let file = tshark().readable_copy(capture);
         let lengths = tshark().run(&["-r", &file, "-T", "fields", "-e", "frame.len", "-e", "tcp.len"]);
         let payload = |(frame, line): (u32, &str)| {
-            let (all, payload) = line.split_once('\t')?;
+            let (frame_len, payload) = line.split_once('\t')?;
             let payload = payload.parse().ok().filter(|payload| *payload > 0)?;
-            Some((frame, (all.parse::<u32>().ok()? - payload, payload)))
+            Some((frame, (frame_len.parse::<u32>().ok()? - payload, payload)))
         };
         let payloads = (1..).zip(lengths.lines()).filter_map(payload).collect();
-        Whole {
+        FullCapture {
             shown: &two_pass_output(capture).pdus,
             payloads,
             file,
         }
     }
 
-    /// Holds what is shown of it when its packets are cut to `length` bytes against what is shown else; gives the number of
-    /// items that are in both.
-    fn against(&self, capture: &Path, length: u32) -> usize {
-        let what = format!("{} cut to {length} bytes", name(capture));
+    /// Truncates the packets to `length` bytes, compares the result with the full capture, and returns the number of
+    /// matching items.
+    fn compare_truncated(&self, capture: &Path, length: u32) -> usize {
+        let context = format!("{} cut to {length} bytes", name(capture));
         let pdml = pdml_of(&cut(&self.file, length));
-        let (shown, short) = shown_and_short(&pdml, &what);
-        let mut same = 0;
+        let (shown, short) = pdus_and_truncated_frames(&pdml, &context);
+        let mut compared = 0;
         for (frame, whole) in self.shown {
-            let Some((begins, pdus)) = self.alone(*frame, whole) else {
+            let Some((payload_start, pdus)) = self.pdu_layout(*frame, whole) else {
                 continue;
             };
             let cut = shown.get(frame).map_or(&[][..], Vec::as_slice);
-            let captured = length.saturating_sub(begins);
+            let captured = length.saturating_sub(payload_start);
             for (pdu, (whole, (at, len))) in whole.iter().zip(pdus).enumerate() {
                 let captured = captured.saturating_sub(at).min(len);
                 assert!(
                     captured == len || short.contains(frame),
-                    "{what} says so nowhere in frame {frame}"
+                    "{context}: frame {frame} is not marked as truncated"
                 );
                 let cut = cut.get(pdu).map_or(&[][..], Vec::as_slice);
                 // Without the size prefix epan itself may end the segment.
                 assert!(
                     captured < 4 || !cut.is_empty(),
-                    "{what}: frame {frame} does not show PDU {pdu}"
+                    "{context}: frame {frame} does not show PDU {pdu}"
                 );
-                same += beginning(cut, whole, captured).unwrap_or_else(|e| panic!("{what}: frame {frame}: {e}"));
+                compared += compare_captured_prefix(cut, whole, captured)
+                    .unwrap_or_else(|e| panic!("{context}: frame {frame}: {e}"));
             }
         }
-        same
+        compared
     }
 
-    /// Where the payload of a frame begins, and the place and length of each PDU in it, if no other frame has a part of
-    /// any.
-    fn alone(&self, frame: u32, shown: &[Vec<Item>]) -> Option<(u32, Vec<(u32, u32)>)> {
-        let (begins, payload) = *self.payloads.get(&frame)?;
+    /// Returns the payload offset of a frame, and the offset and length of each PDU in the payload.
+    ///
+    /// Returns `None` unless the payload consists of complete PDUs.
+    fn pdu_layout(&self, frame: u32, shown: &[Vec<Item>]) -> Option<(u32, Vec<(u32, u32)>)> {
+        let (payload_start, payload) = *self.payloads.get(&frame)?;
         let mut end = 0;
         let mut pdus = Vec::new();
         for items in shown {
@@ -124,12 +129,16 @@ impl Whole {
             pdus.push((end, size + 4));
             end += size + 4;
         }
-        (end == payload).then_some((begins, pdus))
+        if end == payload {
+            Some((payload_start, pdus))
+        } else {
+            None
+        }
     }
 }
 
-/// Gives the number of raw items in `cut` if they are those that `whole` has up to the end of what was captured.
-fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, String> {
+/// Checks that the raw items of `cut` match those of `whole` within the `captured` bytes, and returns their number.
+fn compare_captured_prefix(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, String> {
     let is_raw = |item: &&Item| item.len > 0 && !item.is_decompressed && item.filter != "kraft.undecoded";
     let is_known = |items: &[Item]| items.iter().any(|item| item.filter == "kraft.api_key");
     let raw: Vec<_> = cut.iter().filter(is_raw).collect();
@@ -137,20 +146,21 @@ fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, Strin
     let messages: Vec<_> = whole_raw
         .iter()
         .copied()
-        .filter(|item| HOLD_MESSAGES.contains(&&*item.filter))
+        .filter(|item| EMBEDDED_MESSAGE_FIELDS.contains(&&*item.filter))
         .collect();
     // Like any other value, records are only decoded if all their bytes were captured.
     let cut_records = whole_raw
         .iter()
         .find(|item| is_records(item) && item.at + item.len > captured);
-    let is_read =
-        |item: &&Item| !is_inside(item, &messages, &raw) && cut_records.is_none_or(|records| item.at < records.at);
+    let is_read = |item: &&Item| {
+        !is_in_undecoded_message(item, &messages, &raw) && cut_records.is_none_or(|records| item.at < records.at)
+    };
     let whole_raw: Vec<_> = whole_raw.iter().copied().filter(is_read).collect();
     for (i, item) in raw.iter().enumerate() {
-        let as_whole = whole_raw.get(i).is_some_and(|whole| {
+        let matches_full = whole_raw.get(i).is_some_and(|whole| {
             let is_cut = whole.at + whole.len > captured && item.at + item.len <= captured;
             let len = if is_cut { whole.len } else { item.len };
-            // What cannot be decoded may be a secret, and has no value then.
+            // Undecoded bytes may contain a secret, so they have no value.
             let show = if item.show.is_empty() { &whole.show } else { &item.show };
             Item {
                 len,
@@ -158,7 +168,7 @@ fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, Strin
                 ..(*item).clone()
             } == **whole
         });
-        if !as_whole {
+        if !matches_full {
             return Err(format!(
                 "{item:?} should be {:?}, of {captured} bytes",
                 whole_raw.get(i)
@@ -175,7 +185,7 @@ fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, Strin
     }
 }
 
-/// Whether an item has all batches of a partition.
+/// Returns whether an item holds the record batches of a partition.
 fn is_records(item: &Item) -> bool {
     static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
         let fields = FIELDS.iter().filter(|field| matches!(field.kind, FieldType::Records));
@@ -184,21 +194,21 @@ fn is_records(item: &Item) -> bool {
     NAMES.contains(&&*item.filter)
 }
 
-/// Fields whose bytes are another message.
-const HOLD_MESSAGES: [&str; 3] = ["kraft.request_data", "kraft.response_data", "kraft.request_principal"];
+/// Fields that contain an embedded message.
+const EMBEDDED_MESSAGE_FIELDS: [&str; 3] = ["kraft.request_data", "kraft.response_data", "kraft.request_principal"];
 
-/// Whether an item stands in a message inside another one of which `cut` shows the bytes alone: not all of them were captured,
-/// or not the request that tells what they are.
-fn is_inside(item: &Item, messages: &[&Item], cut: &[&Item]) -> bool {
-    let holds = |outer: &Item, inner: &Item| {
+/// Returns whether an item belongs to an embedded message that `cut` shows only as bytes, because the message or the
+/// request that identifies it was truncated.
+fn is_in_undecoded_message(item: &Item, messages: &[&Item], cut: &[&Item]) -> bool {
+    let contains = |outer: &Item, inner: &Item| {
         outer.at < inner.at && inner.at + inner.len <= outer.at + outer.len && inner.filter != outer.filter
     };
     messages
         .iter()
-        .any(|outer| holds(outer, item) && !cut.iter().any(|inner| holds(outer, inner)))
+        .any(|outer| contains(outer, item) && !cut.iter().any(|inner| contains(outer, inner)))
 }
 
-/// All that tshark shows; bodies without schema stay with this dissector.
+/// Returns tshark's PDML for a file. The port preference keeps bodies without a schema with this dissector.
 fn pdml_of(file: &str) -> String {
     tshark().run(&[
         "-n",
@@ -212,8 +222,8 @@ fn pdml_of(file: &str) -> String {
     ])
 }
 
-/// The PDUs, and the frames that say that they were cut. None says that it is malformed.
-fn shown_and_short(pdml: &str, what: &str) -> (Pdus, BTreeSet<u32>) {
+/// Returns the PDUs and the frames that are marked as truncated. Panics if a frame is marked as malformed.
+fn pdus_and_truncated_frames(pdml: &str, context: &str) -> (Pdus, BTreeSet<u32>) {
     let mut pdus = Pdus::new();
     let mut short = BTreeSet::new();
     pdml::for_each_packet(pdml, |packet| {
@@ -222,7 +232,7 @@ fn shown_and_short(pdml: &str, what: &str) -> (Pdus, BTreeSet<u32>) {
         for name in packet.descendants().filter_map(|node| node.attribute("name")) {
             match name {
                 "_ws.malformed" | "kraft.expert.truncated" | "kraft.expert.frame_length" => {
-                    panic!("{what}: frame {frame} has {name}")
+                    panic!("{context}: frame {frame} has {name}")
                 }
                 "_ws.short" => _ = short.insert(frame),
                 _ => {}
@@ -232,7 +242,7 @@ fn shown_and_short(pdml: &str, what: &str) -> (Pdus, BTreeSet<u32>) {
     (pdus, short)
 }
 
-/// A copy of a capture whose packets are cut.
+/// Writes a copy of a capture with packets truncated to `length` bytes, and returns its path.
 fn cut(file: &str, length: u32) -> String {
     let cut = std::env::temp_dir().join(format!("kraft-cut-{length}-{}", name(Path::new(file))));
     let status = Command::new("editcap")

@@ -17,54 +17,62 @@ use crate::support::dissection::{DissectedPdu, pdus_of};
 use crate::support::random::Random;
 use crate::support::tshark::tshark;
 
-const CODEC_OF: [FieldId; 2] = [
+const CODEC_FIELDS: [FieldId; 2] = [
     BATCHES.id_of("RecordBatch.Compression"),
     MESSAGE_SETS.id_of("RecordSet.Compression"),
 ];
-/// What is tried of each codec. `KRAFT_MUTATED=5000` tries more.
-const MUTATED: usize = 300;
-/// Exchanges of one capture, each with a port of its own.
-const OF_ONE_FILE: usize = 500;
+/// The number of mutations per codec. `KRAFT_MUTATED=5000` overrides it.
+const DEFAULT_MUTATIONS: usize = 300;
+/// The number of exchanges per capture file. Each has its own client port.
+const EXCHANGES_PER_FILE: usize = 500;
 const ABORT: [&str; 3] = [
     "env",
     "WIRESHARK_ABORT_ON_DISSECTOR_BUG=1",
     "WIRESHARK_ABORT_ON_TOO_MANY_ITEMS=1",
 ];
 
-/// A request, its answer, and which of them is damaged.
-type Exchange<'a> = (&'a DissectedPdu, Option<&'a DissectedPdu>, Direction);
+/// A request and its response, one of which will be corrupted.
+#[derive(Clone, Copy)]
+struct Exchange<'a> {
+    request: &'a DissectedPdu,
+    response: Option<&'a DissectedPdu>,
+    /// The direction of the message to corrupt.
+    target: Direction,
+}
 
 #[test]
-fn mutated_captures_of_every_codec_are_no_bug_of_a_dissector() {
-    let mutated = env::var("KRAFT_MUTATED").map_or(MUTATED, |count| count.parse().expect("a number"));
-    let talks: Vec<&[DissectedPdu]> = captures().iter().map(|capture| pdus_of(capture)).collect();
+fn mutated_batches_of_every_codec_do_not_trigger_dissector_bugs() {
+    let mutated = env::var("KRAFT_MUTATED").map_or(DEFAULT_MUTATIONS, |count| {
+        count.parse().expect("the value should be a number")
+    });
+    let pdus_by_capture: Vec<&[DissectedPdu]> = captures().iter().map(|capture| pdus_of(capture)).collect();
     let mut random = Random::new();
     for codec in 0..=4 {
-        let exchanges: Vec<Exchange> = talks.iter().flat_map(|scenario| exchanges(scenario, codec)).collect();
+        let exchanges: Vec<Exchange> = pdus_by_capture.iter().flat_map(|pdus| exchanges(pdus, codec)).collect();
         assert!(exchanges.len() > 3, "codec {codec}: only {}", exchanges.len());
-        for from in (0..mutated).step_by(OF_ONE_FILE) {
-            let count = OF_ONE_FILE.min(mutated - from);
-            let each: Vec<Exchange> = (0..count).map(|_| exchanges[random.below(exchanges.len())]).collect();
-            let file = tshark().write(&format!("mutated-{codec}.pcap"), &capture(&each, &mut random));
-            for way in [&["-V"][..], &["-2", "-T", "pdml"]] {
-                let arguments = [&["-n", "-o", "kraft.tcp.port:9093,19092", "-r", &file], way].concat();
-                let (shown, said) = tshark().output_under(&ABORT, &arguments);
+        for from in (0..mutated).step_by(EXCHANGES_PER_FILE) {
+            let count = EXCHANGES_PER_FILE.min(mutated - from);
+            let chosen: Vec<Exchange> = (0..count).map(|_| exchanges[random.below(exchanges.len())]).collect();
+            let file = tshark().write(&format!("mutated-{codec}.pcap"), &capture(&chosen, &mut random));
+            for output_options in [&["-V"][..], &["-2", "-T", "pdml"]] {
+                let arguments = [&["-n", "-o", "kraft.tcp.port:9093,19092", "-r", &file], output_options].concat();
+                let (stdout, stderr) = tshark().output_under(&ABORT, &arguments);
                 for bug in [
                     "Dissector bug",
                     "kraft.expert.internal_error",
                     "This dissector failed on this message",
                 ] {
                     assert!(
-                        !shown.contains(bug) && !said.contains(bug),
+                        !stdout.contains(bug) && !stderr.contains(bug),
                         "codec {codec}, {file}: {bug}"
                     );
                 }
-                let name = if way.len() == 1 {
+                let name = if output_options.len() == 1 {
                     "Apache Kafka (KRaft)"
                 } else {
                     "<proto name=\"kraft\""
                 };
-                let found = shown.matches(name).count();
+                let found = stdout.matches(name).count();
                 assert!(
                     found > count,
                     "codec {codec}: only {found} messages are shown of {count} exchanges"
@@ -74,7 +82,7 @@ fn mutated_captures_of_every_codec_are_no_bug_of_a_dissector() {
     }
 }
 
-/// Topics of all codecs, and the metadata log.
+/// Returns captures with topics in all codecs, and with the metadata log.
 fn captures() -> Vec<PathBuf> {
     let names = [
         "codecs-kafka-4.4",
@@ -88,58 +96,74 @@ fn captures() -> Vec<PathBuf> {
         .into()
 }
 
-/// The exchanges of which one message has batches of a codec.
-fn exchanges(scenario: &[DissectedPdu], codec: i64) -> Vec<Exchange<'_>> {
-    let has = |said: &DissectedPdu| {
-        said.tape.events().iter().any(|event| {
-            matches!(event, TapeEvent::Leaf { field, value: FieldValue::Int(of), .. } if *of == codec && CODEC_OF.contains(field))
-        })
+/// Returns the exchanges in which the request or the response has batches compressed with `codec`.
+fn exchanges(pdus: &[DissectedPdu], codec: i64) -> Vec<Exchange<'_>> {
+    let is_codec = |event: &TapeEvent| match event {
+        TapeEvent::Leaf {
+            field,
+            value: FieldValue::Int(id),
+            ..
+        } => *id == codec && CODEC_FIELDS.contains(field),
+        _ => false,
     };
-    let find = |summary: &Summary| {
-        scenario
-            .iter()
-            .find(|said| said.summary.id.is_some() && said.summary.id == summary.request)
+    let request_of = |response: &Summary| {
+        pdus.iter()
+            .find(|pdu| pdu.summary.id.is_some() && pdu.summary.id == response.request)
     };
-    let each = scenario
-        .iter()
-        .filter(|said| has(said))
-        .filter_map(|said| match said.summary.direction {
-            Direction::Request => {
-                let answer = scenario.iter().find(|answer| answer.summary.request == said.summary.id);
-                Some((said, answer, Direction::Request))
-            }
-            Direction::Response => Some((find(&said.summary)?, Some(said), Direction::Response)),
-        });
-    each.collect()
+
+    let mut exchanges = Vec::new();
+    for pdu in pdus {
+        if !pdu.tape.events().iter().any(is_codec) {
+            continue;
+        }
+        let target = pdu.summary.direction;
+        if target == Direction::Request {
+            let response = pdus.iter().find(|other| other.summary.request == pdu.summary.id);
+            exchanges.push(Exchange {
+                request: pdu,
+                response,
+                target,
+            });
+        } else if let Some(request) = request_of(&pdu.summary) {
+            exchanges.push(Exchange {
+                request,
+                response: Some(pdu),
+                target,
+            });
+        }
+    }
+    exchanges
 }
 
-/// A capture of these exchanges, each with one message damaged.
+/// Builds a capture of the exchanges, with the target message of each corrupted.
 fn capture(exchanges: &[Exchange], random: &mut Random) -> Vec<u8> {
     let header = PcapHeader {
         snaplen: 1 << 18,
         ..PcapHeader::default()
     };
-    let mut file = PcapWriter::with_header(Vec::new(), header).expect("a vector takes all");
-    for (number, (request, answer, which)) in exchanges.iter().enumerate() {
+    let mut file = PcapWriter::with_header(Vec::new(), header).expect("writing to a Vec cannot fail");
+    for (number, exchange) in exchanges.iter().enumerate() {
         let client = 40_000 + number as u16;
         let mut next = [1, 1];
-        for said in [Some(*request), *answer].into_iter().flatten() {
-            let to_server = said.summary.direction == Direction::Request;
-            let bytes = match said.summary.direction == *which {
-                true => damaged(&said.captured.bytes, &said.tape, random).0,
-                false => said.captured.bytes.clone(),
+        for pdu in [Some(exchange.request), exchange.response].into_iter().flatten() {
+            let to_server = pdu.summary.direction == Direction::Request;
+            let bytes = if pdu.summary.direction == exchange.target {
+                damaged(&pdu.captured.bytes, &pdu.tape, random).0
+            } else {
+                pdu.captured.bytes.clone()
             };
             let server = if to_server {
-                said.captured.destination
+                pdu.captured.destination
             } else {
-                said.captured.source
+                pdu.captured.source
             };
             for part in bytes.chunks(60_000) {
                 let packet = segment((client, server), to_server, next, part);
-                next[usize::from(!to_server)] += part.len() as u32;
+                let sender = if to_server { 0 } else { 1 };
+                next[sender] += part.len() as u32;
                 let time = Duration::new(1_700_000_000 + number as u64, 0);
                 let packet = PcapPacket::new_owned(time, packet.len() as u32, packet);
-                file.write_packet(&packet).expect("a vector takes all");
+                file.write_packet(&packet).expect("writing to a Vec cannot fail");
             }
         }
     }
@@ -149,12 +173,14 @@ fn capture(exchanges: &[Exchange], random: &mut Random) -> Vec<u8> {
 fn segment((client, server): (u16, SocketAddr), to_server: bool, next: [u32; 2], payload: &[u8]) -> Vec<u8> {
     let hosts = [[10, 0, 0, 1], [10, 0, 0, 2]];
     let ports = [client, server.port()];
-    let from = usize::from(!to_server);
+    let from = if to_server { 0 } else { 1 };
     let builder = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4(hosts[from], hosts[1 - from], 64);
     let builder = builder
         .tcp(ports[from], ports[1 - from], next[from], 64_000)
         .ack(next[1 - from]);
     let mut packet = Vec::new();
-    builder.write(&mut packet, payload).expect("a vector takes all");
+    builder
+        .write(&mut packet, payload)
+        .expect("writing to a Vec cannot fail");
     packet
 }

@@ -16,53 +16,57 @@ use kraft::internals::report::entry::{Entry, strip_prefixes};
 use kraft::internals::schema::model::FilterSpec;
 use kraft::internals::schema::{self, FilterType, MessageSpec, Versions, header};
 
-use super::report::read_back;
+use super::report::tshark_report;
 use crate::rules::pairs;
 use crate::support::corpus::{self, captures, name};
 use crate::support::dissection::{DissectedCapture, dissect_capture};
 use crate::support::expert_items::{connection_expert_items, pdu_expert_items};
 use crate::support::tshark::tshark;
 
-/// What the dissector calls itself in the tree.
-const OURS: &str = "Apache Kafka (KRaft)";
-/// Stands before a table that is written here, and behind it.
-const MADE: &str = "<!-- made by tests/plugin/docs.rs: ";
-const END: &str = "<!-- end -->";
-/// Bytes that a picture may have.
-const PICTURE: u64 = 150_000;
+/// The title of the dissector's protocol tree.
+const PROTOCOL_NAME: &str = "Apache Kafka (KRaft)";
+/// The markers before and after a generated table.
+const TABLE_START: &str = "<!-- made by tests/plugin/docs.rs: ";
+const TABLE_END: &str = "<!-- end -->";
+const MAX_PICTURE_BYTES: u64 = 150_000;
 
-// The page.
+// Pages.
 
 #[test]
 fn the_pages_show_real_output() {
-    let is_bless = env::var_os("UPDATE_EXPECT").is_some();
+    let should_update = env::var_os("UPDATE_EXPECT").is_some();
     assert!(
-        !is_bless || env::var_os("CI").is_none(),
-        "texts are blessed by people, not by CI"
+        !should_update || env::var_os("CI").is_none(),
+        "CI must not update the documentation"
     );
-    let mut wrong = String::new();
+    let mut mismatches = String::new();
     let mut compared = 0;
     for path in pages() {
         let page = read(&path);
-        let now = as_it_is(&page);
+        let regenerated = regenerate(&page);
         compared += 1;
-        if is_bless {
-            fs::write(&path, now).expect("a page can be written");
-        } else if page != now {
-            let same = iter::zip(page.lines(), now.lines())
-                .take_while(|(says, is)| says == is)
+        if should_update {
+            fs::write(&path, regenerated).expect("a page can be written");
+        } else if page != regenerated {
+            let same = iter::zip(page.lines(), regenerated.lines())
+                .take_while(|(documented, actual)| documented == actual)
                 .count();
             let line = |page: &str| page.lines().nth(same).unwrap_or("(its end)").to_owned();
-            let says = line(&page);
-            let is = line(&now);
-            let _ = write!(wrong, "\n{}:{}\n  says {says}\n  is   {is}", path.display(), same + 1);
+            let documented = line(&page);
+            let actual = line(&regenerated);
+            let _ = write!(
+                mismatches,
+                "\n{}:{}\n  documented {documented}\n  actual     {actual}",
+                path.display(),
+                same + 1
+            );
         }
     }
     assert!(compared > 5, "only {compared} pages were read");
-    assert!(wrong.is_empty(), "{wrong}");
+    assert!(mismatches.is_empty(), "{mismatches}");
 }
 
-/// The README, and all that lies in `docs`.
+/// Returns the Markdown files in the repository root and in `docs`.
 fn pages() -> Vec<PathBuf> {
     let folders = [root(), root().join("docs")];
     let files = folders.iter().flat_map(|folder| files(folder));
@@ -81,23 +85,22 @@ fn links_in_the_pages_work() {
             .skip(1)
             .filter_map(|rest| rest.split_once(')'))
             .map(|(link, _)| link);
-        let folder = page.parent().expect("a page lies in a folder");
-        missing.extend(
-            links
-                .filter(|link| {
-                    !link.contains("://") && !folder.join(link.split('#').next().unwrap_or_default()).exists()
-                })
-                .map(|link| format!("{}: {link}", page.display())),
-        );
+        let folder = page.parent().expect("a page should be in a directory");
+        for link in links {
+            let target = link.split('#').next().unwrap_or_default();
+            if !link.contains("://") && !folder.join(target).exists() {
+                missing.push(format!("{}: {link}", page.display()));
+            }
+        }
     }
     assert!(missing.is_empty(), "{missing:#?}");
 }
 
-/// Commands for a capture of the reader's own, and options that a sentence names: `-d tcp.port==29093,kraft`.
+/// Covers commands with a placeholder file, and inline options such as `-d tcp.port==29093,kraft`.
 #[test]
 fn tshark_accepts_each_command_and_option_in_the_text() {
     let capture = readable("captures/ok/problem-duplicate-id.pcap");
-    let mut asked = BTreeSet::new();
+    let mut arguments_found = BTreeSet::new();
     for page in pages() {
         let page = read(&page);
         let in_sentences = page.split('`').skip(1).step_by(2);
@@ -110,13 +113,13 @@ fn tshark_accepts_each_command_and_option_in_the_text() {
         let texts = in_sentences
             .chain(in_blocks.filter(|line| line.starts_with("tshark -")))
             .filter(is_option);
-        // These stand for many.
+        // Skip templates.
         let texts = texts.filter(|text| !["NAME", "...", "\n"].iter().any(|part| text.contains(part)));
-        // What a shell does with the output is not tshark's.
+        // Strip pipes and redirections.
         let texts = texts.filter_map(|text| text.split(" | ").next()?.split(" > ").next());
-        asked.extend(texts.map(|text| text.trim_start_matches("tshark ").replace("FILTER", "kraft")));
+        arguments_found.extend(texts.map(|text| text.trim_start_matches("tshark ").replace("FILTER", "kraft")));
     }
-    for text in &asked {
+    for text in &arguments_found {
         let text = text
             .replace("kraft.pcap", &capture)
             .replace("FILE", &capture)
@@ -125,42 +128,45 @@ fn tshark_accepts_each_command_and_option_in_the_text() {
         let arguments = [file, &text.split(' ').collect::<Vec<_>>()].concat();
         assert!(!tshark().run(&arguments).is_empty(), "tshark {text} prints nothing");
     }
-    assert!(asked.len() > 10, "{asked:?}");
+    assert!(arguments_found.len() > 10, "{arguments_found:?}");
 }
 
-/// `| [question](capture) | filter |`
+/// The rows of the page have the form `| [question](capture) | filter |`.
 #[test]
-fn each_question_is_answered_in_the_capture_that_it_links_to() {
+fn each_example_filter_matches_in_its_linked_capture() {
     let page = read(&root().join("docs/questions.md"));
     let rows = page
         .lines()
         .filter_map(|line| line.strip_prefix("| [")?.strip_suffix("` |")?.split_once(") | `"));
-    let mut asked = 0;
+    let mut checked = 0;
     for (question, filter) in rows {
         let (question, capture) = question.split_once("](../").expect("a question links to a capture");
         let found = tshark().run(&["-2", "-r", &readable(capture), "-Y", filter]);
         assert!(!found.is_empty(), "{question} {filter} finds nothing in {capture}");
-        asked += 1;
+        checked += 1;
     }
-    assert!(asked > 30, "only {asked} questions");
+    assert!(checked > 30, "only {checked} questions");
 }
 
 #[test]
 fn pictures_are_small_and_described() {
-    let told = read(&root().join("docs/screens.md"));
+    let page = read(&root().join("docs/screens.md"));
     for picture in files(&root().join("docs/images")) {
         let name = picture.file_name().expect("a picture has a name").to_string_lossy();
         let size = fs::metadata(&picture).expect("a picture can be looked at").len();
         assert!(
-            told.contains(&format!("](images/{name})")),
+            page.contains(&format!("](images/{name})")),
             "docs/screens.md does not show {name}"
         );
-        assert!(size < PICTURE, "{name} has {size} bytes, more than {PICTURE}");
+        assert!(
+            size < MAX_PICTURE_BYTES,
+            "{name} has {size} bytes, more than {MAX_PICTURE_BYTES}"
+        );
     }
 }
 
-/// The page with all outputs and tables as they are now.
-fn as_it_is(page: &str) -> String {
+/// Returns the page with all command outputs and tables regenerated.
+fn regenerate(page: &str) -> String {
     let mut out = String::new();
     let mut lines = page.lines();
     while let Some(line) = lines.next() {
@@ -169,8 +175,12 @@ fn as_it_is(page: &str) -> String {
             let block: Vec<&str> = lines.by_ref().take_while(|line| *line != "```").collect();
             commands(&block, &mut out);
             out.push_str("```\n");
-        } else if let Some(name) = line.strip_prefix(MADE).and_then(|rest| rest.strip_suffix(" -->")) {
-            lines.by_ref().take_while(|line| *line != END).for_each(drop);
+        } else if let Some(name) = line
+            .strip_prefix(TABLE_START)
+            .and_then(|rest| rest.strip_suffix(" -->"))
+        {
+            // Skip the old table.
+            lines.find(|line| *line == TABLE_END);
             match name {
                 "preferences" => preferences(&mut out),
                 "fields" => fields(&mut out),
@@ -178,13 +188,13 @@ fn as_it_is(page: &str) -> String {
                 "conclusions" => conclusions(&mut out),
                 _ => panic!("no table is called {name}"),
             }
-            let _ = writeln!(out, "{END}");
+            let _ = writeln!(out, "{TABLE_END}");
         }
     }
     out
 }
 
-/// Commands with what they print. If a page ends an output with `...`, it shows only that many lines.
+/// Writes each command with its output. An output that the page ends with `...` keeps its number of lines.
 fn commands(block: &[&str], out: &mut String) {
     for part in block.join("\n").split("$ ").skip(1) {
         let (command, shown) = part.split_once('\n').unwrap_or((part, ""));
@@ -192,7 +202,9 @@ fn commands(block: &[&str], out: &mut String) {
         let printed = printed(command);
         match shown.lines().position(|line| line == "...") {
             Some(lines) => {
-                printed.lines().take(lines).for_each(|line| _ = writeln!(out, "{line}"));
+                for line in printed.lines().take(lines) {
+                    let _ = writeln!(out, "{line}");
+                }
                 out.push_str("...\n");
             }
             None => out.push_str(&printed),
@@ -200,11 +212,13 @@ fn commands(block: &[&str], out: &mut String) {
     }
 }
 
-/// What a shell prints for a command. The files that earlier commands wrote are still there. Of a tree (`-O`) only our part.
+/// Runs a command in a shell and returns its output, or only the Kafka trees if it has `-O`.
+///
+/// All commands share a directory, so they can read the files of earlier ones.
 fn printed(command: &str) -> String {
     let folder = tshark().folder("pages");
     for capture in command.split([' ', '\'']).filter(|word| word.starts_with("captures/")) {
-        let (place, _) = capture.rsplit_once('/').expect("it has a folder");
+        let (place, _) = capture.rsplit_once('/').expect("the path should have a directory");
         tshark().folder(&format!("pages/{place}"));
         tshark().write(
             &format!("pages/{capture}"),
@@ -217,7 +231,9 @@ fn printed(command: &str) -> String {
         tshark().commands().display()
     );
     let (text, _) = tshark().output_under(&["sh", "-c", &line], &[]);
-    let is_silent = !["tshark", "kraftshark"].iter().any(|it| command.starts_with(it))
+    let is_silent = !["tshark", "kraftshark"]
+        .iter()
+        .any(|program| command.starts_with(program))
         || command.contains(" -w ")
         || command.contains(" > ");
     assert!(is_silent || !text.trim().is_empty(), "{command} prints nothing");
@@ -228,7 +244,7 @@ fn printed(command: &str) -> String {
     }
     let trees = text
         .split("\n\n")
-        .filter_map(|packet| packet.find(OURS).map(|at| packet[at..].trim_end()));
+        .filter_map(|packet| packet.find(PROTOCOL_NAME).map(|at| packet[at..].trim_end()));
     trees
         .flat_map(|tree| tree.lines().chain([""]))
         .collect::<Vec<_>>()
@@ -239,14 +255,14 @@ fn readable(capture: &str) -> String {
     tshark().readable_copy(&root().join(capture))
 }
 
-// Its tables.
+// Generated tables.
 
 fn row(out: &mut String, cells: &[&str]) {
     let cells: Vec<String> = cells.iter().map(|cell| cell.replace('|', "\\|")).collect();
     let _ = writeln!(out, "| {} |", cells.join(" | "));
 }
 
-fn head(out: &mut String, cells: &[&str]) {
+fn header_row(out: &mut String, cells: &[&str]) {
     row(out, cells);
     row(out, &vec!["---"; cells.len()]);
 }
@@ -255,9 +271,9 @@ fn code(text: &str) -> String {
     format!("`{text}`")
 }
 
-/// The preferences as Wireshark knows them. Those that Decode As keeps are in no list of tshark's.
+/// Writes the table of preferences. tshark does not list the Decode As preferences, so they are hard-coded.
 fn preferences(out: &mut String) {
-    head(out, &["name", "default", "description"]);
+    header_row(out, &["name", "default", "description"]);
     row(
         out,
         &[
@@ -278,7 +294,7 @@ fn preferences(out: &mut String) {
     let mut about = Vec::new();
     for line in text.lines() {
         if let Some((name, value)) = line.strip_prefix("#kraft.").and_then(|line| line.split_once(": ")) {
-            // The last line above tells the type.
+            // The last comment line above a preference describes its type.
             row(
                 out,
                 &[
@@ -295,25 +311,26 @@ fn preferences(out: &mut String) {
     }
 }
 
-/// All fields: what stands around messages, then by API, by metadata record and by other message; then those that are made of a
-/// whole conversation. A name stands in each section that has it.
+/// Writes the field reference: headers and records, each API, metadata records and other messages, then generated
+/// fields. A field is listed in every section that has it.
 fn fields(out: &mut String) {
     let mut registered = registered();
     registered.retain(|name, _| !name.starts_with("kraft.expert."));
-    let around: Vec<_> = schema::MESSAGES
+    let framing: Vec<_> = schema::MESSAGES
         .iter()
         .filter(|message| header::is_framing(message.id))
         .map(|m| ("", *m))
         .collect();
-    section("Headers and records", &around, out);
+    section("Headers and records", &framing, out);
     for api in &schema::APIS {
         let title = format!("{} ({})", api.name, api.request.key);
         section(&title, &[("request ", api.request), ("response ", api.response)], out);
     }
-    let is_of_api = |message: &MessageSpec| ["Request", "Response"].iter().any(|end| message.name().ends_with(end));
+    let is_api_message =
+        |message: &MessageSpec| ["Request", "Response"].iter().any(|end| message.name().ends_with(end));
     for message in schema::MESSAGES
         .iter()
-        .filter(|m| !header::is_framing(m.id) && !is_of_api(m))
+        .filter(|m| !header::is_framing(m.id) && !is_api_message(m))
     {
         let number = if message.key < 0 {
             String::new()
@@ -328,13 +345,13 @@ fn fields(out: &mut String) {
         registered.remove(name);
     }
     let _ = writeln!(out, "\n## Generated\n");
-    head(out, &["name", "type", "description"]);
+    header_row(out, &["name", "type", "description"]);
     for (name, Registered { kind, about }) in registered {
         row(out, &[&code(&name), &kind, &about]);
     }
 }
 
-/// What messages have: filter, type, and the versions that have it.
+/// Writes a section with the filter name, type and versions of each field of the messages.
 fn section(title: &str, messages: &[(&str, &MessageSpec)], out: &mut String) {
     let mut rows: Vec<(&FilterSpec, Vec<String>)> = Vec::new();
     for (direction, message) in messages {
@@ -353,7 +370,7 @@ fn section(title: &str, messages: &[(&str, &MessageSpec)], out: &mut String) {
         let _ = writeln!(out, "No fields of its own.");
         return;
     }
-    head(out, &["name", "type", "messages"]);
+    header_row(out, &["name", "type", "messages"]);
     for (filter, places) in rows {
         row(
             out,
@@ -366,7 +383,7 @@ fn section(title: &str, messages: &[(&str, &MessageSpec)], out: &mut String) {
     }
 }
 
-/// `v1-v3`, `v2+`: the versions of a field, of those that its message has.
+/// Formats the versions of a message that have a field, such as `v1-v3` or `v2+`.
 fn versions(field: Versions, message: Versions) -> String {
     let first = field.first.max(message.first);
     let last = field.last.min(message.last);
@@ -377,7 +394,7 @@ fn versions(field: Versions, message: Versions) -> String {
     }
 }
 
-/// What a field holds.
+/// Returns the documented type of a field.
 fn kind(filter: &FilterSpec) -> String {
     let kind = match filter.filter_type {
         FilterType::None => "none",
@@ -401,13 +418,13 @@ fn kind(filter: &FilterSpec) -> String {
     format!("{kind}{named}")
 }
 
-/// A field as Wireshark knows it.
+/// A field as `tshark -G fields` lists it.
 struct Registered {
     kind: String,
     about: String,
 }
 
-/// All fields of ours in a running Wireshark.
+/// Returns the plugin's registered fields by filter name.
 fn registered() -> BTreeMap<String, Registered> {
     let text = tshark().run(&["-G", "fields"]);
     let fields = text.lines().map(|line| line.split('\t').collect::<Vec<_>>());
@@ -436,19 +453,19 @@ fn registered() -> BTreeMap<String, Registered> {
     .collect()
 }
 
-/// The rules by severity: the graver ones with an example, the others with their meaning.
+/// Writes the rules by severity: errors and warnings with an example, the others with their summary.
 fn findings(out: &mut String) {
     use Severity::{Chat, Error, Note, Warn};
     let rules = rules();
     let examples = examples(&rules);
     for (title, severity) in [("Errors", Error), ("Warnings", Warn), ("Notes", Note), ("Chats", Chat)] {
-        let is_grave = severity >= Warn;
+        let is_severe = severity >= Warn;
         let _ = writeln!(out, "\n## {title}\n");
-        head(
+        header_row(
             out,
             &[
                 "filter",
-                if is_grave {
+                if is_severe {
                     "cause and remedy, for example"
                 } else {
                     "meaning"
@@ -456,7 +473,7 @@ fn findings(out: &mut String) {
             ],
         );
         for rule in rules.iter().filter(|rule| rule.severity == severity) {
-            let example = examples.get(rule.name).filter(|_| is_grave);
+            let example = examples.get(rule.name).filter(|_| is_severe);
             row(
                 out,
                 &[&code(&filter(rule)), example.map_or(rule.summary, String::as_str)],
@@ -465,19 +482,21 @@ fn findings(out: &mut String) {
     }
 }
 
-/// The rules for the end of the capture.
+/// Writes the rules that run at the end of the capture.
 fn conclusions(out: &mut String) {
-    head(out, &["rule", "meaning"]);
-    kraft::internals::rules::END_RULES
-        .iter()
-        .for_each(|check| row(out, &[&code(check.rule.name), check.rule.summary]));
+    header_row(out, &["rule", "meaning"]);
+    for check in kraft::internals::rules::END_RULES.iter() {
+        row(out, &[&code(check.rule.name), check.rule.summary]);
+    }
 }
 
 fn filter(rule: &ExpertInfo) -> String {
     format!("kraft.expert.{}", rule.name)
 }
 
-/// The rules of messages in the order of Kafka's APIs, of connections, then of bytes. Checks that Wireshark has the same.
+/// Returns the message rules in API order, then connection rules, then decoding faults.
+///
+/// Asserts that Wireshark has registered the same set.
 fn rules() -> Vec<&'static ExpertInfo> {
     static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
         "internal_error",
@@ -499,33 +518,30 @@ fn rules() -> Vec<&'static ExpertInfo> {
     rules
 }
 
-/// What the rules say in the captures, by name: recordings of real trouble first, and nothing with absurd values.
+/// Returns an example text for each rule by name. Recordings of real problems take precedence, and extreme values are skipped.
 fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
     let mut captures: Vec<PathBuf> = captures().into_iter().filter(|capture| !is_extreme(capture)).collect();
     captures.sort_by_key(|capture| !name(capture).starts_with("problem-"));
     let mut examples = BTreeMap::new();
     for capture in captures {
-        let DissectedCapture {
-            pdus: scenario,
-            analysis,
-        } = dissect_capture(&capture);
-        let of_messages = scenario
+        let DissectedCapture { pdus: pdus, analysis } = dissect_capture(&capture);
+        let of_messages = pdus
             .iter()
-            .flat_map(|said| pdu_expert_items(&analysis, said.summary.id.expect("it is recorded")));
-        let of_connections = connection_expert_items(&analysis).into_iter().map(|(_, told)| told);
-        for told in of_messages.chain(of_connections) {
-            examples.entry(told.rule.name).or_insert(told.text);
+            .flat_map(|pdu| pdu_expert_items(&analysis, pdu.summary.id.expect("the PDU should have an ID")));
+        let of_connections = connection_expert_items(&analysis).into_iter().map(|(_, item)| item);
+        for item in of_messages.chain(of_connections) {
+            examples.entry(item.rule.name).or_insert(item.text);
         }
     }
     let has_golden_text = |path: &PathBuf| corpus::is_capture(path) && path.with_extension("txt").exists();
     let golden = corpus::files()
         .into_iter()
         .filter(|path| has_golden_text(path) && !is_extreme(path));
-    let troubles = golden.flat_map(|capture| troubles_in(&capture));
-    // The tests of rules have a text for each, but with addresses that nobody has. What is said of bytes stands behind a field's name.
+    let problems = golden.flat_map(|capture| problems_in(&capture));
+    // The rule tests have a text for every rule, but with placeholder addresses. Fault texts are skipped: they follow a field name.
     let of_messages = pairs().filter(|pair| fault::FAULT_EXPERT_INFOS.iter().all(|rule| rule.name != pair.rule));
     let of_tests = of_messages.map(|pair| (pair.rule.to_owned(), pair.text.replace("[::]", "10.0.0.1")));
-    for (name, text) in troubles.chain(of_tests) {
+    for (name, text) in problems.chain(of_tests) {
         if let Some(rule) = rules.iter().find(|rule| rule.name == name) {
             examples.entry(rule.name).or_insert(text);
         }
@@ -533,29 +549,29 @@ fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
     examples
 }
 
-/// Whether a capture has values that no cluster has.
+/// Returns whether a capture has unrealistic values.
 fn is_extreme(capture: &Path) -> bool {
     name(capture) == "extreme-values.pcap"
 }
 
-/// The warnings and errors in the report of a capture, each with the name of its rule, and without a label such as `Broker 3: `.
-fn troubles_in(capture: &Path) -> Vec<(String, String)> {
-    let report = read_back(capture);
+/// Returns the rule name and text of each warning and error in a capture's report, without labels such as `Broker 3: `.
+fn problems_in(capture: &Path) -> Vec<(String, String)> {
+    let report = tshark_report(capture);
     let entries = [report.problems, report.resolved, report.notes].into_iter().flatten();
-    let trouble = |entry: Entry| {
+    let problem = |entry: Entry| {
         let text = entry.to_string();
         (entry.rule, strip_prefixes(&text).trim_end_matches('.').to_owned())
     };
     entries
         .filter(|entry| entry.severity > Severity::Note)
-        .map(trouble)
+        .map(problem)
         .collect()
 }
 
 // The profile.
 
 /// Captures in which every coloring rule and every filter button of the profile has something to show.
-const SCENES: [&str; 4] = [
+const PROFILE_CAPTURES: [&str; 4] = [
     "ok/errors-v4.pcap",
     "ok/problem-no-authority.pcap",
     "ok/problem-old-broker.pcap",
@@ -591,10 +607,10 @@ fn the_profile_has_columns_for_broker_client_topic_group_and_response_time() {
     assert!(text.contains("\tconsumer-pill-1\tpill\tpill\t"), "{text}");
 }
 
-/// Each column needs a width of its own in the profile, since Wireshark's default cuts off what is in it.
+/// Each column needs an explicit width in the profile, because Wireshark's default truncates its contents.
 #[test]
 fn the_profile_leaves_room_for_the_info_column() {
-    const SMALL: u32 = 1280;
+    const SMALL_SCREEN_WIDTH: u32 = 1280;
     let columns = read(&profile().join("preferences"));
     let widths = read(&profile().join("recent"));
     let formats = columns
@@ -609,7 +625,10 @@ fn the_profile_leaves_room_for_the_info_column() {
         width.unwrap_or_else(|| panic!("{format} has no width"))
     });
     let taken: u32 = widths.sum();
-    assert!(taken > 0 && taken <= SMALL * 55 / 100, "{taken} pixels left of Info");
+    assert!(
+        taken > 0 && taken <= SMALL_SCREEN_WIDTH * 55 / 100,
+        "{taken} pixels left of Info"
+    );
 }
 
 #[test]
@@ -619,10 +638,13 @@ fn each_coloring_rule_of_the_profile_colors_something() {
         .lines()
         .filter_map(|line| line.strip_prefix('@')?.split('@').next())
         .collect();
-    let asked = ["-2", "--color", "-T", "fields", "-e", "frame.coloring_rule.name"];
-    let seen: String = SCENES.iter().map(|capture| in_profile(capture, &asked)).collect();
-    let seen: BTreeSet<&str> = seen.lines().filter(|name| !name.is_empty()).collect();
-    assert_eq!(seen, rules);
+    let options = ["-2", "--color", "-T", "fields", "-e", "frame.coloring_rule.name"];
+    let used: String = PROFILE_CAPTURES
+        .iter()
+        .map(|capture| in_profile(capture, &options))
+        .collect();
+    let used: BTreeSet<&str> = used.lines().filter(|name| !name.is_empty()).collect();
+    assert_eq!(used, rules);
 }
 
 #[test]
@@ -635,9 +657,9 @@ fn each_filter_button_and_each_graph_of_the_profile_finds_something() {
         let [_, label, filter, ..] = &values[..] else {
             panic!("{line}")
         };
-        // Only the window has a selected packet, whose fields a filter can name.
+        // Field references need a selected packet, which only the GUI has.
         let filter = filter.split_once(" == ${").map_or(&**filter, |(field, _)| field);
-        let mut captures = SCENES.iter().chain(&["cases/report-poison-pill.pcap"]);
+        let mut captures = PROFILE_CAPTURES.iter().chain(&["cases/report-poison-pill.pcap"]);
         assert!(
             captures.any(|capture| !in_profile(capture, &["-2", "-Y", filter]).is_empty()),
             "{label} finds nothing"
@@ -645,8 +667,8 @@ fn each_filter_button_and_each_graph_of_the_profile_finds_something() {
     }
 }
 
-/// A value as Wireshark reads it from such a file (`uat_load.l`): a quote within one can only be written as `\x22`. A backslash
-/// before a quote ends the line for it.
+/// Unescapes a UAT value as Wireshark does (`uat_load.l`). A quote can only be written as `\x22`: a backslash before a
+/// quote ends the line.
 fn unescaped(value: &str) -> String {
     assert!(
         !value.contains('"') && !value.contains("\\\""),
@@ -659,7 +681,7 @@ fn profile() -> PathBuf {
     root().join("packaging/profile/KRaft")
 }
 
-/// What tshark says of a capture with the profile.
+/// Runs tshark on a capture with the profile, and returns its output.
 fn in_profile(capture: &str, arguments: &[&str]) -> String {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
@@ -688,7 +710,7 @@ fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// The files of a folder.
+/// Returns the files in a directory, sorted.
 fn files(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     let mut files: Vec<PathBuf> = entries
@@ -700,28 +722,28 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn the_way_from_an_exception_leads_to_rules_that_exist() {
+fn the_exception_table_names_only_existing_rules() {
     let page = read(&root().join("docs/findings.md"));
     let section = page
         .split("\n## ")
         .find(|section| section.starts_with("From an exception"))
-        .expect("it is there");
+        .expect("the section should exist");
     let rows = section.lines().filter(|line| line.starts_with("| `"));
     let named: Vec<&str> = rows
         .flat_map(|row| row.rsplit('|').nth(1).unwrap_or_default().split('`').skip(1).step_by(2))
         .collect();
-    let at_the_end = kraft::internals::rules::END_RULES.iter().map(|check| check.rule.name);
-    let known: Vec<&str> = rules().iter().map(|rule| rule.name).chain(at_the_end).collect();
+    let end_rules = kraft::internals::rules::END_RULES.iter().map(|check| check.rule.name);
+    let known: Vec<&str> = rules().iter().map(|rule| rule.name).chain(end_rules).collect();
     assert!(named.len() > 50, "{named:?}");
-    named
-        .iter()
-        .for_each(|name| assert!(known.contains(name), "no rule is called {name}"));
+    for name in &named {
+        assert!(known.contains(name), "there is no rule named {name}");
+    }
 }
 
 #[test]
 fn no_two_findings_have_names_that_differ_by_a_letter() {
-    let at_the_end = kraft::internals::rules::END_RULES.iter().map(|check| check.rule.name);
-    let names: BTreeSet<&str> = rules().iter().map(|rule| rule.name).chain(at_the_end).collect();
+    let end_rules = kraft::internals::rules::END_RULES.iter().map(|check| check.rule.name);
+    let names: BTreeSet<&str> = rules().iter().map(|rule| rule.name).chain(end_rules).collect();
     let mut owners = std::collections::BTreeMap::new();
     for name in names {
         let shorter = (0..name.len()).map(|at| [&name[..at], &name[at + 1..]].concat());

@@ -1,4 +1,4 @@
-//! Tests the preference for ports with TLS, and what only shows with secrets.
+//! Tests the TLS port preference, and findings that need decryption.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use crate::support::tshark::tshark;
 use crate::support::tshark_output::json_of;
 
 fn report(json: &str) -> Report {
-    Report::from_json(json.as_bytes()).expect("it is a report")
+    Report::from_json(json.as_bytes()).expect("the output should be a JSON report")
 }
 
 #[test]
@@ -19,37 +19,37 @@ fn one_preference_names_any_other_port() {
         let mut writer = CaptureWriter::new();
         failed_authentication(&mut writer, port, None, 50);
         let file = tshark().write(&format!("refused-at-{port}.pcap"), &writer.finish());
-        let with =
+        let report_with =
             |options: &[&str]| report(&tshark().run(&[&["-q", "-z", "kraft,json", "-r", &file], options].concat()));
-        assert_eq!(with(&[]).verdict, Verdict::NoKafka);
-        let of_command = report(&tshark().run_command(&["--json", "--port", &port.to_string(), &file]));
-        assert!(of_command.problems[0].rule == "tls_sasl_failed", "{of_command}");
-        assert_eq!(with(&["-o", &format!("kraft.tls.port:{port}")]), of_command);
+        assert_eq!(report_with(&[]).verdict, Verdict::NoKafka);
+        let command_report = report(&tshark().run_command(&["--json", "--port", &port.to_string(), &file]));
+        assert!(command_report.problems[0].rule == "tls_sasl_failed", "{command_report}");
+        assert_eq!(report_with(&["-o", &format!("kraft.tls.port:{port}")]), command_report);
     }
 }
 
 #[test]
 fn decryption_that_stops_at_a_gap_is_not_read() {
-    let stopped = |capture: &str| {
+    let stopped_count = |capture: &str| {
         let report = report(json_of(Path::new(capture)));
         assert!(report.problems.is_empty(), "{report}");
         report
             .not_read
             .iter()
-            .find(|it| it.reason == NotReadReason::DecryptionStopped)
-            .map(|it| it.count)
+            .find(|entry| entry.reason == NotReadReason::DecryptionStopped)
+            .map(|entry| entry.count)
     };
-    assert_eq!(stopped("captures/cases/tls-keys-packet-missing.pcapng"), Some(1));
-    assert_eq!(stopped("captures/ok/tls13-kafka-4.4.pcapng"), None);
+    assert_eq!(stopped_count("captures/cases/tls-keys-packet-missing.pcapng"), Some(1));
+    assert_eq!(stopped_count("captures/ok/tls13-kafka-4.4.pcapng"), None);
 }
 
 #[test]
 fn a_repeated_nonce_is_blamed_instead_of_the_password_and_is_not_shown() {
     let json = json_of(Path::new("captures/cases/tls-keys-old-librdkafka.pcapng"));
-    let trouble = &report(json).problems[0];
+    let problem = &report(json).problems[0];
     assert!(
-        trouble.text.contains("librdkafka repeats the SCRAM nonce") && trouble.remedy.contains("2.6.1"),
-        "{trouble}"
+        problem.text.contains("librdkafka repeats the SCRAM nonce") && problem.remedy.contains("2.6.1"),
+        "{problem}"
     );
     assert!(!json.contains("11KQFF") && !json.contains("QNNo2RrOZsF8"));
 }

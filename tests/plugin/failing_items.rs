@@ -9,73 +9,81 @@ use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 use crate::support::floods::{from_hex, with_size_prefix};
 use crate::support::tshark::tshark;
 
-/// Options of a segment that are nothing but items of Wireshark's tree: as many as fit.
+/// The maximum number of TCP NOP options. Each adds an item to the protocol tree.
 const PADDING: [u8; 40] = [1; 40];
-/// The frames of [`requests`]: those around the one in which items fail, and that one.
-const AROUND: [usize; 4] = [0, 1, 3, 4];
-const SWEPT: usize = 2;
-/// Fewer items than the layers below put into the tree, and more than all layers do.
-const ITEMS_BELOW: usize = 60;
-const ITEMS_AT_MOST: usize = 1000;
+/// Zero-based frame indices in [`requests`]: the unaffected frames, and the frame in which items fail.
+const OTHER_FRAMES: [usize; 4] = [0, 1, 3, 4];
+const FAILING_FRAME: usize = 2;
+/// Bounds for the item limit: fewer items than the lower layers add, and more than all layers add.
+const MIN_ITEM_LIMIT: usize = 60;
+const MAX_ITEM_LIMIT: usize = 1000;
 
-/// Items fail one after the other, from the first that this dissector adds to the tree to the last. What stands before is
-/// shown, tshark goes on, and all other frames are as ever, also the answer to the request that failed.
+/// Makes each item of the dissector fail in turn. Earlier items are still shown, tshark continues, and all other frames
+/// are unchanged, including the response to the failed request.
 #[test]
 fn every_item_of_a_pdu_fails_once() {
     let file = tshark().write("swept.pcap", &requests());
-    let whole = shown(&file, 1_000_000).expect("a million items are enough");
-    // Below some number it is the layers below that fail.
-    let is_theirs =
-        |limit| shown(&file, limit).is_none_or(|frames| failed(&frames[SWEPT]).is_none() && frames != whole);
-    let mut below = ITEMS_BELOW;
-    let mut first = ITEMS_AT_MOST;
+    let baseline = printed_frames(&file, 1_000_000).expect("a million items are enough");
+    // Binary search for the lowest limit at which the lower layers succeed.
+    let fails_in_lower_layer = |limit| {
+        printed_frames(&file, limit)
+            .is_none_or(|frames| failed_item(&frames[FAILING_FRAME]).is_none() && frames != baseline)
+    };
+    let mut below = MIN_ITEM_LIMIT;
+    let mut first = MAX_ITEM_LIMIT;
     while below + 1 < first {
         let middle = (below + first) / 2;
-        if is_theirs(middle) {
-            below = middle
+        if fails_in_lower_layer(middle) {
+            below = middle;
         } else {
-            first = middle
+            first = middle;
         }
     }
     let mut names = BTreeSet::new();
     for limit in first.. {
-        let Some(frames) = shown(&file, limit) else { continue };
-        if frames == whole {
+        let Some(frames) = printed_frames(&file, limit) else {
+            continue;
+        };
+        if frames == baseline {
             break;
         }
-        assert_eq!(frames.len(), whole.len(), "with {limit} items");
-        let name = failed(&frames[SWEPT]).unwrap_or_else(|| panic!("with {limit} items: {}", frames[SWEPT]));
+        assert_eq!(frames.len(), baseline.len(), "with {limit} items");
+        let name = failed_item(&frames[FAILING_FRAME])
+            .unwrap_or_else(|| panic!("with {limit} items: {}", frames[FAILING_FRAME]));
         names.insert(name.to_owned());
-        for frame in AROUND {
+        for frame in OTHER_FRAMES {
             assert_eq!(
-                frames[frame], whole[frame],
+                frames[frame], baseline[frame],
                 "frame {frame} with {limit} items in a tree"
             );
         }
     }
-    let left = items_of(&file, SWEPT)
+    let never_failed = items_of(&file, FAILING_FRAME)
         .into_iter()
         .filter(|item| !names.contains(item))
         .collect::<Vec<_>>();
-    assert!(left.is_empty(), "none of these has failed: {left:?}");
+    assert!(never_failed.is_empty(), "none of these has failed: {never_failed:?}");
 }
 
-/// What tshark prints of the frames when a tree may have so many items. `None` where an item of another protocol has ended
-/// it: since 4.6 epan adds some of a frame's own where it catches nothing.
-fn shown(file: &str, limit: usize) -> Option<Vec<String>> {
+/// Returns the printed frames when a tree is limited to `limit` items.
+///
+/// Returns `None` if another protocol's item aborted tshark: since 4.6, epan adds some frame items outside of any handler.
+fn printed_frames(file: &str, limit: usize) -> Option<Vec<String>> {
     let limit = format!("gui.max_tree_items:{limit}");
     let output = tshark().try_run(&["-o", &limit, "-n", "-2", "-V", "-r", file]);
-    let [text, said] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    let [text, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     if output.status.success() {
         return Some(frames(&text));
     }
-    let item = said.split_once("Unhandled exception (\"Adding ").map(|(_, item)| item);
-    assert!(item.is_some_and(|item| !item.starts_with("kraft")), "{limit}: {said}");
+    let item = stderr
+        .split_once("Unhandled exception (\"Adding ")
+        .map(|(_, item)| item);
+    assert!(item.is_some_and(|item| !item.starts_with("kraft")), "{limit}: {stderr}");
     None
 }
 
-/// The item of this dissector that has failed in a frame.
-fn failed(frame: &str) -> Option<&str> {
+/// Returns the name of the dissector's item that failed in a frame, if any.
+fn failed_item(frame: &str) -> Option<&str> {
     let (_, item) = frame
         .split_once("Dissector bug, protocol KRaft")?
         .1
@@ -83,7 +91,7 @@ fn failed(frame: &str) -> Option<&str> {
     item.split_whitespace().next()
 }
 
-/// The names of all items that this dissector adds to the tree of a frame.
+/// Returns the names of all items that the dissector adds to the tree of a frame.
 fn items_of(file: &str, frame: usize) -> BTreeSet<String> {
     let number = format!("frame.number == {}", frame + 1);
     let pdml = tshark().run(&["-n", "-2", "-Y", &number, "-T", "pdml", "-r", file]);
@@ -94,36 +102,36 @@ fn items_of(file: &str, frame: usize) -> BTreeSet<String> {
         .collect()
 }
 
-/// The frames of what `-V` prints, by their number less one.
+/// Splits the output of `-V` into frames.
 fn frames(text: &str) -> Vec<String> {
     text.split("\nFrame ").map(str::to_owned).collect()
 }
 
-/// Makes the plugin panic if a message asks for it.
+/// Makes the plugin panic on messages with certain client IDs.
 const MAY_PANIC: [&str; 2] = ["env", "KRAFT_TEST_PANIC=1"];
 
 #[test]
 fn a_panic_affects_only_one_message() {
-    let shown = |client: &str| {
+    let printed_frames = |client: &str| {
         let file = tshark().write("panic.pcap", &requests_of(client));
         frames(&tshark().output_under(&MAY_PANIC, &["-n", "-2", "-V", "-r", &file]).0)
     };
-    let whole = shown("panic in nothing");
+    let baseline = printed_frames("panic in nothing");
     for client in ["panic in dissect", "panic in paint.."] {
-        let frames = shown(client);
+        let frames = printed_frames(client);
         assert!(
-            frames[SWEPT].contains("This dissector failed on this message"),
+            frames[FAILING_FRAME].contains("This dissector failed on this message"),
             "{client}: {}",
-            frames[SWEPT]
+            frames[FAILING_FRAME]
         );
         for frame in [0, 1, 4] {
-            assert_eq!(frames[frame], whole[frame], "{client}: frame {frame}");
+            assert_eq!(frames[frame], baseline[frame], "{client}: frame {frame}");
         }
         assert!(frames[3].contains("Broker Epoch: 7"), "{client}: {}", frames[3]);
     }
 }
 
-/// A message on which the plugin panics is still one of Kafka, for filters and in the list of packets.
+/// A message on which the plugin panics still counts as Kafka in filters and in the packet list.
 #[test]
 fn a_panic_leaves_a_kafka_message() {
     for client in ["panic at once...", "panic in dissect", "panic in paint.."] {
@@ -135,13 +143,12 @@ fn a_panic_leaves_a_kafka_message() {
     }
 }
 
-/// A panic costs its message alone, also where it shares a frame with others: each of those still finds its partner, in
-/// every later look.
+/// The other messages in the frame are still paired, also in later passes.
 #[test]
 fn a_panic_does_not_affect_other_messages_in_its_frame() {
-    // What the requests of a frame and their answers say: which they are, and where their partners are.
-    let links = |panic: &str, asked: u32| {
-        let file = tshark().write("panic-in-a-frame.pcap", &two_frames(asked, panic));
+    // Prints the correlation IDs and the request/response links of each frame.
+    let links = |panic: &str, panicking_id: u32| {
+        let file = tshark().write("panic-in-a-frame.pcap", &two_frames(panicking_id, panic));
         let fields = [
             "-e",
             "kraft.correlation_id",
@@ -157,34 +164,34 @@ fn a_panic_does_not_affect_other_messages_in_its_frame() {
             )
             .0
     };
-    for asked in 1..=3 {
+    for panicking_id in 1..=3 {
         let others = ["1", "2", "3"]
             .into_iter()
-            .filter(|id| *id != asked.to_string())
+            .filter(|id| *id != panicking_id.to_string())
             .collect::<Vec<_>>()
             .join(",");
         assert_eq!(
-            links("panic at once", asked),
+            links("panic at once", panicking_id),
             format!("{others}\t2,2\t\n1,2,3\t\t1,1\n"),
-            "request {asked}"
+            "request {panicking_id}"
         );
         assert_eq!(
-            links("panic in dissect", asked),
+            links("panic in dissect", panicking_id),
             format!("{others}\t2,2\t\n1,2,3\t\t1,1,1\n"),
-            "request {asked}"
+            "request {panicking_id}"
         );
         assert_eq!(
-            links("panic in paint", asked),
+            links("panic in paint", panicking_id),
             "1,2,3\t2,2,2\t\n1,2,3\t\t1,1,1\n",
-            "request {asked}"
+            "request {panicking_id}"
         );
     }
 }
 
-/// Three requests in a frame, and their answers in another. One of the requests, by its number, says this.
-fn two_frames(asked: u32, says: &str) -> Vec<u8> {
+/// Builds a frame with three requests and a frame with their responses. Request `panicking_id` has `trigger` as client ID.
+fn two_frames(panicking_id: u32, trigger: &str) -> Vec<u8> {
     let requests = (1..=3).flat_map(|id: u32| {
-        let client = if id == asked { says.as_bytes() } else { b"k2" };
+        let client = if id == panicking_id { trigger.as_bytes() } else { b"k2" };
         let header = [
             &from_hex("003e0009")[..],
             &id.to_be_bytes(),
@@ -192,17 +199,18 @@ fn two_frames(asked: u32, says: &str) -> Vec<u8> {
         ];
         with_size_prefix([&header.concat(), client, &[0]].concat())
     });
-    let answers =
+    let responses =
         (1..=3).flat_map(|id: u32| with_size_prefix([&id.to_be_bytes()[..], &from_hex("00 00000000 0023")].concat()));
-    capture([(true, requests.collect(), &[][..]), (false, answers.collect(), &[])])
+    capture([(true, requests.collect(), &[][..]), (false, responses.collect(), &[])])
 }
 
 fn requests() -> Vec<u8> {
     requests_of("k2")
 }
 
-/// A small request with its answer, a large one with its own, and one more. The segment of the large one has options, so
-/// that others are done with fewer items than the layers below it take alone.
+/// Builds a small exchange, a large exchange, and one more small request.
+///
+/// The large request has TCP options, so its lower layers alone need more items than any other frame does in total.
 fn requests_of(client: &str) -> Vec<u8> {
     let registration = from_hex(
         "00 00000001 0241 00000000000000000000000000000001 02 0241 0242 2385 0000 00 \
@@ -224,16 +232,16 @@ fn requests_of(client: &str) -> Vec<u8> {
     ])
 }
 
-/// A capture of one connection: of each segment whether it goes to the server, its bytes, and its TCP options.
+/// Builds a capture of one connection from `(to_server, payload, TCP options)` segments.
 fn capture<'a>(segments: impl IntoIterator<Item = (bool, Vec<u8>, &'a [u8])>) -> Vec<u8> {
     let header = PcapHeader {
         snaplen: 1 << 18,
         ..PcapHeader::default()
     };
-    let mut file = PcapWriter::with_header(Vec::new(), header).expect("a vector takes all");
+    let mut file = PcapWriter::with_header(Vec::new(), header).expect("writing to a Vec cannot fail");
     let mut next = [1u32, 1];
     for (number, (to_server, payload, options)) in segments.into_iter().enumerate() {
-        let from = usize::from(!to_server);
+        let from = if to_server { 0 } else { 1 };
         let ports = [50_000, 9093];
         let hosts = [[10, 0, 0, 1], [10, 0, 0, 2]];
         let builder = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4(hosts[from], hosts[1 - from], 64);
@@ -243,10 +251,12 @@ fn capture<'a>(segments: impl IntoIterator<Item = (bool, Vec<u8>, &'a [u8])>) ->
         let builder = builder.options_raw(options).expect("options fit");
         next[from] += payload.len() as u32;
         let mut packet = Vec::new();
-        builder.write(&mut packet, &payload).expect("a vector takes all");
+        builder
+            .write(&mut packet, &payload)
+            .expect("writing to a Vec cannot fail");
         let time = Duration::new(1_700_000_000, number as u32);
         let packet = PcapPacket::new_owned(time, packet.len() as u32, packet);
-        file.write_packet(&packet).expect("a vector takes all");
+        file.write_packet(&packet).expect("writing to a Vec cannot fail");
     }
     file.into_writer()
 }

@@ -8,54 +8,54 @@ use pcap_file::pcap::{PcapPacket, PcapWriter};
 use crate::support::floods::{BEFORE_LISTENERS_V4, FLOODS, SIZE, flood, with_size_prefix};
 use crate::support::tshark::tshark;
 
-/// Bytes of a flood in one packet.
-const PACKET: usize = 60_000;
+/// The maximum TCP payload of a packet.
+const SEGMENT_LEN: usize = 60_000;
 
-/// No flood makes epan say that a dissector has a bug, which it does where one adds too many items, too.
+/// epan also reports a dissector bug if a dissector adds too many items.
 #[test]
 fn messages_full_of_values_do_not_trigger_dissector_bugs() {
-    let mut file = PcapWriter::new(Vec::new()).expect("a vector takes all");
-    for (number, of) in FLOODS.iter().enumerate() {
+    let mut file = PcapWriter::new(Vec::new()).expect("writing to a Vec cannot fail");
+    for (number, case) in FLOODS.iter().enumerate() {
         let client = 50_000 + number as u16;
-        if let Some([key, version]) = of.response_to {
-            let asked = with_size_prefix([&[0, key, 0, version][..], &[0, 0, 0, 1, 0, 0]].concat());
-            file.write_packet(&segment((client, 9093), (1, 1), &asked))
-                .expect("a vector takes all");
+        if let Some([key, version]) = case.response_to {
+            let request = with_size_prefix([&[0, key, 0, version][..], &[0, 0, 0, 1, 0, 0]].concat());
+            file.write_packet(&segment((client, 9093), (1, 1), &request))
+                .expect("writing to a Vec cannot fail");
         }
-        let payload = flood(of.prefix, of.pattern, PACKET);
-        let (ports, from) = if of.response_to.is_some() {
+        let payload = flood(case.prefix, case.pattern, SEGMENT_LEN);
+        let (ports, from) = if case.response_to.is_some() {
             ((9093, client), (1, 15))
         } else {
             ((client, 9093), (1, 1))
         };
         file.write_packet(&segment(ports, from, &payload))
-            .expect("a vector takes all");
+            .expect("writing to a Vec cannot fail");
     }
     let file = tshark().write("floods.pcap", &file.into_writer());
-    let said = tshark().run(&["-n", "-2", "-V", "-r", &file]);
+    let output = tshark().run(&["-n", "-2", "-V", "-r", &file]);
     assert!(
-        !said.contains("Dissector bug"),
+        !output.contains("Dissector bug"),
         "{}",
-        &said[said.find("Dissector bug").unwrap_or(0)..][..200]
+        &output[output.find("Dissector bug").unwrap_or(0)..][..200]
     );
-    let floods = said.matches("Apache Kafka (KRaft), ").count();
-    let asked = FLOODS.iter().filter(|flood| flood.response_to.is_some()).count();
-    assert_eq!(floods, FLOODS.len() + asked, "each of them is shown");
+    let floods = output.matches("Apache Kafka (KRaft), ").count();
+    let requests = FLOODS.iter().filter(|flood| flood.response_to.is_some()).count();
+    assert_eq!(floods, FLOODS.len() + requests, "every message should be shown");
 }
 
-/// A message of 100 MiB that comes in some 1600 segments, nearly all of it items, is put together and shown.
+/// The message spans about 1600 segments, and nearly all of its bytes are tree items.
 #[test]
 fn a_message_of_100_mib_is_reassembled_and_shown() {
     let payload = flood(BEFORE_LISTENERS_V4, "01 01 0000 0000 02 00 00 01 00", SIZE);
-    let mut file = PcapWriter::new(Vec::new()).expect("a vector takes all");
+    let mut file = PcapWriter::new(Vec::new()).expect("writing to a Vec cannot fail");
     let mut next = 1;
-    for part in payload.chunks(PACKET) {
+    for part in payload.chunks(SEGMENT_LEN) {
         file.write_packet(&segment((50_000, 9093), (next, 1), part))
-            .expect("a vector takes all");
+            .expect("writing to a Vec cannot fail");
         next += part.len() as u32;
     }
     let file = tshark().write("flood.pcap", &file.into_writer());
-    let ours = [
+    let options = [
         "-Y",
         "kraft",
         "-T",
@@ -67,12 +67,12 @@ fn a_message_of_100_mib_is_reassembled_and_shown() {
         "-e",
         "kraft.expert.too_many_values",
     ];
-    let shown = tshark().run(&[&["-n", "-2", "-r", &file], &ours[..]].concat());
+    let shown = tshark().run(&[&["-n", "-2", "-r", &file], &options[..]].concat());
     let _ = std::fs::remove_file(&file);
     assert_eq!(shown.trim_end(), format!("{}\t\t1", payload.len() - 4));
 }
 
-/// A packet of TCP between these ports, with these numbers.
+/// Builds a TCP segment with the given ports, sequence number and acknowledgment number.
 fn segment((from, to): (u16, u16), (seq, ack): (u32, u32), payload: &[u8]) -> PcapPacket<'static> {
     let hosts = if to == 9093 {
         ([10, 0, 0, 1], [10, 0, 0, 2])
@@ -82,6 +82,8 @@ fn segment((from, to): (u16, u16), (seq, ack): (u32, u32), payload: &[u8]) -> Pc
     let builder = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4(hosts.0, hosts.1, 64);
     let builder = builder.tcp(from, to, seq, 64_000).ack(ack);
     let mut packet = Vec::new();
-    builder.write(&mut packet, payload).expect("a vector takes all");
+    builder
+        .write(&mut packet, payload)
+        .expect("writing to a Vec cannot fail");
     PcapPacket::new_owned(Duration::new(1_700_000_000, 0), packet.len() as u32, packet)
 }

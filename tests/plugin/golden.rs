@@ -1,9 +1,9 @@
-//! Golden text of recordings and messages, as tshark prints it. People read these files to see what a change does.
+//! Golden files with tshark's output for captures and messages. Their diffs show reviewers what a change does.
 //!
-//! - `captures/*/NAME.txt`: the findings, story and tables of a capture, of some also the packet list
+//! - `captures/*/NAME.txt`: the findings, report and tables of a capture, and for some the packet list
 //! - `tests/trees/*.txt`: the protocol tree of a message of each kind, and of a record of each type
 //!
-//! `UPDATE_EXPECT=1 cargo test golden` writes them anew. Review the changes before you commit them.
+//! `UPDATE_EXPECT=1 cargo test golden` regenerates them. Review the changes before you commit them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,7 +13,7 @@ use expect_test::expect_file;
 use kraft::internals::report::Report;
 use kraft::internals::report::taps::{REPORT_TAP, Tap};
 
-use super::report::read_back;
+use super::report::tshark_report;
 use super::text::table_of;
 use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::tshark::tshark;
@@ -43,12 +43,18 @@ fn captures_have_their_golden_findings_and_tables() {
         .filter(|capture| name(capture) != OVERLAPPING)
         .collect();
     in_parallel(&captures, |capture| {
-        let text = [findings(capture), story(capture), tables(capture), packet_list(capture)].concat();
+        let text = [
+            findings(capture),
+            report_text(capture),
+            tables(capture),
+            packet_list(capture),
+        ]
+        .concat();
         expect_file![capture.with_extension("txt")].assert_eq(&text);
     });
 }
 
-/// What `-z expert` prints, with a line for each finding.
+/// Returns the output of `-z expert`, with one line per finding.
 fn findings(capture: &Path) -> String {
     let mut text = "Findings:\n".to_owned();
     let mut severity = "";
@@ -71,9 +77,9 @@ fn findings(capture: &Path) -> String {
     text
 }
 
-/// The story with all events, instead of the last ones. That tshark prints these texts is tested in `text.rs`.
-fn story(capture: &Path) -> String {
-    let report = read_back(capture);
+/// Returns the report with all events instead of only the latest. `text.rs` tests that tshark prints the same text.
+fn report_text(capture: &Path) -> String {
+    let report = tshark_report(capture);
     let events = table_of(
         &Report {
             not_read: Vec::new(),
@@ -90,7 +96,7 @@ fn story(capture: &Path) -> String {
     )
 }
 
-/// The tables of the plugin, without the spaces that align them: a longer cell changes only its line.
+/// Returns the plugin's tables without alignment, so that a longer cell changes only its own line.
 fn tables(capture: &Path) -> String {
     let mut text = String::new();
     for title in (0..REPORT_TAP).rev().map(|number| Tap::new(number).names().1) {
@@ -102,10 +108,10 @@ fn tables(capture: &Path) -> String {
     text
 }
 
-/// How the parts of `-z expert` begin.
+/// The section headings of `-z expert`.
 const SEVERITIES: [&str; 4] = ["Error", "Warn", "Note", "Chat"];
 
-/// The packets with Kafka messages, if they are golden.
+/// Returns the packet list of the Kafka messages, or an empty string if the capture has no golden packet list.
 fn packet_list(capture: &Path) -> String {
     if !WITH_PACKET_LIST.contains(&name(capture)) {
         return String::new();
@@ -126,13 +132,15 @@ fn messages_and_records_have_their_golden_trees() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/trees");
     let mut trees = Trees::default();
     for capture in ["all-4.4.pcap", "old-3.9.pcap"] {
-        printed_trees(capture).iter().for_each(|tree| trees.add_message(tree));
+        for tree in printed_trees(capture) {
+            trees.add_message(&tree);
+        }
     }
-    printed_trees("log-4.4.pcap")
-        .iter()
-        .for_each(|tree| trees.add_records(tree));
-    for (name, (_, _, tree)) in &trees.0 {
-        expect_file![folder.join(format!("{name}.txt"))].assert_eq(tree);
+    for tree in printed_trees("log-4.4.pcap") {
+        trees.add_records(&tree);
+    }
+    for (name, tree) in &trees.0 {
+        expect_file![folder.join(format!("{name}.txt"))].assert_eq(&tree.text);
     }
     assert_eq!(
         fs::read_dir(folder).expect("golden trees").count(),
@@ -141,7 +149,7 @@ fn messages_and_records_have_their_golden_trees() {
     );
 }
 
-/// The trees of all messages in a capture that Kafka's own classes wrote.
+/// Returns the trees of all messages in a capture that was generated with Kafka's own classes.
 fn printed_trees(capture: &str) -> Vec<String> {
     let file = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("captures/kafka")
@@ -157,7 +165,7 @@ fn printed_trees(capture: &str) -> Vec<String> {
         .collect()
 }
 
-/// A line without raw bytes and times, which each version of Wireshark prints in its own way.
+/// Strips raw bytes and times from a line, because their format depends on the Wireshark version.
 fn without_bytes(line: &str) -> &str {
     const LONG: usize = 72;
     let is_raw = |rest: &str| rest.len() >= LONG && rest.chars().all(|c| c.is_ascii_hexdigit() || c == '…');
@@ -168,7 +176,7 @@ fn without_bytes(line: &str) -> &str {
     }
 }
 
-/// The start of a long finding. Each version of Wireshark cuts it at another place, and has its own mark for that.
+/// Shortens a long finding, because each Wireshark version truncates and marks it differently.
 fn shortened(line: &str) -> String {
     let text = line.trim_start();
     if !text.starts_with('[') || text.len() < 200 {
@@ -183,20 +191,29 @@ fn shortened(line: &str) -> String {
     format!("{}{start} ...", &line[..line.len() - text.len()])
 }
 
-/// By message or record type: the tree in the newest version that has the most lines, with its version and their number.
+/// The longest tree of the newest version, by message or record type.
 #[derive(Default)]
-struct Trees(BTreeMap<String, (i16, usize, String)>);
+struct Trees(BTreeMap<String, Tree>);
+
+struct Tree {
+    version: i16,
+    lines: usize,
+    text: String,
+}
 
 impl Trees {
-    fn add(&mut self, name: String, version: i16, tree: String) {
-        let tree = (version, tree.lines().count(), tree);
-        match self.0.get(&name) {
-            Some(known) if (known.0, known.1) >= (tree.0, tree.1) => {}
-            _ => _ = self.0.insert(name, tree),
+    fn add(&mut self, name: String, version: i16, text: String) {
+        let lines = text.lines().count();
+        let is_better = self
+            .0
+            .get(&name)
+            .is_none_or(|known| (version, lines) > (known.version, known.lines));
+        if is_better {
+            self.0.insert(name, Tree { version, lines, text });
         }
     }
 
-    /// A tree begins with `BrokerRegistration v4 Request, `.
+    /// Adds the tree of a message, which begins like `BrokerRegistration v4 Request, `.
     fn add_message(&mut self, tree: &str) {
         let words: Vec<&str> = tree.split([' ', ',', '\n']).take(3).collect();
         let version = words[1]
@@ -206,7 +223,7 @@ impl Trees {
         self.add(words[0].to_owned() + words[2], version, tree.to_owned());
     }
 
-    /// A record begins with `Record: offset 6, RegisterBrokerRecord: ` and ends where the indentation does.
+    /// Adds the records in a tree. Each begins like `Record: offset 6, RegisterBrokerRecord: ` and ends with its indentation.
     fn add_records(&mut self, tree: &str) {
         let lines: Vec<&str> = tree.lines().collect();
         let depth = |line: &str| line.len() - line.trim_start().len();

@@ -1,4 +1,4 @@
-//! Tests that Wireshark and the reader of files give the same report.
+//! Tests that the Wireshark plugin and the offline reader produce the same report.
 
 use std::fs;
 use std::path::Path;
@@ -13,9 +13,9 @@ use crate::support::registration::{request, response};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::json_of;
 
-/// Captures in which the reader of files finds more messages. tshark drops one that has a hole, or whose segments overlap or come out
-/// of order. The verdict and the troubles are the same.
-const READ_BETTER: [&str; 5] = [
+/// Captures in which the offline reader finds more messages, because tshark drops those with gaps, overlaps or reordered
+/// segments. The verdict and the problems are the same.
+const MORE_MESSAGES_OFFLINE: [&str; 5] = [
     "slow-loss-and-sync.pcap",
     "slow-packet-loss.pcap",
     "tcp-lost-segment.pcap",
@@ -23,33 +23,39 @@ const READ_BETTER: [&str; 5] = [
     "tcp-overlap.pcap",
 ];
 
-fn of_tshark(capture: &Path) -> Report {
+fn report_of_tshark(capture: &Path) -> Report {
     Report::from_json(json_of(capture).as_bytes()).expect("tshark prints a report")
 }
 
 fn json(report: &Report) -> String {
-    serde_json::to_string_pretty(report).expect("it is plain data")
+    serde_json::to_string_pretty(report).expect("a report should serialize")
 }
 
 #[test]
 fn both_hosts_give_the_same_report_unless_there_are_secrets() {
     let compared = in_parallel(&[all_captures(), regression_captures()].concat(), |capture| {
-        let mut reading = kraft::Reader::new().file(capture).start().expect("it is bundled");
+        let mut reading = kraft::Reader::new()
+            .file(capture)
+            .start()
+            .expect("the bundled capture should be readable");
         while reading.step() != kraft::ReadStep::End {}
         let has_secrets = reading.has_secrets();
-        let ours = reading.report();
-        let theirs = of_tshark(capture);
-        if READ_BETTER.contains(&name(capture)) {
-            assert!(ours.capture.messages > theirs.capture.messages);
+        let offline = reading.report();
+        let plugin = report_of_tshark(capture);
+        if MORE_MESSAGES_OFFLINE.contains(&name(capture)) {
+            assert!(offline.capture.messages > plugin.capture.messages);
             assert_eq!(
-                (ours.verdict, ours.problems.len()),
-                (theirs.verdict, theirs.problems.len())
+                (offline.verdict, offline.problems.len()),
+                (plugin.verdict, plugin.problems.len())
             );
         } else if !has_secrets {
-            let ours = json(&ours);
-            let theirs = json(&theirs);
+            let offline = json(&offline);
+            let plugin = json(&plugin);
             assert_eq!(
-                ours.lines().zip(theirs.lines()).find(|(ours, theirs)| ours != theirs),
+                offline
+                    .lines()
+                    .zip(plugin.lines())
+                    .find(|(offline, plugin)| offline != plugin),
                 None
             );
         }
@@ -58,27 +64,27 @@ fn both_hosts_give_the_same_report_unless_there_are_secrets() {
     assert!(compared.into_iter().filter(|is_compared| *is_compared).count() > 190);
 }
 
-/// Wireshark's TCP and that of `src/offline` each count what was sent, repeated and lost. Rules about connections depend on it.
+/// Wireshark and `src/offline` each track sent, retransmitted and lost bytes. The connection rules depend on both.
 #[test]
-fn both_hosts_see_the_same_on_connections_that_fail() {
-    type Scene = fn(&mut CaptureWriter, u16);
-    fn asks(writer: &mut CaptureWriter, client: u16) -> Connection {
+fn both_hosts_agree_on_failing_connections() {
+    type Scenario = fn(&mut CaptureWriter, u16);
+    fn send_request(writer: &mut CaptureWriter, client: u16) -> Connection {
         let mut connection = writer.open(client, 9093);
         writer.send(&mut connection, End::Client, &request());
         connection
     }
-    let scenes: [(&str, Scene); 5] = [
+    let scenarios: [(&str, Scenario); 5] = [
         ("refused", |writer, client| writer.refuse(client, 9093)),
         ("reset", |writer, client| {
-            let connection = asks(writer, client);
+            let connection = send_request(writer, client);
             writer.reset(&connection, End::Server);
         }),
         ("closed", |writer, client| {
-            let connection = asks(writer, client);
+            let connection = send_request(writer, client);
             writer.close(&connection, End::Server);
         }),
         ("repeated", |writer, client| {
-            let mut connection = asks(writer, client);
+            let mut connection = send_request(writer, client);
             let request = request();
             for seconds in [1, 2, 4, 8] {
                 writer.pause(Duration::from_secs(seconds));
@@ -87,58 +93,70 @@ fn both_hosts_see_the_same_on_connections_that_fail() {
             writer.close(&connection, End::Client);
         }),
         ("gap", |writer, client| {
-            let mut connection = asks(writer, client);
+            let mut connection = send_request(writer, client);
             connection.lose(End::Server, response().len());
             writer.send(&mut connection, End::Client, &request());
             writer.send(&mut connection, End::Server, &response());
             writer.close(&connection, End::Client);
         }),
     ];
-    for (name, scene) in scenes {
+    for (name, scenario) in scenarios {
         let mut writer = CaptureWriter::new();
         for client in 40_000..40_080 {
-            scene(&mut writer, client);
+            scenario(&mut writer, client);
             writer.pause(Duration::from_millis(500));
         }
         let file = tshark().write(&format!("scene-{name}.pcap"), &writer.finish());
-        let ours = kraft::report(&file).expect("it is a capture");
-        // A response that only the capture has lost is no trouble.
-        assert_eq!(ours.problems.is_empty(), name == "gap", "{name}: {ours}");
-        assert_eq!(json(&ours), json(&read(&["-r", &file, "-z", "kraft,json"])), "{name}");
+        let offline = kraft::report(&file).expect("the capture should be readable");
+        // A response that is missing only from the capture is not a problem.
+        assert_eq!(offline.problems.is_empty(), name == "gap", "{name}: {offline}");
+        assert_eq!(
+            json(&offline),
+            json(&read(&["-r", &file, "-z", "kraft,json"])),
+            "{name}"
+        );
     }
 }
 
-/// The report of the command, for a user who has the plugin.
-fn of_command(arguments: &[&str]) -> Report {
+/// Runs the command with the plugin installed, and returns its report.
+fn command_report(arguments: &[&str]) -> Report {
     let json = tshark().run_command(&[&["--json"], arguments].concat());
-    Report::from_json(json.as_bytes()).expect("it prints a report")
+    Report::from_json(json.as_bytes()).expect("the output should be a JSON report")
 }
 
 #[test]
-fn the_command_asks_tshark_for_a_file_with_secrets() {
+fn the_command_runs_tshark_for_a_file_with_secrets() {
     let capture = Path::new("captures/ok/tls13-kafka-4.4.pcapng");
-    let whole = fs::read(capture).expect("it is bundled");
-    let expected = of_tshark(capture);
+    let whole = fs::read(capture).expect("the bundled capture should be readable");
+    let expected = report_of_tshark(capture);
     assert!(expected.capture.messages > 300);
-    assert_eq!(of_command(&[&tshark().readable_copy(capture)]), expected);
-    let cut = of_command(&[&tshark().write("cut-with-secrets.pcapng", &whole[..whole.len() * 3 / 4 + 1])]);
+    assert_eq!(command_report(&[&tshark().readable_copy(capture)]), expected);
+    let cut = command_report(&[&tshark().write("cut-with-secrets.pcapng", &whole[..whole.len() * 3 / 4 + 1])]);
     assert!(
-        cut.capture.messages > 100 && cut.not_read.iter().any(|it| it.reason == NotReadReason::FileDamaged),
+        cut.capture.messages > 100
+            && cut
+                .not_read
+                .iter()
+                .any(|entry| entry.reason == NotReadReason::FileDamaged),
         "{cut}"
     );
 }
 
 /// Writes a capture without its secrets, and the secrets as a key log. Returns both paths.
-fn taken_apart(capture: &Path, name: &str) -> (String, String) {
-    let mut bytes = fs::read(capture).expect("it is bundled");
-    // The block of secrets has its type and size, the kind of the secrets, their length, and then the key log.
+fn split_off_secrets(capture: &Path, name: &str) -> (String, String) {
+    let mut bytes = fs::read(capture).expect("the bundled capture should be readable");
+    // A Decryption Secrets Block has a block type, a block size, a secrets type, a secrets length, and the key log.
     let at = bytes
         .windows(4)
         .position(|kind| kind == b"KSLT")
-        .expect("it has secrets");
-    let length = u32::from_le_bytes(*bytes[at + 4..].first_chunk().expect("it has a length"));
+        .expect("the capture should have TLS secrets");
+    let length = u32::from_le_bytes(
+        *bytes[at + 4..]
+            .first_chunk()
+            .expect("the block should have a secrets length"),
+    );
     let keys = tshark().write(&format!("{name}.keys"), &bytes[at + 8..][..length as usize]);
-    let size = u32::from_le_bytes(*bytes[..at].last_chunk().expect("it has a size"));
+    let size = u32::from_le_bytes(*bytes[..at].last_chunk().expect("the block should have a size"));
     bytes.drain(at - 8..at - 8 + size as usize);
     (tshark().write(&format!("{name}.pcapng"), &bytes), keys)
 }
@@ -147,7 +165,7 @@ fn taken_apart(capture: &Path, name: &str) -> (String, String) {
 #[cfg(target_os = "linux")]
 fn a_recording_contains_the_keys_of_its_program() {
     let capture = Path::new("captures/ok/tls13-kafka-4.4.pcapng");
-    let (packets, keys) = taken_apart(capture, "to-record");
+    let (packets, keys) = split_off_secrets(capture, "to-record");
     let folder = tshark().folder("record");
     let script = format!(
         r#"cd '{}' && rm -f out* && printf '#!/bin/sh\ncat "{packets}"; exec sleep 60\n' >dumpcap && chmod +x dumpcap &&
@@ -155,22 +173,25 @@ fn a_recording_contains_the_keys_of_its_program() {
         folder.display(),
         tshark().commands().display()
     );
-    let (json, said) = tshark().output_under(&["sh", "-c", &script], &[]);
+    let (json, stderr) = tshark().output_under(&["sh", "-c", &script], &[]);
     assert_eq!(
-        Report::from_json(json.as_bytes()).expect("it prints a report"),
-        of_tshark(capture)
+        Report::from_json(json.as_bytes()).expect("the output should be a JSON report"),
+        report_of_tshark(capture)
     );
-    assert!(said.ends_with("\nout 600\n") && !said.contains("out.keys"), "{said}");
+    assert!(
+        stderr.ends_with("\nout 600\n") && !stderr.contains("out.keys"),
+        "{stderr}"
+    );
 }
 
 #[test]
 fn the_command_passes_a_key_log_on() {
     let capture = Path::new("captures/ok/tls13-kafka-4.4.pcapng");
-    let (file, keys) = taken_apart(capture, "apart");
-    assert_eq!(of_command(&[&file]).capture.messages, 0);
+    let (file, keys) = split_off_secrets(capture, "apart");
+    assert_eq!(command_report(&[&file]).capture.messages, 0);
     assert_eq!(
-        of_command(&["--keys", &keys, "--controller-port", "7000", "--port", "7001", &file]),
-        of_tshark(capture)
+        command_report(&["--keys", &keys, "--controller-port", "7000", "--port", "7001", &file]),
+        report_of_tshark(capture)
     );
 }
 
@@ -180,7 +201,7 @@ fn both_hosts_give_the_same_page() {
     let mut page = Vec::new();
     kraft::report(capture)
         .and_then(|report| report.write_html(&mut page))
-        .expect("it is bundled");
+        .expect("the bundled capture should be readable");
     for passes in ["-n", "-2"] {
         assert!(
             tshark()
@@ -194,7 +215,7 @@ fn both_hosts_give_the_same_page() {
 #[test]
 fn what_tshark_decrypts_for_the_command_is_masked_too() {
     let file = tshark().readable_copy(Path::new("captures/ok/tls13-kafka-4.4.pcapng"));
-    let report = of_command(&["--mask", &file]);
+    let report = command_report(&["--mask", &file]);
     assert!(report.masked && report.capture.messages > 0, "{report}");
-    assert!(json(&of_command(&[&file])).contains("127.0.0.1") && !json(&report).contains("127.0.0.1"));
+    assert!(json(&command_report(&[&file])).contains("127.0.0.1") && !json(&report).contains("127.0.0.1"));
 }

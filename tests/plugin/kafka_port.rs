@@ -14,14 +14,14 @@ use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::tshark::{Tshark, tshark};
 
 /// The default port of brokers.
-const KAFKA: u16 = 9092;
-/// A port that no dissector owns, and no capture has.
-const OTHER: u16 = 39_092;
+const BROKER_PORT: u16 = 9092;
+/// A port that has no registered dissector and occurs in no capture.
+const UNASSIGNED_PORT: u16 = 39_092;
 
 /// Kafka 4.2 with clients in Java, C, Python, Go and JavaScript. 527 of 907 messages are on port 9092.
 const CLIENTS: &str = "healthy-clients.pcap";
-/// Frames that Wireshark's own dissector got.
-const THEIRS: &str = "frame.protocols contains \"tcp:kafka\"";
+/// Matches the frames that Wireshark's built-in Kafka dissector decoded.
+const BUILTIN_DISSECTOR_FILTER: &str = "frame.protocols contains \"tcp:kafka\"";
 
 #[test]
 fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
@@ -30,62 +30,70 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
         .filter(|path| name(path).starts_with("client"))
         .collect();
     captures.extend([CLIENTS, "plaintext-to-tls-broker.pcap"].map(case));
-    let stories = in_parallel(&captures, |path| {
-        let capture = fs::read(path).expect("a capture");
+    let reports = in_parallel(&captures, |path| {
+        let capture = fs::read(path).expect("the capture should exist");
         // The first port like 9092 or 9192.
         let recorded = syn_destination_ports(&capture)
             .find(|port| port % 100 == 92)
             .expect("a client connects");
-        let [on_9092, on_other] = [KAFKA, OTHER].map(|port| {
+        let [on_9092, on_other] = [BROKER_PORT, UNASSIGNED_PORT].map(|port| {
             let file = tshark().write(
                 &format!("{port}-{}", name(path)),
                 &with_broker_on_port(&capture, recorded, port),
             );
-            let story = story_of_tshark(&file);
-            assert_eq!(story_of_window(&file), story, "{file}: window and tshark");
-            // Without statistics, as when people follow a filter of the story.
+            let report = report_of_tshark(&file);
+            assert_eq!(report_of_gui(&file), report, "{file}: window and tshark");
+            // Run without taps, as when a user applies a filter from the report.
             let packets = tshark().run(&["-n", "-r", &file, "-Y", "kraft", "-T", "fields", "-e", "frame.number"]);
-            (without_ports(&story, [recorded, port]), packets)
+            (without_ports(&report, [recorded, port]), packets)
         });
-        assert_eq!(on_9092, on_other, "{}: port {KAFKA} and port {OTHER}", name(path));
+        assert_eq!(
+            on_9092,
+            on_other,
+            "{}: port {BROKER_PORT} and port {UNASSIGNED_PORT}",
+            name(path)
+        );
         on_9092.0
     });
-    let different: BTreeSet<_> = stories.into_iter().collect();
-    assert!(different.len() > 25, "each trouble has its own story: {different:#?}");
+    let different: BTreeSet<_> = reports.into_iter().collect();
+    assert!(
+        different.len() > 25,
+        "each problem should have a distinct report: {different:#?}"
+    );
 }
 
-/// The sections and rows that a window would show of tshark's report.
-fn story_of_tshark(file: &str) -> String {
+/// Returns tshark's report as the sections and rows that the GUI would show.
+fn report_of_tshark(file: &str) -> String {
     let sections = diagnosis_table::sections(read(&["-r", file, "-z", "kraft,json"]));
-    let texts = sections
-        .iter()
-        .filter(|section| !section.rows.is_empty())
-        .flat_map(|section| {
-            [section.title.to_owned()]
-                .into_iter()
-                .chain(section.rows.iter().flatten().map(Cell::to_string))
-        });
-    words(&texts.collect::<Vec<_>>())
+    let mut texts = Vec::new();
+    for section in sections.iter().filter(|section| !section.rows.is_empty()) {
+        texts.push(section.title.to_owned());
+        texts.extend(section.rows.iter().flatten().map(Cell::to_string));
+    }
+    words(&texts)
 }
 
-/// Like the window, sharkd reads the whole file before it opens statistics.
-fn story_of_window(file: &str) -> String {
-    let [_, story] = tshark().sharkd([
+/// Returns the report from sharkd, which like the GUI reads the whole file before it opens statistics.
+fn report_of_gui(file: &str) -> String {
+    let [_, report] = tshark().sharkd([
         ("load", json!({"file": file})),
         ("tap", json!({"tap0": "nstat:kraft,report"})),
     ]);
-    let list = |value: &Value| value.as_array().unwrap_or_else(|| panic!("{file}: {story}")).clone();
-    let cells = list(&story["taps"][0]["tables"]).into_iter().flat_map(|section| {
-        let rows = list(&section["i"]);
-        [section["t"].clone()]
-            .into_iter()
-            .chain(rows.into_iter().flat_map(|row| list(&row)))
-    });
-    let texts = cells.map(|cell| cell.as_str().map_or_else(|| cell.to_string(), str::to_owned));
+    let list = |value: &Value| value.as_array().unwrap_or_else(|| panic!("{file}: {report}")).clone();
+    let mut cells = Vec::new();
+    for section in list(&report["taps"][0]["tables"]) {
+        cells.push(section["t"].clone());
+        for row in list(&section["i"]) {
+            cells.extend(list(&row));
+        }
+    }
+    let texts = cells
+        .iter()
+        .map(|cell| cell.as_str().map_or_else(|| cell.to_string(), str::to_owned));
     words(&texts.collect::<Vec<_>>())
 }
 
-/// The texts without padding.
+/// Joins the texts and normalizes their whitespace.
 fn words(texts: &[String]) -> String {
     texts
         .iter()
@@ -107,7 +115,7 @@ fn without_ports(text: &str, ports: [u16; 2]) -> String {
 }
 
 #[test]
-fn all_messages_on_port_9092_are_ours() {
+fn the_plugin_decodes_all_messages_on_port_9092() {
     let file = tshark().readable_copy(&case(CLIENTS));
     for arguments in [
         &[][..],
@@ -117,7 +125,7 @@ fn all_messages_on_port_9092_are_ours() {
     ] {
         let count = |filter| frames(tshark(), &file, &[arguments, &["-Y", filter]].concat()).len();
         assert_eq!(
-            ["kraft", THEIRS, "_ws.malformed"].map(count),
+            ["kraft", BUILTIN_DISSECTOR_FILTER, "_ws.malformed"].map(count),
             [907, 0, 0],
             "{arguments:?}"
         );
@@ -126,10 +134,10 @@ fn all_messages_on_port_9092_are_ours() {
 
 #[test]
 fn a_password_on_port_9092_is_not_shown() {
-    let capture = fs::read("captures/ok/sasl-kafka-4.4.pcap").expect("the capture is there");
-    let file = tshark().write("sasl-on-9092.pcap", &with_broker_on_port(&capture, 9093, KAFKA));
-    let logins = ["-r", &file, "-Y", "kafka.request_key == 36", "-O", "kraft,kafka"];
-    let details = |arguments: &[&str]| tshark().run(&[&logins, arguments].concat());
+    let capture = fs::read("captures/ok/sasl-kafka-4.4.pcap").expect("the capture should exist");
+    let file = tshark().write("sasl-on-9092.pcap", &with_broker_on_port(&capture, 9093, BROKER_PORT));
+    let sasl_options = ["-r", &file, "-Y", "kafka.request_key == 36", "-O", "kraft,kafka"];
+    let details = |arguments: &[&str]| tshark().run(&[&sasl_options, arguments].concat());
     let text = "not-a-secret";
     let hex = "6e6f742d612d736563726574";
     let is_shown = |details: &str| details.contains(text) || details.contains(hex);
@@ -164,7 +172,7 @@ fn decode_as_gives_port_9092_back() {
         )
     };
     let without = shown(&Tshark::with_plugin("absent-clients", b""), &[]);
-    // What the dialog saves.
+    // The Decode As dialog saves this entry.
     let entry = "decode_as_entry: tcp.port,9092,KRaft instead of Kafka,Kafka\n";
     let profile = tshark().folder(".config/wireshark/profiles/given-back");
     fs::write(profile.join("decode_as_entries"), entry).expect("a profile can be written");
@@ -178,9 +186,9 @@ fn decode_as_gives_port_9092_back() {
     assert!(shown(tshark(), &[]) != without);
 }
 
-/// The names in the table of docs/traffic.md, without that of the protocol.
-fn old_names() -> BTreeSet<String> {
-    let page = fs::read_to_string("docs/traffic.md").expect("the page is there");
+/// Returns the `kafka.*` field names in the table of docs/traffic.md.
+fn legacy_names() -> BTreeSet<String> {
+    let page = fs::read_to_string("docs/traffic.md").expect("the page should exist");
     let rows = page
         .lines()
         .filter_map(|line| line.strip_prefix("| `kafka.")?.split_once('`'));
@@ -190,34 +198,34 @@ fn old_names() -> BTreeSet<String> {
 #[test]
 fn the_page_lists_the_old_filter_names_that_work() {
     let registered = tshark().run(&["-G", "fields"]);
-    let all: BTreeSet<&str> = registered
+    let names: BTreeSet<&str> = registered
         .lines()
         .filter_map(|line| line.split('\t').nth(2))
         .filter(|name| name.starts_with("kafka."))
         .collect();
     let file = tshark().readable_copy(&case(CLIENTS));
-    let any = Vec::from_iter(all.clone()).join(" or ");
-    let fields = all.iter().flat_map(|name| ["-e", name]);
+    let any = Vec::from_iter(names.clone()).join(" or ");
+    let fields = names.iter().flat_map(|name| ["-e", name]);
     let arguments: Vec<&str> = ["-r", &file, "-Y", &any, "-T", "fields"]
         .into_iter()
         .chain(fields)
         .collect();
     let printed = tshark().run(&arguments);
-    let values = printed.lines().flat_map(|line| all.iter().zip(line.split('\t')));
+    let values = printed.lines().flat_map(|line| names.iter().zip(line.split('\t')));
     let working: BTreeSet<String> = values
         .filter(|(_, value)| !value.is_empty())
         .map(|(name, _)| name.to_string())
         .collect();
     assert!(!working.is_empty());
-    assert_eq!(working, old_names());
+    assert_eq!(working, legacy_names());
 }
 
-/// Filters and columns that people have from Wireshark's own dissector.
+/// Users have filters and columns that were written for the built-in dissector.
 #[test]
 fn old_filter_names_find_our_messages_with_the_same_values() {
-    let absent = Tshark::with_plugin("absent-names", b"");
+    let without_plugin = Tshark::with_plugin("absent-names", b"");
     let capture = case("produce-ids-65536.pcap");
-    for name in old_names() {
+    for name in legacy_names() {
         let values = |tshark: &Tshark| {
             let file = tshark.readable_copy(&capture);
             tshark.run(&[
@@ -233,7 +241,7 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
                 &name,
             ])
         };
-        let expected = values(&absent);
+        let expected = values(&without_plugin);
         assert!(!expected.is_empty() || name == "kafka.consumer_group", "{name}");
         // The other dissector also has offsets of records.
         if name != "kafka.offset" {
@@ -246,16 +254,16 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
     assert_eq!(
         found(&["-Y", "kafka", "--disable-protocol", "kafka"]),
         0,
-        "who disables it wants none of it"
+        "disabling the built-in protocol should disable its names"
     );
     let details = tshark().run(&["-r", &file, "-Y", "kafka.topic_name", "-V"]);
-    assert!(!details.contains("Kafka (Topic"), "they are hidden");
+    assert!(!details.contains("Kafka (Topic"), "the legacy fields should be hidden");
 }
 
 #[test]
 fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
     let file = tshark().readable_copy(&case(CLIENTS));
-    // Not by `-T fields`, with which Wireshark 4.0 builds the whole tree.
+    // Avoid `-T fields`, which makes Wireshark 4.0 build the whole tree.
     let count = |filter| tshark().run(&["-r", &file, "-Y", filter]).lines().count();
     assert_eq!(count("kraft.api_key == 0 and not kraft.topic.name"), 0);
     assert_eq!(count("kraft.api_key == 0 and not kraft.partition_id"), 0);
@@ -270,15 +278,15 @@ fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
 }
 
 #[test]
-fn only_who_asks_gets_the_name_of_each_partition() {
+fn all_partition_ids_are_added_only_if_the_field_is_referenced() {
     let file = tshark().readable_copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/kafka/all-4.4.pcap"));
     let fetches = |arguments: &[&str]| tshark().run(&[&["-r", &file, "-Y", "kraft.api_key == 1"], arguments].concat());
-    let asked = fetches(&["-T", "fields", "-e", "kraft.partition_id"]);
-    let asked = asked.split([',', '\n']).filter(|value| !value.is_empty()).count();
+    let requested = fetches(&["-T", "fields", "-e", "kraft.partition_id"]);
+    let requested = requested.split([',', '\n']).filter(|value| !value.is_empty()).count();
     let shown = fetches(&["-T", "pdml"]).matches("name=\"kraft.partition_id\"").count();
     assert!(
-        0 < shown && shown < asked,
-        "{shown} of {asked}: a message shows only the first"
+        0 < shown && shown < requested,
+        "{shown} of {requested}: a message shows only the first"
     );
 }
 

@@ -1,5 +1,5 @@
-//! Tests that what a large healthy cluster sends is read to its end: 100,000 partitions change their leader, as after the failure of a
-//! broker, and a client asks for all of them.
+//! Tests that the messages of a large healthy cluster are decoded completely: 100,000 partitions change their leader, as
+//! after a broker failure, and a client requests the metadata of all of them.
 
 use crate::support::batches::{METADATA_TOPIC, batch, feature_level, fetch_response, metadata_record, record};
 use crate::support::capture_writer::{CaptureWriter, End};
@@ -9,29 +9,32 @@ use kafka_protocol::messages::{BrokerId, FetchRequest, MetadataRequest, Metadata
 use kafka_protocol::protocol::{Encodable, StrBytes};
 
 const PARTITIONS: i32 = 100_000;
-const OF_BATCH: i32 = 1_000;
+const PARTITIONS_PER_BATCH: i32 = 1_000;
 const VERSION: i16 = 12;
 
 #[test]
 fn changes_of_all_partitions_are_read_to_their_end() {
-    let changes = (0..PARTITIONS / OF_BATCH).flat_map(|number| {
-        let records: Vec<Vec<u8>> = (0..OF_BATCH)
-            .map(|partition| record(partition, &change(partition)))
+    let changes = (0..PARTITIONS / PARTITIONS_PER_BATCH).flat_map(|number| {
+        let records: Vec<Vec<u8>> = (0..PARTITIONS_PER_BATCH)
+            .map(|partition| record(partition, &partition_change(partition)))
             .collect();
-        batch((number * OF_BATCH).into(), 0, &records)
+        batch((number * PARTITIONS_PER_BATCH).into(), 0, &records)
     });
-    // What comes last must be learnt, too.
+    // The last record must be processed, too.
     let records = changes.chain(batch(
         PARTITIONS.into(),
         0,
         &[record(0, &feature_level("metadata.version", 25))],
     ));
-    let (story, tree) = shown(
+    let (report, tree) = report_and_tree(
         1,
         &FetchRequest::default(),
         &fetch_response(METADATA_TOPIC, records.collect()),
     );
-    assert!(story.contains("metadata.version was finalized at level 25"), "{story}");
+    assert!(
+        report.contains("metadata.version was finalized at level 25"),
+        "{report}"
+    );
     let last = "Record Batch: offsets 99000-99999, 1000 records (1000 PartitionChange)";
     assert!(tree.contains(last), "the tree does not have the last partitions");
 }
@@ -47,10 +50,10 @@ fn metadata_of_all_partitions_are_read_to_their_end() {
         let name = TopicName(StrBytes::from_string(format!("topic-{number}")));
         MetadataResponseTopic::default()
             .with_name(Some(name))
-            .with_partitions((0..OF_BATCH).map(partition).collect())
+            .with_partitions((0..PARTITIONS_PER_BATCH).map(partition).collect())
     };
-    let topics = (0..PARTITIONS / OF_BATCH).map(topic).collect();
-    let (_, tree) = shown(
+    let topics = (0..PARTITIONS / PARTITIONS_PER_BATCH).map(topic).collect();
+    let (_, tree) = report_and_tree(
         3,
         &MetadataRequest::default(),
         &MetadataResponse::default().with_topics(topics),
@@ -61,34 +64,36 @@ fn metadata_of_all_partitions_are_read_to_their_end() {
     );
 }
 
-/// The story and the tree of a request and its response. Nothing in it is a finding, other than of severity Chat.
-fn shown(key: u8, request: &impl Encodable, response: &impl Encodable) -> (String, String) {
-    let sized = |head: &[u8], body: &dyn Fn(&mut Vec<u8>)| {
+/// Returns the report and the protocol tree of an exchange. Asserts that it has no findings above severity Chat.
+fn report_and_tree(key: u8, request: &impl Encodable, response: &impl Encodable) -> (String, String) {
+    let with_size_prefix = |head: &[u8], body: &dyn Fn(&mut Vec<u8>)| {
         let mut bytes = head.to_vec();
         body(&mut bytes);
         [&(bytes.len() as u32).to_be_bytes()[..], &bytes].concat()
     };
     let head = [0, key, 0, VERSION as u8, 0, 0, 0, 1, 0, 1, b'k', 0];
-    let request = sized(&head, &|out| request.encode(out, VERSION).expect("a message"));
-    let response = sized(&[0, 0, 0, 1, 0], &|out| {
-        response.encode(out, VERSION).expect("a message")
+    let request = with_size_prefix(&head, &|out| {
+        request.encode(out, VERSION).expect("the message should encode")
+    });
+    let response = with_size_prefix(&[0, 0, 0, 1, 0], &|out| {
+        response.encode(out, VERSION).expect("the message should encode")
     });
     let mut writer = CaptureWriter::new();
-    let mut line = writer.open(40_000, 9093);
-    writer.send(&mut line, End::Client, &request);
+    let mut connection = writer.open(40_000, 9093);
+    writer.send(&mut connection, End::Client, &request);
     for part in response.chunks(60_000) {
-        writer.send(&mut line, End::Server, part);
+        writer.send(&mut connection, End::Server, part);
     }
     let file = tshark().write(&format!("large-{key}.pcap"), &writer.finish());
-    let (story, said) = tshark().output(&["-n", "-q", "-r", &file, "-z", "kraft,report", "-z", "expert,note,kraft"]);
-    assert!(!story.contains("KRaft  "), "{story}");
+    let (report, stderr) = tshark().output(&["-n", "-q", "-r", &file, "-z", "kraft,report", "-z", "expert,note,kraft"]);
+    assert!(!report.contains("KRaft  "), "{report}");
     let tree = tshark().run(&["-n", "-O", "kraft", "-r", &file]);
-    assert!(!tree.contains("Dissector bug") && said.is_empty(), "{said}");
-    (story, tree)
+    assert!(!tree.contains("Dissector bug") && stderr.is_empty(), "{stderr}");
+    (report, tree)
 }
 
-/// A PartitionChangeRecord with a new leader and a new ISR.
-fn change(partition: i32) -> Vec<u8> {
+/// Encodes a PartitionChangeRecord with a new leader and a new ISR.
+fn partition_change(partition: i32) -> Vec<u8> {
     let isr = [&[0, 9, 3][..], &1i32.to_be_bytes(), &2i32.to_be_bytes()].concat();
     metadata_record(
         5,

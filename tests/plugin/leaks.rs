@@ -1,5 +1,5 @@
-//! Tests that nothing is lost when epan leaves the plugin by `longjmp`: each item of messages of all APIs fails once, and valgrind
-//! looks for memory that nobody can free any more. Only memory whose owner was skipped is lost like that.
+//! Tests that no memory leaks when epan leaves the plugin by `longjmp`. The items of messages of all APIs fail in turn, and
+//! valgrind looks for unreachable blocks, which only a skipped destructor can cause.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use kraft::internals::bytes::tape::{FieldValue, TapeEvent};
 use kraft::internals::schema;
 use kraft::internals::schema::values::ValueNames;
 
-/// Only leaks are read of its report, so it need not follow undefined values.
+/// Only the leak report is used, so valgrind does not need to track undefined values.
 const VALGRIND: &[&str] = &[
     "valgrind",
     "--leak-check=full",
@@ -26,21 +26,21 @@ const VALGRIND: &[&str] = &[
     "--num-callers=50",
 ];
 
-/// Items that a tree may have. It must be enough for [`BELOW`] and [`MOST`].
-const LIMIT: usize = 200;
-/// Items of a message that fail, at most.
-const MOST: usize = 70;
-/// Items of the layers below and of the filler without its partitions, at least and at most. It depends on Wireshark's version.
-const BELOW: std::ops::Range<usize> = 105..130;
-/// One item in so many fails. Where an exchange begins with that depends on its number.
-const EVERY: usize = 3;
+/// The maximum number of items in a tree. It must be enough for [`LOWER_LAYER_ITEMS`] and [`MAX_FAILING_ITEMS`].
+const TREE_ITEM_LIMIT: usize = 200;
+/// The maximum number of items per message that are made to fail.
+const MAX_FAILING_ITEMS: usize = 70;
+/// The number of items in the lower layers and the empty filler, which depends on the Wireshark version.
+const LOWER_LAYER_ITEMS: std::ops::Range<usize> = 105..130;
+/// Every n-th item fails. The index of the exchange determines the first one.
+const STRIDE: usize = 3;
 
 #[test]
-fn nothing_is_lost_whichever_item_fails() {
+fn no_memory_leaks_whichever_item_fails() {
     require_valgrind();
     let exchanges = exchanges();
-    let file = tshark().write("leaks.pcap", &swept(&exchanges));
-    let limit = format!("gui.max_tree_items:{LIMIT}");
+    let file = tshark().write("leaks.pcap", &sweep_capture(&exchanges));
+    let limit = format!("gui.max_tree_items:{TREE_ITEM_LIMIT}");
     let valgrind = [VALGRIND, &["--show-leak-kinds=definite"]].concat();
     let arguments = [
         "-n",
@@ -56,7 +56,7 @@ fn nothing_is_lost_whichever_item_fails() {
     // Tables call epan, too.
     let tables = statistics();
     let arguments: Vec<&str> = arguments.into_iter().chain(tables.iter().map(String::as_str)).collect();
-    let (shown, said) = tshark().output_under(&valgrind, &arguments);
+    let (shown, stderr) = tshark().output_under(&valgrind, &arguments);
     let failed: BTreeSet<&str> = shown
         .split("Dissector bug, protocol KRaft")
         .skip(1)
@@ -80,72 +80,74 @@ fn nothing_is_lost_whichever_item_fails() {
     ] {
         assert!(failed.contains(needed), "{needed} has not failed: {failed:?}");
     }
-    let ours = said
+    let plugin_records = stderr
         .split("are definitely lost")
         .skip(1)
-        .filter(|record| is_ours(record));
-    let (made_once, lost): (Vec<&str>, Vec<&str>) = ours.partition(|record| is_made_once(record));
+        .filter(|record| is_plugin_allocation(record));
+    let (one_time, lost): (Vec<&str>, Vec<&str>) = plugin_records.partition(|record| is_one_time_allocation(record));
     assert!(
-        !made_once.is_empty(),
-        "the plugin's blocks are not recognized in valgrind's report:\n{said}"
+        !one_time.is_empty(),
+        "the plugin's blocks are not recognized in valgrind's report:\n{stderr}"
     );
     assert!(lost.is_empty(), "{} blocks are lost. The first:{}", lost.len(), lost[0]);
 }
 
-/// The name of the item in epan's text about too many items.
+/// Extracts the item name from epan's message about too many items.
 fn item(text: &str) -> Option<&str> {
     text.split_once(": Adding ")?.1.split_whitespace().next()
 }
 
-/// Whether valgrind's record of a block has this name in its stack. The next record begins behind an empty line.
-fn has(record: &str, name: &str) -> bool {
+/// Returns whether the stack of a valgrind loss record contains `name`. An empty line ends the record.
+fn stack_contains(record: &str, name: &str) -> bool {
     record
         .lines()
         .take_while(|line| !line.ends_with("== "))
         .any(|line| line.contains(name))
 }
 
-/// Whether Rust code of the plugin has allocated a block.
-fn is_ours(record: &str) -> bool {
+/// Returns whether the plugin's Rust code allocated the block of a loss record.
+fn is_plugin_allocation(record: &str) -> bool {
     let caller_of_malloc = record.lines().nth(2).unwrap_or_default();
-    (is_in_plugin(caller_of_malloc) || has(record, "alloc::")) && has(record, "kraft")
+    (is_in_plugin(caller_of_malloc) || stack_contains(record, "alloc::")) && stack_contains(record, "kraft")
 }
 
-/// What the plugin makes when it is loaded, or when a version of a message is first decoded, is never freed.
-fn is_made_once(record: &str) -> bool {
-    has(record, "kraft_register") || has(record, "OnceLock")
+/// Returns whether a block was allocated at registration or on first use of a message version. Such blocks are never freed.
+fn is_one_time_allocation(record: &str) -> bool {
+    stack_contains(record, "kraft_register") || stack_contains(record, "OnceLock")
 }
 
 /// A request and its response, as they were sent.
 type Exchange = [&'static DissectedPdu; 2];
 
-/// For each API the exchange with the most items that are not too many, or else the one with the fewest.
+/// Returns one exchange per API: the largest with at most [`MAX_FAILING_ITEMS`] items, or else the smallest.
 fn exchanges() -> Vec<Exchange> {
     let mut found: BTreeMap<i16, (usize, Exchange)> = BTreeMap::new();
     for capture in captures() {
-        let mut scenario: BTreeMap<_, &DissectedPdu> = BTreeMap::new();
-        for said in pdus_of(&capture) {
-            let asked = said.summary.request.and_then(|request| scenario.remove(&request));
-            match (asked, said.summary.api) {
-                (Some(asked), Some((key, _))) => {
-                    let size = items(asked).max(items(said));
-                    let is_better = |known: usize| match size <= MOST {
-                        true => known < size || known > MOST,
-                        false => known > size,
-                    };
-                    if found.get(&key).is_none_or(|(known, _)| is_better(*known)) {
-                        found.insert(key, (size, [asked, said]));
-                    }
+        let mut pending: BTreeMap<_, &DissectedPdu> = BTreeMap::new();
+        for pdu in pdus_of(&capture) {
+            let request = pdu.summary.request.and_then(|id| pending.remove(&id));
+            let (Some(request), Some((key, _))) = (request, pdu.summary.api) else {
+                if let Some(id) = pdu.summary.id {
+                    pending.insert(id, pdu);
                 }
-                _ => drop(said.summary.id.map(|id| scenario.insert(id, said))),
+                continue;
+            };
+            let size = items(request).max(items(pdu));
+            let is_better = match found.get(&key) {
+                None => true,
+                Some(&(known, _)) if size <= MAX_FAILING_ITEMS => known < size || known > MAX_FAILING_ITEMS,
+                Some(&(known, _)) => known > size,
+            };
+            if is_better {
+                found.insert(key, (size, [request, pdu]));
             }
         }
     }
     found.into_values().map(|(_, exchange)| exchange).collect()
 }
 
-/// Items of a message in the tree, roughly.
-fn items(said: &DissectedPdu) -> usize {
+/// Estimates the number of tree items of a message.
+fn items(pdu: &DissectedPdu) -> usize {
     let count = |event: &TapeEvent| match event {
         TapeEvent::Close | TapeEvent::Buffer { .. } => 0,
         TapeEvent::Leaf {
@@ -155,53 +157,63 @@ fn items(said: &DissectedPdu) -> usize {
         TapeEvent::Fault { .. } => 6,
         TapeEvent::Open { .. } | TapeEvent::Leaf { .. } => 1,
     };
-    said.tape.events().iter().map(count).sum()
+    pdu.tape.events().iter().map(count).sum()
 }
 
-/// A capture with each exchange again and again, each time behind one more item.
-fn swept(exchanges: &[Exchange]) -> Vec<u8> {
+/// Builds a capture that repeats each exchange after a growing number of filler items.
+fn sweep_capture(exchanges: &[Exchange]) -> Vec<u8> {
     let mut writer = CaptureWriter::new();
     let mut line = writer.open(10_000, 9093);
     writer.send(
         &mut line,
         End::Client,
-        &sized(&hex("0003000c 00000001 0001 6b 00 00 00 00 00")),
+        &with_size_prefix(&hex("0003000c 00000001 0001 6b 00 00 00 00 00")),
     );
-    writer.send(&mut line, End::Server, &sized(&names_of_topics(exchanges)));
+    writer.send(
+        &mut line,
+        End::Server,
+        &with_size_prefix(&topic_names_response(exchanges)),
+    );
     for (number, exchange) in exchanges.iter().enumerate() {
         let mut line = writer.open(10_001 + number as u16, 9093);
-        let [asked, answered] = exchange;
-        let most = exchange.iter().copied().map(items).max().unwrap_or(0).min(MOST);
-        for more in (LIMIT - BELOW.end - most..LIMIT - BELOW.start)
-            .skip(number % EVERY)
-            .step_by(EVERY)
+        let [request, response] = exchange;
+        let most = exchange
+            .iter()
+            .copied()
+            .map(items)
+            .max()
+            .unwrap_or(0)
+            .min(MAX_FAILING_ITEMS);
+        for filler_items in (TREE_ITEM_LIMIT - LOWER_LAYER_ITEMS.end - most..TREE_ITEM_LIMIT - LOWER_LAYER_ITEMS.start)
+            .skip(number % STRIDE)
+            .step_by(STRIDE)
         {
             writer.send(
                 &mut line,
                 End::Client,
-                &[&filler_request(more)[..], &asked.captured.bytes].concat(),
+                &[&filler_request(filler_items)[..], &request.captured.bytes].concat(),
             );
             writer.send(
                 &mut line,
                 End::Server,
-                &[&filler_response(more)[..], &answered.captured.bytes].concat(),
+                &[&filler_response(filler_items)[..], &response.captured.bytes].concat(),
             );
         }
     }
     writer.finish()
 }
 
-/// A response that names all topics whose ids occur in the exchanges.
-fn names_of_topics(exchanges: &[Exchange]) -> Vec<u8> {
-    let ids = exchanges.iter().flatten().flat_map(|said| {
-        said.tape.events().iter().filter_map(|event| match *event {
+/// Encodes a Metadata response that names every topic ID in the exchanges.
+fn topic_names_response(exchanges: &[Exchange]) -> Vec<u8> {
+    let ids = exchanges.iter().flatten().flat_map(|pdu| {
+        pdu.tape.events().iter().filter_map(|event| match *event {
             TapeEvent::Leaf {
                 field,
                 at,
                 value: FieldValue::Uuid,
                 ..
             } if schema::field(field).is_some_and(|field| field.names == ValueNames::TopicIds) => {
-                said.captured.bytes.get(at as usize..at as usize + 16)
+                pdu.captured.bytes.get(at as usize..at as usize + 16)
             }
             _ => None,
         })
@@ -220,14 +232,14 @@ fn names_of_topics(exchanges: &[Exchange]) -> Vec<u8> {
     MetadataResponse::default()
         .with_topics(topics.collect())
         .encode(&mut bytes, 12)
-        .expect("a message");
+        .expect("the message should encode");
     bytes
 }
 
-/// The correlation id of filler, which no exchange uses.
-const OTHERS: &str = "7ffffff0";
+/// A correlation ID that no exchange uses.
+const FILLER_CORRELATION_ID: &str = "7ffffff0";
 
-/// A CreateTopics request with so many replicas of a partition, each of which is one item, and a Metadata request.
+/// Encodes a CreateTopics request with `replicas` replicas, each of which is one item, followed by a Metadata request.
 fn filler_request(replicas: usize) -> Vec<u8> {
     let head = hex("00130000 7ffffff1 0001 6b 00000001 0001 74 00000001 0001 00000001 00000000");
     let create = [
@@ -238,18 +250,18 @@ fn filler_request(replicas: usize) -> Vec<u8> {
     ]
     .concat();
     [
-        sized(&create),
-        sized(&hex(&format!("00030000 {OTHERS} 0001 6b 00000000"))),
+        with_size_prefix(&create),
+        with_size_prefix(&hex(&format!("00030000 {FILLER_CORRELATION_ID} 0001 6b 00000000"))),
     ]
     .concat()
 }
 
-/// The response to the latter, with so many replicas of a partition.
+/// Encodes the response to the filler's Metadata request, with `replicas` replicas.
 fn filler_response(replicas: usize) -> Vec<u8> {
     let head = hex(&format!(
-        "{OTHERS} 00000000 00000001 0000 0001 74 00000001 0000 00000000 00000000"
+        "{FILLER_CORRELATION_ID} 00000000 00000001 0000 0001 74 00000001 0000 00000000 00000000"
     ));
-    sized(
+    with_size_prefix(
         &[
             &head[..],
             &(replicas as u32).to_be_bytes(),
@@ -266,23 +278,23 @@ fn hex(text: &str) -> Vec<u8> {
         .expect("bytes in hex")
 }
 
-fn sized(body: &[u8]) -> Vec<u8> {
+fn with_size_prefix(body: &[u8]) -> Vec<u8> {
     [&(body.len() as u32).to_be_bytes()[..], body].concat()
 }
 
-/// What is remembered of a capture is given back when it is closed: tshark forgets all and begins anew after so many packets,
-/// and however often it does, no more is left than what is registered once.
+/// With `-M`, tshark resets its session after a number of packets. However often it does, only the one-time allocations
+/// remain.
 #[test]
-fn a_closed_capture_leaves_nothing_behind() {
+fn closing_a_capture_frees_its_state() {
     require_valgrind();
     let capture = captures()
         .into_iter()
         .find(|path| name(path) == "v4-kafka-3.9.pcap")
-        .expect("a capture");
+        .expect("the capture should exist");
     let file = tshark().readable_copy(&capture);
     let valgrind = [VALGRIND, &["--show-leak-kinds=all"]].concat();
     let [once, often] = ["100000", "100"].map(|packets| {
-        left_behind(
+        unfreed_bytes(
             &tshark()
                 .output_under(&valgrind, &["-n", "-M", packets, "-V", "-r", &file])
                 .1,
@@ -295,26 +307,27 @@ fn a_closed_capture_leaves_nothing_behind() {
     assert_eq!(often, once);
 }
 
-/// Whether a line of a stack is in the plugin. Other files have its name in their path.
+/// Returns whether a stack frame is in the plugin. The name alone is not enough, since other paths contain it.
 fn is_in_plugin(line: &str) -> bool {
     ["/kraft.so", "kraft::", "kraft_"]
         .iter()
         .any(|name| line.contains(name))
 }
 
-/// The bytes that this dissector has allocated and tshark's end has not freed, by what valgrind has said.
-fn left_behind(said: &str) -> u64 {
-    let lines: Vec<&str> = said
+/// Sums the bytes that the plugin allocated and that were not freed at exit, according to valgrind's output.
+fn unfreed_bytes(stderr: &str) -> u64 {
+    let lines: Vec<&str> = stderr
         .lines()
         .map(|line| line.rsplit("== ").next().unwrap_or_default())
         .collect();
     let records = lines.split(|line| line.trim().is_empty() || line.starts_with("=="));
-    let ours = records.filter(|record| record.iter().any(|line| is_in_plugin(line)));
-    ours.filter_map(|record| {
-        let head = record
-            .iter()
-            .find(|line| line.contains(" bytes in ") && line.contains(" blocks are "))?;
-        head.split_whitespace().next()?.replace(',', "").parse::<u64>().ok()
-    })
-    .sum()
+    let plugin_records = records.filter(|record| record.iter().any(|line| is_in_plugin(line)));
+    plugin_records
+        .filter_map(|record| {
+            let head = record
+                .iter()
+                .find(|line| line.contains(" bytes in ") && line.contains(" blocks are "))?;
+            head.split_whitespace().next()?.replace(',', "").parse::<u64>().ok()
+        })
+        .sum()
 }

@@ -8,45 +8,42 @@ use kraft::internals::bytes::text::rfc4122;
 use kraft::internals::report::message::Message;
 use kraft::internals::report::value::Value;
 
-use super::tshark::{UNFRAMED, hex, in_two_passes, read_alike};
+use super::tshark::{UNFRAMED, comparable_captures, hex, two_pass_pdus};
 use crate::support::captured::as_pdu;
 use crate::support::corpus::{in_parallel, name};
 use crate::support::dissection::{DissectedCapture, dissect_capture};
 use crate::support::pdml::{self, Item, Pdus};
 use crate::support::tshark::tshark;
 
-/// A tree has all values of these only if somebody asks for them.
-const ASKED_FOR: [&str; 4] = [
+/// The tree has all values of these fields only if a filter or column references them.
+const ON_DEMAND_FIELDS: [&str; 4] = [
     "kraft.topic.name",
     "kraft.partition_id",
     "kraft.group_id",
     "kraft.time_ms",
 ];
-/// Only a second pass has these.
-const LATER: [&str; 3] = ["kraft.response_in", "kraft.occurrences", "kraft.last_occurrence"];
+/// Fields that only a second pass can add.
+const SECOND_PASS_FIELDS: [&str; 3] = ["kraft.response_in", "kraft.occurrences", "kraft.last_occurrence"];
 
 #[test]
 fn messages_have_the_fields_of_the_protocol_tree() {
-    in_parallel(&read_alike(), |capture| {
+    in_parallel(&comparable_captures(), |capture| {
         // The shared trees are those of a second pass, so the messages are, too.
-        let DissectedCapture {
-            pdus: scenario,
-            analysis,
-        } = dissect_capture(capture);
-        let ours = scenario
+        let DissectedCapture { pdus: pdus, analysis } = dissect_capture(capture);
+        let library = pdus
             .iter()
-            .map(|said| Message::from_pdu(&said.summary, &as_pdu(&said.captured), &said.tape, &analysis));
+            .map(|pdu| Message::from_pdu(&pdu.summary, &as_pdu(&pdu.captured), &pdu.tape, &analysis));
         compare(
             name(capture),
-            ours,
-            &in_two_passes(capture),
-            &[&ASKED_FOR[..], &LATER].concat(),
+            library,
+            &two_pass_pdus(capture),
+            &[&ON_DEMAND_FIELDS[..], &SECOND_PASS_FIELDS].concat(),
         );
     });
 }
 
 #[test]
-fn messages_of_the_first_pass_have_the_fields_that_tshark_is_asked_for() {
+fn first_pass_messages_have_the_on_demand_fields() {
     // Every message of every API, and real clusters.
     for capture in [
         "kafka/all-4.4.pcap",
@@ -55,15 +52,17 @@ fn messages_of_the_first_pass_have_the_fields_that_tshark_is_asked_for() {
         "ok/log-kafka-3.9.pcap",
     ] {
         let file = tshark().readable_copy(&Path::new("captures").join(capture));
-        let filter = format!("kraft or {}", ASKED_FOR.join(" or "));
+        let filter = format!("kraft or {}", ON_DEMAND_FIELDS.join(" or "));
         let trees = pdml::pdus(&tshark().run(&[&["-r", &file, "-Y", &filter][..], &pdml::KRAFT_ONLY].concat()));
-        compare(capture, messages(capture), &trees, &LATER);
+        compare(capture, messages(capture), &trees, &SECOND_PASS_FIELDS);
     }
 }
 
 #[test]
 fn messages_know_every_name_of_the_plugin() {
-    let message = messages("ok/errors-v4.pcap").next().expect("it has messages");
+    let message = messages("ok/errors-v4.pcap")
+        .next()
+        .expect("the capture should have messages");
     let fields = tshark().run(&["-G", "fields"]);
     let names = fields
         .lines()
@@ -71,9 +70,10 @@ fn messages_know_every_name_of_the_plugin() {
     let names = names.filter(|name| name.starts_with("kraft."));
     let is_unknown = |name: &&str| {
         let panic = catch_unwind(|| message.has(name)).err();
-        panic.is_some_and(|said| {
-            said.downcast_ref::<String>()
-                .expect("a text")
+        panic.is_some_and(|payload| {
+            payload
+                .downcast_ref::<String>()
+                .expect("the panic payload should be a String")
                 .contains("is no filter name")
         })
     };
@@ -84,7 +84,7 @@ fn messages_know_every_name_of_the_plugin() {
 }
 
 fn messages(capture: &str) -> kraft::Messages<'static> {
-    kraft::messages(Path::new("captures").join(capture)).expect("it is bundled")
+    kraft::messages(Path::new("captures").join(capture)).expect("the bundled capture should be readable")
 }
 
 /// Asserts that each message has the values of its tree, apart from those with the names in `except`.
@@ -94,7 +94,7 @@ fn compare(capture: &str, mut messages: impl Iterator<Item = Message>, trees: &P
         .iter()
         .flat_map(|(frame, trees)| trees.iter().map(move |items| (*frame, items)))
     {
-        // The offline reader has nothing of the bytes between PDUs.
+        // The offline reader does not report the bytes between PDUs.
         if items.iter().any(|item| item.filter == UNFRAMED) {
             continue;
         }
@@ -102,20 +102,20 @@ fn compare(capture: &str, mut messages: impl Iterator<Item = Message>, trees: &P
             .next()
             .unwrap_or_else(|| panic!("{capture}: no message in frame {frame}"));
         assert_eq!(message.frame(), frame, "{capture}");
-        let ours = by_name(message.fields());
-        let theirs = by_name(items.iter().map(|Item { filter, show, .. }| (&**filter, &**show)));
-        for name in ours
+        let library = by_name(message.fields());
+        let plugin = by_name(items.iter().map(|Item { filter, show, .. }| (&**filter, &**show)));
+        for name in library
             .keys()
-            .chain(theirs.keys())
+            .chain(plugin.keys())
             .copied()
             .filter(is_compared)
             .collect::<BTreeSet<_>>()
         {
-            let ours = ours.get(name).map_or(&[][..], |it| it);
-            let theirs = theirs.get(name).map_or(&[][..], |it| it);
+            let library = library.get(name).map_or(&[][..], Vec::as_slice);
+            let plugin = plugin.get(name).map_or(&[][..], Vec::as_slice);
             assert!(
-                agree(name, ours, theirs),
-                "{capture}, {message}: {name} is {ours:?}, but in tshark {theirs:?}"
+                agree(name, library, plugin),
+                "{capture}, {message}: {name} is {library:?}, but in tshark {plugin:?}"
             );
         }
     }
@@ -123,25 +123,33 @@ fn compare(capture: &str, mut messages: impl Iterator<Item = Message>, trees: &P
 }
 
 fn by_name<'a, T>(fields: impl Iterator<Item = (&'a str, T)>) -> BTreeMap<&'a str, Vec<T>> {
-    let mut all = BTreeMap::<_, Vec<T>>::new();
-    fields.for_each(|(name, value)| all.entry(name).or_default().push(value));
-    all
+    let mut values = BTreeMap::<_, Vec<T>>::new();
+    for (name, value) in fields {
+        values.entry(name).or_default().push(value);
+    }
+    values
 }
 
-fn agree(name: &str, ours: &[&Value], theirs: &[&str]) -> bool {
-    // A visible tree has each finding at its field, so links of findings are in another order.
-    let is_ordered = name != "kraft.evidence";
-    let has = |(place, value): (usize, &&Value)| match is_ordered {
-        true => is_shown_as(value, theirs[place]),
-        false => theirs.iter().any(|shown| is_shown_as(value, shown)),
-    };
-    ours.len() == theirs.len() && ours.iter().enumerate().all(has)
+fn agree(name: &str, library: &[&Value], plugin: &[&str]) -> bool {
+    if library.len() != plugin.len() {
+        return false;
+    }
+    // A visible tree has each finding at its field, so evidence links are in a different order.
+    if name == "kraft.evidence" {
+        return library
+            .iter()
+            .all(|value| plugin.iter().any(|shown| is_shown_as(value, shown)));
+    }
+    library
+        .iter()
+        .zip(plugin)
+        .all(|(value, shown)| is_shown_as(value, shown))
 }
 
 fn is_shown_as(value: &Value, shown: &str) -> bool {
     match value {
         Value::Int { number, .. } => shown.parse() == Ok(*number) || shown == format!("{number:#010x}"),
-        Value::Bool(is) => shown == u8::from(*is).to_string(),
+        Value::Bool(flag) => shown == u8::from(*flag).to_string(),
         // Wireshark prints 15 digits.
         Value::Float(number) => shown
             .parse::<f64>()

@@ -6,51 +6,53 @@ use End::{Client, Server};
 use kraft::{Report, Verdict};
 use pcap_file::pcap::{PcapPacket, PcapReader, PcapWriter};
 
-use super::report::{read, read_back};
+use super::report::{read, tshark_report};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::produce::{request, response};
 use crate::support::tshark::tshark;
 
 const VERSION: i16 = 9;
-const CLIENT: u16 = 51_515;
-const KAFKA: u16 = 9092;
-/// A port that no dissector owns.
-const ODD: u16 = 29_092;
-/// The data in a full segment.
-const FULL: usize = 1448;
+const CLIENT_PORT: u16 = 51_515;
+const BROKER_PORT: u16 = 9092;
+/// A port for which no dissector is registered.
+const UNASSIGNED_PORT: u16 = 29_092;
+/// The payload size of a full segment.
+const MSS: usize = 1448;
 
 fn send(writer: &mut CaptureWriter, connection: &mut Connection, from: End, bytes: &[u8]) {
-    bytes
-        .chunks(FULL)
-        .for_each(|segment| _ = writer.send(connection, from, segment));
+    for segment in bytes.chunks(MSS) {
+        writer.send(connection, from, segment);
+    }
 }
 
-/// Four requests without a pause. None but the first begins where a segment does.
+/// Encodes four pipelined requests. Only the first begins at a segment boundary.
 fn burst() -> Vec<u8> {
     (1..=4).flat_map(|id| request(VERSION, id, "shop", 5000)).collect()
 }
 
-fn answer_burst(writer: &mut CaptureWriter, connection: &mut Connection) {
-    (1..=4).for_each(|id| send(writer, connection, Server, &response(VERSION, id, 1)));
+fn respond_to_burst(writer: &mut CaptureWriter, connection: &mut Connection) {
+    for id in 1..=4 {
+        send(writer, connection, Server, &response(VERSION, id, 1));
+    }
 }
 
-/// The reports of `kraftshark`, and of tshark in one pass and in two.
+/// Returns the reports of the offline reader, and of tshark in one pass and in two.
 fn reports(file: &str) -> [Report; 3] {
     let of_tshark = |passes: &[&str]| read(&[passes, &["-r", file, "-z", "kraft,json"]].concat());
     [
-        kraft::report(file).expect("it is a capture"),
+        kraft::report(file).expect("the capture should be readable"),
         of_tshark(&[]),
         of_tshark(&["-2"]),
     ]
 }
 
-/// The messages and the written records in each report.
+/// Returns the number of messages and of produced records in each report.
 fn counts(file: &str) -> [(u64, u64); 3] {
     reports(file).map(|report| (report.capture.messages, report.capture.records_produced))
 }
 
-/// The correlation ids of the responses that have their request, as a second pass shows them.
-fn paired(file: &str) -> Vec<i32> {
+/// Returns the correlation IDs of the responses that are paired with a request in the second pass.
+fn paired_ids(file: &str) -> Vec<i32> {
     let ids = tshark().run(&[
         "-2",
         "-r",
@@ -62,59 +64,61 @@ fn paired(file: &str) -> Vec<i32> {
         "-e",
         "kraft.correlation_id",
     ]);
-    ids.lines().map(|id| id.parse().expect("it is a number")).collect()
+    ids.lines()
+        .map(|id| id.parse().expect("the value should be a number"))
+        .collect()
 }
 
-/// The capture as `tcpdump -s` would have made it.
-fn snapped(capture: &[u8], length: usize) -> Vec<u8> {
-    let mut whole = PcapReader::new(capture).expect("it is a pcap file");
-    let mut cut = PcapWriter::with_header(Vec::new(), whole.header()).expect("a vector takes all");
+/// Truncates the packets of a capture as `tcpdump -s` does.
+fn with_snap_length(capture: &[u8], length: usize) -> Vec<u8> {
+    let mut whole = PcapReader::new(capture).expect("the capture should be a pcap file");
+    let mut cut = PcapWriter::with_header(Vec::new(), whole.header()).expect("writing to a Vec cannot fail");
     while let Some(packet) = whole.next_packet() {
         let PcapPacket {
             timestamp,
             orig_len,
             data,
-        } = packet.expect("it is whole");
+        } = packet.expect("the packet should be complete");
         let packet = PcapPacket::new(timestamp, orig_len, &data[..data.len().min(length)]);
-        cut.write_packet(&packet).expect("a vector takes all");
+        cut.write_packet(&packet).expect("writing to a Vec cannot fail");
     }
     cut.into_writer()
 }
 
 #[test]
 fn a_real_producer_is_found_on_another_port() {
-    let report = read_back(Path::new("captures/cases/producer-midstream.pcap"));
+    let report = tshark_report(Path::new("captures/cases/producer-midstream.pcap"));
     assert_eq!((report.verdict, report.capture.messages), (Verdict::Ok, 8));
 }
 
 #[test]
 fn a_request_is_found_inside_a_segment() {
     let mut writer = CaptureWriter::new();
-    let mut connection = Connection::midstream(CLIENT, KAFKA);
-    send(&mut writer, &mut connection, Client, &burst()[FULL..]);
-    answer_burst(&mut writer, &mut connection);
+    let mut connection = Connection::midstream(CLIENT_PORT, BROKER_PORT);
+    send(&mut writer, &mut connection, Client, &burst()[MSS..]);
+    respond_to_burst(&mut writer, &mut connection);
     let file = tshark().write("inside.pcap", &writer.finish());
-    assert_eq!((counts(&file), paired(&file)), ([(7, 3); 3], vec![2, 3, 4]));
+    assert_eq!((counts(&file), paired_ids(&file)), ([(7, 3); 3], vec![2, 3, 4]));
 }
 
 #[test]
 fn after_a_hole_over_a_header_the_next_request_is_found_inside_a_segment() {
     let mut writer = CaptureWriter::new();
     let burst = burst();
-    let mut connection = writer.open(CLIENT, ODD);
+    let mut connection = writer.open(CLIENT_PORT, UNASSIGNED_PORT);
     let second = burst.len() / 4;
     send(&mut writer, &mut connection, Client, &burst[..second]);
-    connection.lose(Client, FULL);
-    send(&mut writer, &mut connection, Client, &burst[second + FULL..]);
-    answer_burst(&mut writer, &mut connection);
+    connection.lose(Client, MSS);
+    send(&mut writer, &mut connection, Client, &burst[second + MSS..]);
+    respond_to_burst(&mut writer, &mut connection);
     let file = tshark().write("hole-over-header.pcap", &writer.finish());
-    assert_eq!((counts(&file), paired(&file)), ([(7, 3); 3], vec![1, 3, 4]));
+    assert_eq!((counts(&file), paired_ids(&file)), ([(7, 3); 3], vec![1, 3, 4]));
 }
 
 #[test]
 fn a_connection_that_begins_with_another_protocol_is_not_searched() {
     let mut writer = CaptureWriter::new();
-    let mut connection = writer.open(CLIENT, KAFKA);
+    let mut connection = writer.open(CLIENT_PORT, BROKER_PORT);
     let upload = [
         &b"POST /captures HTTP/1.1\r\n\r\n"[..],
         &request(VERSION, 1, "shop", 100),
@@ -125,9 +129,9 @@ fn a_connection_that_begins_with_another_protocol_is_not_searched() {
 }
 
 #[test]
-fn the_rest_of_a_response_is_not_called_a_wrong_size() {
+fn the_tail_of_a_response_is_not_reported_as_a_bad_size() {
     let mut writer = CaptureWriter::new();
-    let mut connection = Connection::midstream(CLIENT, ODD);
+    let mut connection = Connection::midstream(CLIENT_PORT, UNASSIGNED_PORT);
     send(&mut writer, &mut connection, Client, &request(VERSION, 2, "shop", 100));
     send(&mut writer, &mut connection, Server, &[0xff; 40]);
     send(&mut writer, &mut connection, Server, &response(VERSION, 2, 1));
@@ -135,11 +139,11 @@ fn the_rest_of_a_response_is_not_called_a_wrong_size() {
     assert_eq!(counts(&file), [(2, 1); 3]);
 }
 
-/// A broker sends the beginning of a long response in a short segment. That one is whole, and the later ones are cut.
+/// A broker sends the start of a long response in a short segment, which is complete. The later segments are truncated.
 #[test]
 fn each_cut_message_counts_once_and_is_paired() {
     let mut writer = CaptureWriter::new();
-    let mut connection = Connection::midstream(CLIENT, ODD);
+    let mut connection = Connection::midstream(CLIENT_PORT, UNASSIGNED_PORT);
     for id in 1..=3 {
         send(
             &mut writer,
@@ -156,23 +160,25 @@ fn each_cut_message_counts_once_and_is_paired() {
             send(&mut writer, &mut connection, Server, part);
         }
     }
-    let file = tshark().write("snapped-producer.pcap", &snapped(&writer.finish(), 256));
+    let file = tshark().write("snapped-producer.pcap", &with_snap_length(&writer.finish(), 256));
     assert_eq!(
-        (counts(&file).map(|(messages, _)| messages), paired(&file)),
+        (counts(&file).map(|(messages, _)| messages), paired_ids(&file)),
         ([6; 3], vec![1, 2, 3])
     );
     assert_eq!(tshark().run(&["-2", "-r", &file, "-Y", "_ws.malformed"]), "");
 }
 
-/// This is why the pages advise the preference only if no packet is missing.
+/// This is why the documentation recommends the preference only for captures without packet loss.
 #[test]
-fn reassembly_out_of_order_loses_all_behind_a_hole() {
+fn out_of_order_reassembly_loses_everything_after_a_gap() {
     let mut writer = CaptureWriter::new();
-    let mut connection = writer.open(CLIENT, KAFKA);
+    let mut connection = writer.open(CLIENT_PORT, BROKER_PORT);
     for id in 1..=10 {
-        match request(VERSION, id, "shop", 100) {
-            lost if id == 2 => connection.lose(Client, lost.len()),
-            request => send(&mut writer, &mut connection, Client, &request),
+        let request = request(VERSION, id, "shop", 100);
+        if id == 2 {
+            connection.lose(Client, request.len());
+        } else {
+            send(&mut writer, &mut connection, Client, &request);
         }
     }
     let file = tshark().write("hole-and-preference.pcap", &writer.finish());

@@ -4,7 +4,7 @@ use crate::support::batches;
 use crate::support::tshark::{statistics, tshark};
 use crate::support::uniform_names::capture;
 
-/// A name with control characters, and one with others only. A user cannot have the first one.
+/// A name with control characters, and one with Unicode separators and bidi marks. The first is not a valid SASL user name.
 const NAMES: [&str; 2] = [
     "a\x1b[2J\r\nFORGED\u{9b}\u{85}",
     "a\u{2028}FORGED\u{2029}\u{202e}\u{2066}\u{200f}",

@@ -1,4 +1,4 @@
-//! Tests the published files: Wireshark refuses a plugin for another version with a clear message, and the package names the authors
+//! Tests the published files: Wireshark rejects a plugin for another version with a clear message, and the package names the authors
 //! of all libraries in it.
 
 use std::fs;
@@ -8,11 +8,11 @@ use object::{Object, ObjectSection, ObjectSymbol};
 
 use crate::support::tshark::{Tshark, minor_version, plugin, tshark};
 
-/// What the plugin exports to say which Wireshark it was compiled for.
-const WANTED: [&str; 2] = ["plugin_want_major", "plugin_want_minor"];
+/// The exported symbols that hold the Wireshark version for which the plugin was compiled.
+const VERSION_SYMBOLS: [&str; 2] = ["plugin_want_major", "plugin_want_minor"];
 
 #[test]
-fn wireshark_refuses_a_plugin_for_another_version() {
+fn wireshark_rejects_a_plugin_for_another_version() {
     let [major, minor] = version();
     for other in [
         [major, minor + 2],
@@ -24,11 +24,15 @@ fn wireshark_refuses_a_plugin_for_another_version() {
         let tshark = Tshark::with_plugin(&wanted, &compiled_for(other));
         let capture = tshark.readable_copy(&root().join("captures/ok/v4-kafka-3.9.pcap"));
 
-        let (frames, said) = tshark.output(&["-r", &capture, "-T", "fields", "-e", "frame.number"]);
+        let (frames, stderr) = tshark.output(&["-r", &capture, "-T", "fields", "-e", "frame.number"]);
 
-        let sentence = format!("The plugin 'kraft.so' was compiled for Wireshark version {wanted}");
-        assert_eq!(said.lines().filter(|line| line.contains("kraft")).count(), 1, "{said}");
-        assert!(said.contains(&sentence), "{said}");
+        let message = format!("The plugin 'kraft.so' was compiled for Wireshark version {wanted}");
+        assert_eq!(
+            stderr.lines().filter(|line| line.contains("kraft")).count(),
+            1,
+            "{stderr}"
+        );
+        assert!(stderr.contains(&message), "{stderr}");
         assert_eq!(frames.lines().next(), Some("1"), "tshark goes on");
         assert!(
             !tshark.run(&["-G", "plugins"]).contains("kraft.so"),
@@ -49,11 +53,11 @@ fn the_package_names_the_authors_of_all_libraries() {
         .take_while(|line| !line.starts_with('['))
         .filter_map(|line| line.split_once(" = "));
     // The libraries of the benchmarks are not in the plugin.
-    let of_benchmarks = manifest
+    let bench_feature = manifest
         .lines()
         .find(|line| line.starts_with("bench = "))
-        .expect("they are a feature");
-    for (name, _) in names.filter(|(name, _)| !of_benchmarks.contains(&format!("\"dep:{name}\""))) {
+        .expect("the manifest should have a bench feature");
+    for (name, _) in names.filter(|(name, _)| !bench_feature.contains(&format!("\"dep:{name}\""))) {
         assert!(
             copyright.lines().any(|line| line == format!("Files: {name}")),
             "packaging/debian/copyright lacks {name}"
@@ -61,36 +65,36 @@ fn the_package_names_the_authors_of_all_libraries() {
     }
 }
 
-/// The plugin, as if the headers of another Wireshark had been used.
+/// Returns the plugin, patched as if it had been compiled for another Wireshark version.
 fn compiled_for(version: [u32; 2]) -> Vec<u8> {
     let mut bytes = plugin();
-    for (name, number) in WANTED.into_iter().zip(version) {
-        let at = place_of(&bytes, name);
+    for (name, number) in VERSION_SYMBOLS.into_iter().zip(version) {
+        let at = symbol_offset(&bytes, name);
         bytes[at..at + 4].copy_from_slice(&number.to_ne_bytes());
     }
     bytes
 }
 
-/// Where in a library the value of an exported variable lies.
-fn place_of(library: &[u8], name: &str) -> usize {
+/// Returns the file offset of an exported variable in a shared library.
+fn symbol_offset(library: &[u8], name: &str) -> usize {
     let file = object::File::parse(library).expect("the plugin is a library");
     let symbol = file
         .dynamic_symbols()
         .find(|symbol| symbol.name() == Ok(name))
-        .expect("the plugin exports it");
+        .expect("the plugin should export the symbol");
     let section = symbol
         .section_index()
         .and_then(|index| file.section_by_index(index).ok())
-        .expect("it has a value");
-    let (start, _) = section.file_range().expect("its value is in the file");
+        .expect("the symbol should have a section");
+    let (start, _) = section.file_range().expect("the section should be in the file");
     (start + symbol.address() - section.address()) as usize
 }
 
-/// The Wireshark of this test run.
+/// Returns the major and minor version of the installed Wireshark.
 fn version() -> [u32; 2] {
     let version = minor_version(&tshark().run(&["--version"]));
     let (major, minor) = version.split_once('.').expect("a version has two numbers");
-    [major, minor].map(|number| number.parse().expect("a number"))
+    [major, minor].map(|number| number.parse().expect("the value should be a number"))
 }
 
 fn root() -> &'static Path {

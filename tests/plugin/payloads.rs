@@ -1,4 +1,4 @@
-//! End-to-end tests of keys and values: their schema ids, their text, and what other dissectors get of them.
+//! End-to-end tests of record keys and values: schema IDs, text fields, and the bytes passed to subdissectors.
 
 use std::path::Path;
 
@@ -15,8 +15,8 @@ const FORMATS: &str = "captures/cases/payload-formats.pcap";
 /// kcat reads `__consumer_offsets` and `__transaction_state`.
 const INTERNAL: &str = "captures/cases/payload-internal-topics.pcap";
 
-/// The values of a field in the messages that pass a filter.
-fn values(file: &str, filter: &str, field: &str, more: &[&str]) -> Vec<String> {
+/// Returns the values of a field in the messages that match a filter.
+fn values(file: &str, filter: &str, field: &str, options: &[&str]) -> Vec<String> {
     let arguments = [
         "-r",
         file,
@@ -29,7 +29,7 @@ fn values(file: &str, filter: &str, field: &str, more: &[&str]) -> Vec<String> {
         "-e",
         field,
     ];
-    let shown = tshark().run(&[&arguments, more].concat());
+    let shown = tshark().run(&[&arguments, options].concat());
     shown
         .split(['\n', '|'])
         .filter(|value| !value.is_empty())
@@ -37,14 +37,14 @@ fn values(file: &str, filter: &str, field: &str, more: &[&str]) -> Vec<String> {
         .collect()
 }
 
-/// The same for what was written to a topic of [`FORMATS`].
-fn written(topic: &str, field: &str, more: &[&str]) -> Vec<String> {
+/// Returns the values of a field in the Produce requests to a topic of [`FORMATS`].
+fn produced_values(topic: &str, field: &str, options: &[&str]) -> Vec<String> {
     let filter = format!("kraft.api_key == 0 and kraft.topic.name == \"{topic}\"");
-    values(&tshark().readable_copy(Path::new(FORMATS)), &filter, field, more)
+    values(&tshark().readable_copy(Path::new(FORMATS)), &filter, field, options)
 }
 
-/// A capture in which one record is written to each of some topics.
-fn produced(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]) -> String {
+/// Writes a capture in which one record is produced to each topic, and returns its path.
+fn produce_capture(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]) -> String {
     let records = batch(0, 0, &[keyed_record(key, value)]);
     let partition = PartitionProduceData::default().with_records(Some(records.into()));
     let header = RequestHeader::default().with_request_api_version(7);
@@ -58,7 +58,7 @@ fn produced(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]) -> St
         header
             .encode(&mut message, 1)
             .and_then(|()| request.encode(&mut message, 7))
-            .expect("it knows the version");
+            .expect("the request should encode");
         writer.send(
             &mut connection,
             End::Client,
@@ -77,7 +77,7 @@ fn values_of_real_serializers_have_their_schema_ids() {
         "kraft.record.value.schema_id",
         &[],
     );
-    assert_eq!(ids.concat(), "123123332211", "six are written, and six are read");
+    assert_eq!(ids.concat(), "123123332211", "six are produced and six are consumed");
     assert_eq!(
         values(&file, "kraft.record.value.schema_id == 2", "frame.number", &[]),
         ["87", "141", "253"]
@@ -92,7 +92,7 @@ fn internal_topics_have_no_schema_ids() {
     assert_eq!(tshark().run(&["-r", &file, "-Y", any]), "");
 
     let topics = ["__consumer_offsets", "__debezium-heartbeat.db"];
-    let file = produced("internal.pcap", &topics, b"\0\0\0\0\x07\x02k", b"\0\0\0\0\x08client");
+    let file = produce_capture("internal.pcap", &topics, b"\0\0\0\0\x07\x02k", b"\0\0\0\0\x08client");
     assert_eq!(values(&file, any, "kraft.topic.name", &[]), topics[1..]);
     assert_eq!(values(&file, "kraft", "kraft.record.key.schema_id", &[]), ["7"]);
     assert_eq!(
@@ -107,36 +107,36 @@ fn internal_topics_have_no_schema_ids() {
 #[test]
 fn json_and_protobuf_start_after_the_prefix() {
     for topic in ["json", "jsonschema"] {
-        let strings = written(
+        let strings = produced_values(
             topic,
             "json.value.string",
             &["-d", &format!("kraft.topic=={topic},json")],
         );
         assert_eq!(strings[..3], ["green tea", "a", "b"], "{topic}");
     }
-    let numbers = written("proto", "protobuf.field.number", &["-d", "kraft.topic==proto,protobuf"]);
+    let numbers = produced_values("proto", "protobuf.field.number", &["-d", "kraft.topic==proto,protobuf"]);
     assert_eq!(numbers.concat(), "1234412344");
 }
 
 #[test]
 fn other_dissectors_get_the_prefix() {
-    let data = written("jsonschema", "data.data", &["-d", "kraft.topic==jsonschema,data"]);
+    let data = produced_values("jsonschema", "data.data", &["-d", "kraft.topic==jsonschema,data"]);
     assert!(data[0].starts_with("00000000037b"), "{data:?}");
 }
 
 #[test]
 fn keys_values_and_headers_can_be_printed_as_text() {
-    assert_eq!(written("avro", "kraft.record.key.text", &[]), ["k0", "k1"]);
-    assert!(written("avro", "kraft.record_header.value.text", &[])[0].starts_with("00-4bf92f35"));
-    assert_eq!(written("avro", "kraft.record.value.text", &[]), [""; 0]);
+    assert_eq!(produced_values("avro", "kraft.record.key.text", &[]), ["k0", "k1"]);
+    assert!(produced_values("avro", "kraft.record_header.value.text", &[])[0].starts_with("00-4bf92f35"));
+    assert_eq!(produced_values("avro", "kraft.record.value.text", &[]), [""; 0]);
     let json = r#"{"id":4711,"item":"green tea","price":3.5,"tags":["a","b"]}"#;
-    assert_eq!(written("jsonschema", "kraft.record.value.text", &[])[0], json);
+    assert_eq!(produced_values("jsonschema", "kraft.record.value.text", &[])[0], json);
 }
 
 #[test]
 fn a_text_is_whole_and_cannot_control_a_terminal() {
     let long = "grün ".repeat(200) + "end";
-    let file = produced(
+    let file = produce_capture(
         "text.pcap",
         &["notes"],
         &[long.as_bytes(), b"\x1b[31m"].concat(),

@@ -1,5 +1,5 @@
-//! Tests the report that a real tshark prints with `-z kraft,json`: it is as `docs/report.md` says, its filters work, and the tables say
-//! the same.
+//! Tests the report that tshark prints with `-z kraft,json`: it matches `docs/report.md`, its filters work, and the tables
+//! agree with it.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -20,7 +20,7 @@ use crate::support::tshark_output::json_of;
 
 const PAGE: &str = include_str!("../../docs/report.md");
 
-/// The lists of entries, each with its section in the story's window.
+/// The JSON key of each list of entries, with its section title in the Diagnosis window.
 const LISTS: [(&str, &str); 3] = [
     ("problems", "1. Problems"),
     ("resolved", "2. Resolved"),
@@ -31,36 +31,39 @@ const LISTS: [(&str, &str); 3] = [
 fn the_report_has_the_keys_that_its_page_lists() {
     in_parallel(&all_captures(), |capture| {
         let report = report(capture);
-        assert_eq!(keys(report), listed("Keys"));
+        assert_eq!(keys(report), documented_keys("Keys"));
         assert_eq!(
             (&report["format"], &report["version"]),
             (&json!(2), &json!(env!("CARGO_PKG_VERSION")))
         );
-        assert_eq!(keys(&report["capture"]), listed("capture"));
-        entries(report).for_each(|entry| assert_eq!(keys(entry), listed("Entries")));
-        entries(report)
-            .flat_map(|entry| list(&entry["proof"]))
-            .for_each(|it| assert_eq!(keys(it), listed("proof")));
-        assert_eq!(keys(&report["timeline"]), listed("timeline"));
+        assert_eq!(keys(&report["capture"]), documented_keys("capture"));
+        for entry in entries(report) {
+            assert_eq!(keys(entry), documented_keys("Entries"));
+            for proof in list(&entry["proof"]) {
+                assert_eq!(keys(proof), documented_keys("proof"));
+            }
+        }
+        assert_eq!(keys(&report["timeline"]), documented_keys("timeline"));
         for part in ["lanes", "intervals", "lags"] {
-            list(&report["timeline"][part])
-                .iter()
-                .for_each(|it| assert_eq!(keys(it), listed(part)));
+            for item in list(&report["timeline"][part]) {
+                assert_eq!(keys(item), documented_keys(part));
+            }
         }
         let mut phases = list(&report["timeline"]["lanes"])
             .iter()
             .flat_map(|lane| list(&lane["phases"]));
-        assert!(phases.all(|phase| listed("States").contains(text(&phase["state"]))));
+        assert!(phases.all(|phase| documented_keys("States").contains(text(&phase["state"]))));
         for part in ["not_read", "events"] {
-            list(&report[part])
-                .iter()
-                .for_each(|it| assert_eq!(keys(it), listed(part)));
+            for item in list(&report[part]) {
+                assert_eq!(keys(item), documented_keys(part));
+            }
         }
-        assert_eq!(keys(&report["tables"]), listed("tables"));
+        assert_eq!(keys(&report["tables"]), documented_keys("tables"));
         for (table, columns) in rows_under("tables") {
             let rows = list(&report["tables"][table.trim_matches('`')]);
-            rows.iter()
-                .for_each(|row| assert_eq!(keys(row), words(columns).collect()));
+            for row in rows {
+                assert_eq!(keys(row), words(columns).collect());
+            }
         }
     });
 }
@@ -76,10 +79,10 @@ fn the_verdict_follows_from_the_lists() {
             [true, true] => "ok",
         };
         assert_eq!(report["verdict"], expected);
-        for it in list(&report["not_read"]) {
+        for item in list(&report["not_read"]) {
             assert!(
-                listed("Reasons").contains(text(&it["reason"])) && number(&it["count"]) > 0,
-                "{it}"
+                documented_keys("Reasons").contains(text(&item["reason"])) && number(&item["count"]) > 0,
+                "{item}"
             );
         }
         expected
@@ -92,7 +95,7 @@ fn the_verdict_follows_from_the_lists() {
 }
 
 #[test]
-fn entries_say_who_how_often_and_how_sure() {
+fn entries_have_a_subject_a_count_and_a_certainty() {
     in_parallel(&all_captures(), |capture| {
         let report = report(capture);
         for entry in entries(report) {
@@ -132,7 +135,7 @@ fn entries_say_who_how_often_and_how_sure() {
 
 #[test]
 fn each_filter_of_an_entry_finds_its_packets() {
-    let asked = in_parallel(&all_captures(), |capture| {
+    let filter_counts = in_parallel(&all_captures(), |capture| {
         let first = |entry: &Value| {
             format!(
                 "({}) and frame.number == {}",
@@ -144,10 +147,10 @@ fn each_filter_of_an_entry_finds_its_packets() {
         assert_each_finds_a_frame(capture, &filters);
         filters.len()
     });
-    assert!(asked.iter().sum::<usize>() > 100);
+    assert!(filter_counts.iter().sum::<usize>() > 100);
 }
 
-/// Each filter gets its own statistics of protocols, so that one run is enough.
+/// Asserts that each filter matches one frame. Each gets its own protocol hierarchy, so one tshark run is enough.
 fn assert_each_finds_a_frame(capture: &Path, filters: &[String]) {
     if filters.is_empty() {
         return;
@@ -174,35 +177,38 @@ fn assert_each_finds_a_frame(capture: &Path, filters: &[String]) {
 }
 
 #[test]
-fn the_window_of_the_story_says_what_the_report_says() {
+fn the_diagnosis_window_matches_the_report() {
     in_parallel(&all_captures(), |capture| {
         let report = report(capture);
-        let story = diagnosis_table::sections(read_back(capture));
+        let sections = diagnosis_table::sections(tshark_report(capture));
         for (part, title) in LISTS {
-            // The line that says that there is no trouble has no filter.
-            let rows: Vec<_> = section(&story, title).filter(|row| !row[5].is_empty()).collect();
+            // The "No problems detected" row has no filter.
+            let rows: Vec<_> = section(&sections, title).filter(|row| !row[5].is_empty()).collect();
             assert_eq!(rows.len(), list(&report[part]).len(), "{}: {title}", name(capture));
             for (row, entry) in rows.iter().zip(list(&report[part])) {
                 assert_eq!(
                     row[1..4],
                     ["first_frame", "count", "last_frame"].map(|key| entry[key].to_string())
                 );
-                // After `Error, `, a text goes on in lower case.
-                let says = |key| row[4].to_lowercase().contains(&text(&entry[key]).to_lowercase());
+                // After `Error, `, the text continues in lower case.
+                let row_contains = |key| row[4].to_lowercase().contains(&text(&entry[key]).to_lowercase());
                 assert!(
-                    says("text") && says("remedy") && row[5] == entry["filter"],
+                    row_contains("text") && row_contains("remedy") && row[5] == entry["filter"],
                     "{row:?} {entry}"
                 );
             }
         }
         let events = list(&report["events"]).iter().map(|event| text(&event["text"]));
         assert!(
-            section(&story, "5. Timeline").map(|row| row[4].clone()).eq(events),
+            section(&sections, "5. Timeline").map(|row| row[4].clone()).eq(events),
             "{}",
             name(capture)
         );
-        assert_eq!(section(&story, "3. Not read").count(), list(&report["not_read"]).len());
-        let is_healthy = section(&story, "1. Problems").any(|row| row[4].starts_with("No problems detected"));
+        assert_eq!(
+            section(&sections, "3. Not read").count(),
+            list(&report["not_read"]).len()
+        );
+        let is_healthy = section(&sections, "1. Problems").any(|row| row[4].starts_with("No problems detected"));
         assert_eq!(is_healthy, report["verdict"] == "ok", "{}", name(capture));
     });
 }
@@ -211,13 +217,15 @@ fn the_window_of_the_story_says_what_the_report_says() {
 fn a_report_that_is_read_back_gives_the_same_json() {
     in_parallel(&all_captures(), |capture| {
         let mut again = Vec::new();
-        read_back(capture).write_json(&mut again).expect("a vector has room");
+        tshark_report(capture)
+            .write_json(&mut again)
+            .expect("writing to a Vec cannot fail");
         assert_eq!(String::from_utf8_lossy(&again), json_of(capture));
     });
 }
 
 #[test]
-fn a_filter_chooses_what_the_report_is_about() {
+fn a_filter_restricts_the_report() {
     let file = tshark().readable_copy(Path::new("captures/ok/problem-old-broker.pcap"));
     let verdicts = [
         "kraft.broker_id == 2",
@@ -257,7 +265,7 @@ fn bytes_are_counted_beyond_32_bits() {
     assert_total(&arguments, ("clients", "bytes"), 50 * u64::from(SIZE));
 }
 
-/// The header of a batch says how many records it has.
+/// The record count comes from the batch header.
 #[test]
 fn records_are_counted_beyond_32_bits() {
     let mut writer = CaptureWriter::new();
@@ -269,7 +277,7 @@ fn records_are_counted_beyond_32_bits() {
     assert_total(&["-r", &file], ("topics", "records_produced"), 3 * i32::MAX as u64);
 }
 
-/// The first row of a table has this number, in JSON and when it is printed.
+/// Asserts that the first row of a table has `total`, both in JSON and as text.
 fn assert_total(arguments: &[&str], (table, key): (&str, &str), total: u64) {
     assert_eq!(
         parsed(&[arguments, &["-z", "kraft,json"]].concat())["tables"][table][0][key],
@@ -282,33 +290,38 @@ fn assert_total(arguments: &[&str], (table, key): (&str, &str), total: u64) {
     );
 }
 
-/// A Produce request with a batch that says that it has so many records.
+/// Encodes a Produce request with an empty batch whose header claims `records` records.
 fn produce(records: i32) -> Vec<u8> {
     const VERSION: u8 = 7;
     let partition = PartitionProduceData::default().with_records(Some(batch_with_payload(0, 0, records, &[]).into()));
     let topic = TopicProduceData::default().with_name(TopicName(StrBytes::from_static_str("orders")));
     let request = ProduceRequest::default().with_topic_data(vec![topic.with_partition_data(vec![partition])]);
     let mut bytes = vec![0, 0, 0, VERSION, 0, 0, 0, 1, 0, 1, b'k'];
-    request.encode(&mut bytes, VERSION.into()).expect("a message");
+    request
+        .encode(&mut bytes, VERSION.into())
+        .expect("the message should encode");
     with_size_prefix(bytes)
 }
 
 fn report(capture: &Path) -> &'static Value {
     static REPORTS: PerCapture<Value> = PerCapture::new();
-    REPORTS.get_or_init(capture, || serde_json::from_str(json_of(capture)).expect("it is JSON"))
+    REPORTS.get_or_init(capture, || {
+        serde_json::from_str(json_of(capture)).expect("the output should be JSON")
+    })
 }
 
-/// The report of a bundled capture, from tshark's JSON.
-pub fn read_back(capture: &Path) -> Report {
-    Report::from_json(json_of(capture).as_bytes()).expect("it is a report")
+/// Returns the report of a bundled capture, parsed from tshark's JSON.
+pub fn tshark_report(capture: &Path) -> Report {
+    Report::from_json(json_of(capture).as_bytes()).expect("the output should be a JSON report")
 }
 
-/// The report that tshark prints with these arguments, from its JSON.
+/// Runs tshark with the arguments and parses its output as a report.
 pub fn read(arguments: &[&str]) -> Report {
-    Report::from_json(tshark().run(&[&["-q"], arguments].concat()).as_bytes()).expect("it is a report")
+    Report::from_json(tshark().run(&[&["-q"], arguments].concat()).as_bytes())
+        .expect("the output should be a JSON report")
 }
 
-/// The report that tshark prints with these arguments.
+/// Runs tshark with the arguments and parses its output as untyped JSON.
 pub fn parsed(arguments: &[&str]) -> Value {
     let printed = tshark().run(&[&["-q"], arguments].concat());
     serde_json::from_str(&printed).unwrap_or_else(|error| panic!("{error}: {printed}"))
@@ -318,16 +331,16 @@ fn entries(report: &Value) -> impl Iterator<Item = &Value> {
     LISTS.iter().flat_map(|(part, _)| list(&report[part]))
 }
 
-/// The rows of a section of a window.
-fn section(all: &[TableSection], title: &str) -> impl Iterator<Item = Vec<String>> {
-    let section = all
+/// Returns the rows of a section of the Diagnosis window.
+fn section(sections: &[TableSection], title: &str) -> impl Iterator<Item = Vec<String>> {
+    let section = sections
         .iter()
         .find(|section| section.title == title)
         .expect("there is such a section");
     section.rows.iter().map(|row| row.iter().map(Cell::to_string).collect())
 }
 
-/// The rows of the table under a heading of the page.
+/// Returns the rows of the table under a heading of `docs/report.md`.
 fn rows_under(heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
     let (_, rest) = PAGE
         .split_once(&format!("# {heading}\n"))
@@ -339,12 +352,12 @@ fn rows_under(heading: &str) -> impl Iterator<Item = (&'static str, &'static str
     lines.filter_map(|line| line[2..].split_once(" | "))
 }
 
-/// The keys in its first column.
-fn listed(heading: &str) -> BTreeSet<&'static str> {
+/// Returns the keys in the first column of the table under a heading.
+fn documented_keys(heading: &str) -> BTreeSet<&'static str> {
     rows_under(heading).flat_map(|(keys, _)| words(keys)).collect()
 }
 
-/// What stands between backticks.
+/// Returns the parts of a cell that are in backticks.
 fn words(cell: &str) -> impl Iterator<Item = &str> {
     cell.split('`').skip(1).step_by(2)
 }
@@ -358,17 +371,17 @@ fn keys(value: &Value) -> BTreeSet<&str> {
         .collect()
 }
 
-/// A value that must be a list.
+/// Returns a JSON array. Panics on any other type.
 pub fn list(value: &Value) -> &[Value] {
     value.as_array().unwrap_or_else(|| panic!("{value} is no list"))
 }
 
-/// A value that must be a text.
+/// Returns a JSON string. Panics on any other type.
 pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_else(|| panic!("{value} is no text"))
 }
 
-/// A value that must be a number.
+/// Returns an unsigned JSON integer. Panics on any other type.
 pub fn number(value: &Value) -> u64 {
     value.as_u64().unwrap_or_else(|| panic!("{value} is no number"))
 }

@@ -1,36 +1,36 @@
-//! Tests install.sh and the scripts that it calls. Each test replaces what a script finds on this machine, and runs one step of it.
+//! Tests install.sh and the scripts that it calls. Each test stubs the functions that inspect the machine, and runs one step.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// What a folder or a person can be called.
-const NAME: &str = r#"O'Neil / R&D \1 "[x]" = ü"#;
+/// A directory or maintainer name with characters that need quoting.
+const AWKWARD_NAME: &str = r#"O'Neil / R&D \1 "[x]" = ü"#;
 
 #[test]
-fn a_user_without_root_is_told_what_root_must_run() {
+fn without_root_the_required_commands_are_printed() {
     let no_root = "package_manager() { echo apt; }; may_be_root() { false; }; PATH=/usr/bin:/bin";
     let old_rust = "offered_by_apt() { if [[ $1 == cargo ]]; then echo 0.66.0; else echo 1.85.0; fi; }";
 
-    let said = refusal(&format!("{no_root}; has_lists() {{ false; }}; install_needs cargo"));
+    let output = install_error(&format!("{no_root}; has_lists() {{ false; }}; install_needs cargo"));
     assert!(
-        said.contains("\n    apt-get update ") && !said.contains("rustup"),
-        "{said}"
+        output.contains("\n    apt-get update ") && !output.contains("rustup"),
+        "{output}"
     );
 
-    let said = refusal(&format!(
+    let output = install_error(&format!(
         "{no_root}; has_lists() {{ :; }}; {old_rust}; install_needs cargo certificates"
     ));
     assert!(
-        said.contains("    env ") && said.contains(" cargo-web ca-certificates\n"),
-        "{said}"
+        output.contains("    env ") && output.contains(" cargo-web ca-certificates\n"),
+        "{output}"
     );
 }
 
 #[test]
 fn a_plugin_that_does_not_load_does_not_replace_the_old_one() {
-    let folder = fresh("plugin");
+    let folder = empty_folder("plugin");
     let plugin = folder.join("epan/kraft.so");
     let built = folder.join("built");
     fs::write(&built, "new").expect("a file can be written");
@@ -45,15 +45,17 @@ fn a_plugin_that_does_not_load_does_not_replace_the_old_one() {
         if let Some(old) = old {
             fs::write(&plugin, old).expect("a file can be written");
         }
-        let said = refusal(&format!("tshark() {{ :; }}; {put}"));
-        assert!(said.contains("tshark does not load the new plugin"), "{said}");
+        let output = install_error(&format!("tshark() {{ :; }}; {put}"));
+        assert!(output.contains("tshark does not load the new plugin"), "{output}");
         assert_eq!(fs::read_to_string(&plugin).ok().as_deref(), old);
     }
     let run = in_script("install.sh", &format!("{loads}; {put}"));
     assert!(run.status.success(), "{run:?}");
     assert_eq!(fs::read_to_string(&plugin).expect("the plugin is installed"), "new");
     assert_eq!(
-        fs::read_dir(folder.join("epan")).expect("a folder").count(),
+        fs::read_dir(folder.join("epan"))
+            .expect("the directory should exist")
+            .count(),
         1,
         "nothing else is left"
     );
@@ -61,7 +63,7 @@ fn a_plugin_that_does_not_load_does_not_replace_the_old_one() {
 
 #[test]
 fn a_command_that_does_not_run_does_not_replace_the_old_one() {
-    let prefix = fresh("command");
+    let prefix = empty_folder("command");
     let put = |built: &str| format!("put_command {built} '{}'", prefix.display());
 
     let run = in_script("install.sh", &put("/bin/true"));
@@ -69,8 +71,8 @@ fn a_command_that_does_not_run_does_not_replace_the_old_one() {
     assert_eq!(mode(&prefix.join("bin/kraftshark")), 0o755);
     assert_eq!(mode(&prefix.join("share/man/man1/kraftshark.1")), 0o644);
 
-    let said = refusal(&put("/bin/false"));
-    assert!(said.contains("The new kraftshark does not run"), "{said}");
+    let output = install_error(&put("/bin/false"));
+    assert!(output.contains("The new kraftshark does not run"), "{output}");
     assert!(
         Command::new(prefix.join("bin/kraftshark"))
             .status()
@@ -78,7 +80,9 @@ fn a_command_that_does_not_run_does_not_replace_the_old_one() {
             .success()
     );
     assert_eq!(
-        fs::read_dir(prefix.join("bin")).expect("a folder").count(),
+        fs::read_dir(prefix.join("bin"))
+            .expect("the directory should exist")
+            .count(),
         1,
         "nothing else is left"
     );
@@ -86,19 +90,19 @@ fn a_command_that_does_not_run_does_not_replace_the_old_one() {
 
 #[test]
 fn the_command_of_a_package_is_neither_replaced_nor_removed() {
-    let prefix = fresh("owned").canonicalize().expect("a folder has a path");
+    let prefix = empty_folder("owned").canonicalize().expect("a folder has a path");
     fs::create_dir(prefix.join("packaged")).expect("a folder can be made");
     std::os::unix::fs::symlink("packaged", prefix.join("bin")).expect("a link can be made");
     fs::write(prefix.join("bin/kraftshark"), "").expect("a file can be written");
-    let machine = format!(
+    let stubs = format!(
         "prefix() {{ echo '{0}'; }}; copies() {{ :; }}; package_of() {{ [[ $1 != '{0}/packaged/kraftshark' ]] || echo theirs; }}",
         prefix.display()
     );
 
-    let said = refusal(&format!("{machine}; check_command_is_ours \"$(prefix)\""));
-    assert!(said.contains("belongs to the package theirs"), "{said}");
+    let output = install_error(&format!("{stubs}; check_command_is_ours \"$(prefix)\""));
+    assert!(output.contains("belongs to the package theirs"), "{output}");
 
-    let run = in_script("install.sh", &format!("{machine}; remove_programs"));
+    let run = in_script("install.sh", &format!("{stubs}; remove_programs"));
     assert!(
         run.status.success() && prefix.join("bin/kraftshark").exists(),
         "{run:?}"
@@ -107,12 +111,12 @@ fn the_command_of_a_package_is_neither_replaced_nor_removed() {
 
 #[test]
 fn uninstalling_removes_the_command_and_keeps_its_folders() {
-    let prefix = fresh("uninstall");
-    let machine = format!("prefix() {{ echo '{}'/\"$1\"; }}; copies() {{ :; }}", prefix.display());
+    let prefix = empty_folder("uninstall");
+    let stubs = format!("prefix() {{ echo '{}'/\"$1\"; }}; copies() {{ :; }}", prefix.display());
 
     let run = in_script(
         "install.sh",
-        &format!("{machine}; put_command /bin/true \"$(prefix Personal)\"; remove_programs"),
+        &format!("{stubs}; put_command /bin/true \"$(prefix Personal)\"; remove_programs"),
     );
 
     assert!(run.status.success(), "{run:?}");
@@ -127,16 +131,16 @@ fn uninstalling_removes_the_command_and_keeps_its_folders() {
 
 #[test]
 fn installing_and_uninstalling_remove_the_command_with_the_old_name() {
-    let prefix = fresh("old-name");
-    let machine = format!("prefix() {{ echo '{}'; }}; copies() {{ :; }}", prefix.display());
+    let prefix = empty_folder("old-name");
+    let stubs = format!("prefix() {{ echo '{}'; }}; copies() {{ :; }}", prefix.display());
     let old_files = ["bin/kraft-story", "share/man/man1/kraft-story.1"].map(|name| prefix.join(name));
 
     for step in ["remove_old_command \"$(prefix)\"", "remove_programs"] {
         for file in &old_files {
-            fs::create_dir_all(file.parent().expect("it is in a folder")).expect("a folder can be made");
+            fs::create_dir_all(file.parent().expect("the path should have a directory")).expect("a folder can be made");
             fs::write(file, "old").expect("a file can be written");
         }
-        let run = in_script("install.sh", &format!("{machine}; {step}"));
+        let run = in_script("install.sh", &format!("{stubs}; {step}"));
         assert!(run.status.success(), "{run:?}");
         assert!(!old_files.iter().any(|file| file.exists()), "{step}");
         assert!(prefix.join("bin").exists(), "{step}");
@@ -144,8 +148,8 @@ fn installing_and_uninstalling_remove_the_command_with_the_old_name() {
 }
 
 #[test]
-fn a_user_is_told_if_the_shell_does_not_find_the_new_command() {
-    let folder = fresh("path");
+fn a_warning_is_printed_if_the_new_command_is_not_first_in_path() {
+    let folder = empty_folder("path");
     let warning = |path: &str| {
         let put = "put_command /bin/true \"$FOLDER/new\"; put_command /bin/true \"$FOLDER/old\"";
         let commands = format!("{put}; PATH=\"{path}\" warn_of_path \"$FOLDER/new/bin/kraftshark\"");
@@ -163,7 +167,7 @@ fn a_user_is_told_if_the_shell_does_not_find_the_new_command() {
 
 #[test]
 fn all_users_can_read_the_profile_of_a_root_with_umask_077() {
-    let clone = fresh("umask");
+    let clone = empty_folder("umask");
     let copied = Command::new("sh")
         .args([
             "-c",
@@ -184,7 +188,7 @@ fn all_users_can_read_the_profile_of_a_root_with_umask_077() {
 
 #[test]
 fn uninstalling_keeps_a_profile_that_its_user_changed() {
-    let folder = fresh("profiles").join("KRaft");
+    let folder = empty_folder("profiles").join("KRaft");
     let remove = format!("profile_folders() {{ echo '{}'; }}; remove_profiles", folder.display());
     // Wireshark itself writes `recent`.
     for (changed, is_kept) in [("recent", false), ("dfilter_buttons", true), ("new", true)] {
@@ -196,9 +200,9 @@ fn uninstalling_keeps_a_profile_that_its_user_changed() {
         }
         fs::write(folder.join(changed), "changed").expect("a file can be written");
         let run = in_script("install.sh", &remove);
-        let said = String::from_utf8_lossy(&run.stdout);
+        let output = String::from_utf8_lossy(&run.stdout);
         assert!(
-            run.status.success() && said.contains(if is_kept { "kept " } else { "removed " }),
+            run.status.success() && output.contains(if is_kept { "kept " } else { "removed " }),
             "{run:?}"
         );
         assert_eq!(folder.exists(), is_kept, "{changed}");
@@ -207,7 +211,7 @@ fn uninstalling_keeps_a_profile_that_its_user_changed() {
 
 #[test]
 fn uninstalling_removes_only_empty_folders_of_wireshark() {
-    let home = fresh("home");
+    let home = empty_folder("home");
     let folder = home.join("lib/wireshark/plugins/4.0/epan");
     fs::create_dir_all(&folder).expect("a folder can be made");
     fs::write(folder.join("kraft.so"), "").expect("a file can be written");
@@ -219,11 +223,11 @@ fn uninstalling_removes_only_empty_folders_of_wireshark() {
 }
 
 #[test]
-fn a_package_names_its_maintainer_as_they_are_called() {
+fn a_package_has_the_maintainer_name_verbatim() {
     let run = in_script("packaging/package", "control 4.0");
     let control = String::from_utf8(run.stdout).expect("a description is UTF-8");
     assert!(
-        control.contains(&format!("\nMaintainer: {NAME} <kraft@example.org>\n")),
+        control.contains(&format!("\nMaintainer: {AWKWARD_NAME} <kraft@example.org>\n")),
         "{control}"
     );
     assert!(
@@ -234,7 +238,7 @@ fn a_package_names_its_maintainer_as_they_are_called() {
 
 #[test]
 fn a_package_can_be_built_in_any_folder_and_does_not_name_it() {
-    let folder = fresh("folder").join(NAME.replace('/', "-"));
+    let folder = empty_folder("folder").join(AWKWARD_NAME.replace('/', "-"));
     let file = |name: &str, text: &str| {
         fs::create_dir_all(folder.join("src")).expect("a folder can be made");
         fs::write(folder.join(name), text).expect("a file can be written");
@@ -270,8 +274,8 @@ fn a_package_can_be_built_in_any_folder_and_does_not_name_it() {
     );
 }
 
-/// What install.sh says when it stops.
-fn refusal(commands: &str) -> String {
+/// Runs commands in install.sh, asserts that it fails, and returns its stderr.
+fn install_error(commands: &str) -> String {
     let run = in_script("install.sh", commands);
     assert_eq!(run.status.code(), Some(1), "{commands}: {run:?}");
     String::from_utf8(run.stderr).expect("install.sh writes UTF-8")
@@ -294,11 +298,12 @@ fn script(checkout: &Path, name: &str, commands: &str) -> Command {
         .arg(format!("umask 077\n{functions}{commands}"))
         .arg(name)
         .current_dir(checkout);
-    bash.env("DEBFULLNAME", NAME).env("DEBEMAIL", "kraft@example.org");
+    bash.env("DEBFULLNAME", AWKWARD_NAME)
+        .env("DEBEMAIL", "kraft@example.org");
     bash
 }
 
-/// The permissions of a file.
+/// Returns the permission bits of a file.
 fn mode(path: &Path) -> u32 {
     fs::metadata(path)
         .unwrap_or_else(|error| panic!("{}: {error}", path.display()))
@@ -307,8 +312,8 @@ fn mode(path: &Path) -> u32 {
         & 0o777
 }
 
-/// An empty folder.
-fn fresh(name: &str) -> PathBuf {
+/// Creates an empty directory for a test.
+fn empty_folder(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("scripts").join(name);
     let _ = fs::remove_dir_all(&folder);
     fs::create_dir_all(&folder).expect("a folder can be made");

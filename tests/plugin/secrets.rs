@@ -2,8 +2,8 @@
 
 use kraft::internals::net::recognize::Side;
 
-use crate::decoder::secret_places::{everything, leak};
-use crate::decoder::secrets::{PASSWORD, SIZE, alter_configs, create_topics, of_an_unknown_version};
+use crate::decoder::secret_places::{all_cases, find_leak};
+use crate::decoder::secrets::{PASSWORD, SIZE, alter_configs, create_topics, with_unknown_version};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::tshark::{statistics, tshark};
 
@@ -15,7 +15,7 @@ fn wireshark_shows_and_exports_no_password() {
         alter_configs(0),
         alter_configs(1),
         create_topics(),
-        of_an_unknown_version(),
+        with_unknown_version(),
     ] {
         writer.send(&mut connection, End::Client, &bytes);
     }
@@ -29,10 +29,10 @@ fn wireshark_shows_and_exports_no_password() {
         assert!(!text.contains(PASSWORD), "{text}");
     }
     let text = tshark().run(&["-r", &file, "-T", "pdml"]);
-    let own = |line: &&str| line.contains("name=\"kraft");
-    let shown: String = text.lines().filter(own).collect();
+    let is_plugin_item = |line: &&str| line.contains("name=\"kraft");
+    let shown: String = text.lines().filter(is_plugin_item).collect();
     assert!(shown.contains(SIZE) && !shown.contains(PASSWORD), "{shown}");
-    // Wireshark exports the bytes of what stands around; the items of what is hidden have none.
+    // Wireshark exports the bytes of enclosing items, but hidden items have no bytes of their own.
     let hidden = |name: &str| {
         let begins = format!("name=\"{name}\"");
         shown.split("<field ").filter(move |field| field.starts_with(&begins))
@@ -49,7 +49,7 @@ fn wireshark_shows_and_exports_no_password() {
     );
 }
 
-/// The bytes of the capture themselves are everywhere in Wireshark. This is about what the plugin makes of them.
+/// Wireshark always shows the raw packet bytes. This test covers only the items that the plugin adds.
 #[test]
 fn wireshark_shows_and_exports_no_secret() {
     let file = tshark().write("secret-places.pcap", &capture());
@@ -89,7 +89,7 @@ fn wireshark_shows_and_exports_no_secret() {
             text.contains("Fetch") || text.contains("kraft"),
             "{output:?} shows nothing: {text}"
         );
-        assert_eq!(leak(&text), None, "{output:?}");
+        assert_eq!(find_leak(&text), None, "{output:?}");
     }
 }
 
@@ -110,41 +110,38 @@ fn wireshark_shows_no_password_that_a_server_repeats() {
         );
     }
     let file = tshark().write("echoes.pcap", &writer.finish());
-    let story = ["-q", "-z", "kraft,report", "-z", "expert"];
+    let report_options = ["-q", "-z", "kraft,report", "-z", "expert"];
     for output in [
         &[][..],
         &["-V"],
         &["-2", "-V"],
         &["-T", "fields", "-e", "kraft.response.error_message"],
-        &story,
+        &report_options,
     ] {
         let text = tshark().run(&[&["-r", &file], output].concat());
         assert!(text.contains(SIZE) && !text.contains(PASSWORD), "{output:?}: {text}");
     }
 }
 
-/// All cases, each on a connection of its own.
+/// Builds a capture with each case on its own connection.
 fn capture() -> Vec<u8> {
     let mut writer = CaptureWriter::new();
-    for (port, case) in (1024..).zip(everything()) {
+    for (port, case) in (1024..).zip(all_cases()) {
         let mut connection = writer.open(port, 9093);
-        if let Some(asked) = &case.asked {
-            writer.send(&mut connection, End::Client, asked);
+        if let Some(request) = &case.request {
+            writer.send(&mut connection, End::Client, request);
         }
-        writer.send(
-            &mut connection,
-            if case.sender == Side::A {
-                End::Client
-            } else {
-                End::Server
-            },
-            &case.bytes,
-        );
+        let sender = if case.sender == Side::A {
+            End::Client
+        } else {
+            End::Server
+        };
+        writer.send(&mut connection, sender, &case.bytes);
     }
     writer.finish()
 }
 
-/// The items of the plugin in PDML, without `value`, in which Wireshark itself writes the bytes that an item covers.
+/// Returns the plugin's PDML items without the `value` attribute, in which Wireshark itself writes the raw bytes.
 fn without_raw_bytes(pdml: &str) -> String {
     let items = pdml.lines().filter(|line| line.contains("name=\"kraft"));
     let shown = items.map(|line| match line.split_once(" value=\"") {

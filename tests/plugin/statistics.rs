@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use expect_test::expect_file;
+use kraft::internals::bytes::expert::{ExpertInfo, Severity};
 use kraft::internals::bytes::fault;
 use kraft::internals::rules::EVENT_RULES;
 use kraft::internals::rules::network::protocol::FOREIGN;
@@ -21,8 +22,8 @@ use crate::support::pdml::Item;
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{totals, two_pass_output};
 
-/// Rules about what stands in records, which are read only where somebody looks: they are not counted.
-const OF_RECORDS: [&str; 8] = [
+/// Rules about record contents. Records are decoded only on demand, so these are not counted.
+const RECORD_RULES: [&str; 8] = [
     "cut_batch",
     "wrong_crc",
     "batch_length",
@@ -59,7 +60,7 @@ fn statistics_agree_with_the_protocol_tree() {
         let printed = &totals(capture).statistics;
         let (mut expected, without_api) = expected(&shown);
         let mut counted: BTreeMap<String, u32> = tree(printed).into_iter().collect();
-        // The protocol tree does not tell which way a PDU without API goes.
+        // The protocol tree does not show the direction of a PDU without an API key.
         let kinds = [
             "Messages/Requests with an unreadable header",
             "Messages/Responses without request",
@@ -76,7 +77,7 @@ fn statistics_agree_with_the_protocol_tree() {
         counted.retain(|path, _| !path.starts_with("Other data/"));
         let differ = differing(&counted, &expected);
         assert!(differ.is_empty(), "{}: {differ:?}", name(capture));
-        hold_against(&response_times(printed), &shown, name(capture));
+        assert_times_match(&response_times(printed), &shown, name(capture));
     });
 }
 
@@ -96,17 +97,17 @@ fn filtered_statistics_are_the_same_in_one_pass_and_two() {
 }
 
 #[test]
-fn a_filter_does_not_hide_that_a_request_was_answered() {
+fn a_filter_does_not_hide_that_a_request_has_a_response() {
     let recording = capture("problem-duplicate-id.pcap");
     let all: BTreeMap<String, u32> = tree(&statistics(&recording, &[], "")).into_iter().collect();
-    let asked: BTreeMap<String, u32> = tree(&statistics(
+    let requests_only: BTreeMap<String, u32> = tree(&statistics(
         &recording,
         &[],
         "kraft.broker_id == 1 and not kraft.response_to",
     ))
     .into_iter()
     .collect();
-    let answered: BTreeMap<String, u32> = tree(&statistics(&recording, &[], "kraft.error_code"))
+    let responses_only: BTreeMap<String, u32> = tree(&statistics(&recording, &[], "kraft.error_code"))
         .into_iter()
         .collect();
     let row = |rows: &BTreeMap<String, u32>, path: &str| rows.get(path).copied();
@@ -114,16 +115,16 @@ fn a_filter_does_not_hide_that_a_request_was_answered() {
         "Requests without response/BrokerRegistration",
         "Brokers/Broker 1/BrokerRegistration/Without response",
     ] {
-        assert_eq!([row(&all, path), row(&asked, path)], [Some(0); 2], "{path}");
+        assert_eq!([row(&all, path), row(&requests_only, path)], [Some(0); 2], "{path}");
     }
     let requests = "Brokers/Broker 1/BrokerRegistration";
-    let refused = "Brokers/Broker 1/BrokerRegistration/Rejected";
+    let rejected = "Brokers/Broker 1/BrokerRegistration/Rejected";
     assert_eq!(
-        [&all, &asked, &answered].map(|rows| row(rows, requests)),
+        [&all, &requests_only, &responses_only].map(|rows| row(rows, requests)),
         [Some(6), Some(6), Some(0)]
     );
     assert_eq!(
-        [&all, &asked, &answered].map(|rows| row(rows, refused)),
+        [&all, &requests_only, &responses_only].map(|rows| row(rows, rejected)),
         [Some(5), None, Some(5)]
     );
 }
@@ -146,15 +147,15 @@ fn trees_and_tables_with_filters_of_their_own_do_not_disturb_each_other() {
     let printed = tshark().run(&arguments);
     let tables: Vec<&str> = printed.split("Kafka KRaft:").skip(1).collect();
     let of_one = |filter| tree(&statistics(&recording, &[], filter));
-    let mut want = [of_one(""), of_one("kraft.broker_id == 2")];
-    let mut got = tables.into_iter().map(tree).collect::<Vec<_>>();
-    want.sort();
-    got.sort();
-    assert_eq!(got, want);
+    let mut wanted = [of_one(""), of_one("kraft.broker_id == 2")];
+    let mut actual = tables.into_iter().map(tree).collect::<Vec<_>>();
+    wanted.sort();
+    actual.sort();
+    assert_eq!(actual, wanted);
     let only = tshark().run(&["-q", "-z", "kraft,srt,kraft.api_key == 63", "-r", &file]);
     let times = response_times(&only);
     assert_eq!(times.keys().collect::<Vec<_>>(), [&63]);
-    assert_eq!(times[&63].calls, response_times(&printed)[&63].calls);
+    assert_eq!(times[&63].count, response_times(&printed)[&63].count);
 }
 
 #[test]
@@ -179,7 +180,7 @@ fn the_protocol_hierarchy_includes_the_plugin() {
 #[test]
 fn statistics_include_messages_whose_tree_fails() {
     let recording = capture("v4-kafka-3.9.pcap");
-    // The filter makes tshark build trees; the limit then stops them while ours is painted.
+    // The filter makes tshark build trees, and the limit aborts them inside the plugin.
     let cut = statistics(&recording, &["-o", "gui.max_tree_items:200"], "frame");
     let shown = tshark().run(&[
         "-o",
@@ -195,7 +196,7 @@ fn statistics_include_messages_whose_tree_fails() {
     assert_eq!(tree(&cut), tree(&statistics(&recording, &[], "")));
 }
 
-/// Rows that differ, as counted and as expected.
+/// Returns the rows that differ, each with its counted and its expected value.
 fn differing<'a>(
     counted: &'a BTreeMap<String, u32>,
     expected: &'a BTreeMap<String, u32>,
@@ -214,7 +215,7 @@ fn capture(wanted: &str) -> PathBuf {
         .unwrap_or_else(|| panic!("{wanted} is missing"))
 }
 
-/// What tshark prints of a capture: the tree of those frames that pass the filter, and the table of all response times.
+/// Returns tshark's stats tree for the frames that match `filter`, and the unfiltered response time table.
 fn statistics(capture: &Path, options: &[&str], filter: &str) -> String {
     let file = tshark().readable_copy(capture);
     let tree = if filter.is_empty() {
@@ -225,7 +226,7 @@ fn statistics(capture: &Path, options: &[&str], filter: &str) -> String {
     tshark().run(&[options, &["-q", "-z", &tree, "-z", "kraft,srt", "-r", &file]].concat())
 }
 
-/// The rows of the first tree of counters in what tshark prints, each as the path to it and its count.
+/// Returns the path and count of each row of the first stats tree in tshark's output.
 fn tree(printed: &str) -> Vec<(String, u32)> {
     let mut lines = printed.lines().skip_while(|line| !line.starts_with("Topic / Item"));
     let column = lines
@@ -256,15 +257,15 @@ fn indented(rows: &[(String, u32)]) -> String {
 
 /// A row of the table of service response times.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-struct Times {
-    calls: u32,
-    least: f64,
-    most: f64,
+struct SrtRow {
+    count: u32,
+    min: f64,
+    max: f64,
     average: f64,
 }
 
-/// The table of service response times in what tshark prints, by API key.
-fn response_times(printed: &str) -> BTreeMap<i16, Times> {
+/// Parses the service response time table in tshark's output, by API key.
+fn response_times(printed: &str) -> BTreeMap<i16, SrtRow> {
     let mut lines = printed.lines().skip_while(|line| !line.starts_with("Index"));
     let head = lines.next().expect("there is a table of service response times");
     let numbers = if head.contains("Sum SRT") { 5 } else { 4 };
@@ -272,16 +273,16 @@ fn response_times(printed: &str) -> BTreeMap<i16, Times> {
         let words: Vec<&str> = line.split_whitespace().collect();
         let (title, numbers) = words.split_at(words.len() - numbers);
         let key = title[0].parse().expect("a row begins with its API key");
-        let name = if key == WAITS { "Long poll" } else { api(key) };
+        let name = if key == LONG_POLL_ROW { "Long poll" } else { api(key) };
         assert_eq!(title[1..].join(" "), name, "{line}");
         let seconds = |word: &str| word.parse::<f64>().expect("a time is a number");
-        let [least, most, average] = [1, 2, 3].map(|column| seconds(numbers[column]));
+        let [min, max, average] = [1, 2, 3].map(|column| seconds(numbers[column]));
         (
             key,
-            Times {
-                calls: numbers[0].parse().expect("calls are counted"),
-                least,
-                most,
+            SrtRow {
+                count: numbers[0].parse().expect("the count should be a number"),
+                min,
+                max,
                 average,
             },
         )
@@ -289,11 +290,11 @@ fn response_times(printed: &str) -> BTreeMap<i16, Times> {
     rows.collect()
 }
 
-/// The row for the time that servers waited because a Fetch request asked for it.
-const WAITS: i16 = 127;
+/// The row for the time that Fetch requests spent in a long poll.
+const LONG_POLL_ROW: i16 = 127;
 
-/// Holds the table against `kraft.time` of all PDUs; it has six decimals. Of Fetch, both rows together have that time.
-fn hold_against(times: &BTreeMap<i16, Times>, shown: &[Pdu], capture: &str) {
+/// Compares the table, which has six decimals, with `kraft.time` of all PDUs. For Fetch, the long poll row is added.
+fn assert_times_match(times: &BTreeMap<i16, SrtRow>, shown: &[Pdu], capture: &str) {
     let mut expected: BTreeMap<i16, Vec<f64>> = BTreeMap::new();
     for pdu in shown {
         if let (Some(key), Some(time)) = (pdu.number("kraft.api_key"), pdu.value("kraft.time")) {
@@ -303,45 +304,45 @@ fn hold_against(times: &BTreeMap<i16, Times>, shown: &[Pdu], capture: &str) {
                 .push(time.parse().expect("a time is a number"));
         }
     }
-    let apis = times.keys().filter(|key| **key != WAITS);
+    let apis = times.keys().filter(|key| **key != LONG_POLL_ROW);
     assert!(apis.eq(expected.keys()), "{capture}: {times:?}, not {expected:?}");
     for (key, all) in expected {
-        let Times {
-            calls,
-            least,
-            most,
+        let SrtRow {
+            count,
+            min,
+            max,
             average,
         } = times[&key];
         // The table counts from the first byte of a request, and `kraft.time` from its last.
         let is_large = |pdu: &Pdu| {
             pdu.number("kraft.api_key") == Some(key)
                 && pdu.value("kraft.time").is_none()
-                && pdu.value("kraft.length").is_some_and(|it| it.len() > 3)
+                && pdu.value("kraft.length").is_some_and(|length| length.len() > 3)
         };
         let has_segments = api(key) == "Produce"
             || ["tcp-", "seg-", "seen-on-", "pcap-"]
                 .iter()
                 .any(|start| capture.starts_with(start))
             || shown.iter().any(is_large);
-        assert_eq!(calls as usize, all.len(), "{capture}: API key {key}");
-        if let Some(waits) = times.get(&WAITS).filter(|_| matches!(api(key), "Fetch" | "ShareFetch")) {
-            let sum = average * f64::from(calls) + waits.average * f64::from(waits.calls);
+        assert_eq!(count as usize, all.len(), "{capture}: API key {key}");
+        let is_fetch = matches!(api(key), "Fetch" | "ShareFetch");
+        if let (true, Some(waits)) = (is_fetch, times.get(&LONG_POLL_ROW)) {
+            let sum = average * f64::from(count) + waits.average * f64::from(waits.count);
             let error = (sum - all.iter().sum::<f64>()).abs();
-            assert!(error < 1.5e-6 * f64::from(calls + waits.calls), "{capture}: {error}");
+            assert!(error < 1.5e-6 * f64::from(count + waits.count), "{capture}: {error}");
             continue;
         }
         let mean = all.iter().sum::<f64>() / all.len() as f64;
-        let (min, max) = all.iter().fold((f64::MAX, f64::MIN), |(min, max), time| {
-            (min.min(*time), max.max(*time))
-        });
-        for (got, want) in [(least, min), (most, max), (average, mean)] {
-            let is_right = (got - want).abs() < 1.5e-6 || (has_segments && got > want);
-            assert!(is_right, "{capture}: API key {key}: {got}, not {want}");
+        let fastest = all.iter().copied().fold(f64::MAX, f64::min);
+        let slowest = all.iter().copied().fold(f64::MIN, f64::max);
+        for (actual, wanted) in [(min, fastest), (max, slowest), (average, mean)] {
+            let is_right = (actual - wanted).abs() < 1.5e-6 || (has_segments && actual > wanted);
+            assert!(is_right, "{capture}: API key {key}: {actual}, not {wanted}");
         }
     }
 }
 
-/// What the protocol tree shows of one PDU.
+/// The protocol tree items of one PDU.
 struct Pdu {
     frame: u32,
     items: &'static [Item],
@@ -359,7 +360,7 @@ impl Pdu {
         self.value(filter)?.parse().ok()
     }
 
-    /// The errors in a response at whatever depth, except those in the normal course of a healthy client.
+    /// Returns the error codes at any depth of a response, except those that are routine for a healthy client.
     fn errors(&self) -> BTreeSet<i64> {
         let codes = self.items.iter().filter(|item| ERROR_FILTERS.contains(&*item.filter));
         let codes = codes
@@ -370,15 +371,15 @@ impl Pdu {
             .collect()
     }
 
-    /// What names a request: its frame and its correlation id.
-    fn call(&self) -> (Option<u32>, Option<i32>) {
+    /// Returns the request frame and the correlation ID, which identify the exchange.
+    fn exchange_key(&self) -> (Option<u32>, Option<i32>) {
         (
             self.number("kraft.response_to").or(Some(self.frame)),
             self.number("kraft.correlation_id"),
         )
     }
 
-    /// Rules that speak of it.
+    /// Returns the names of the rules with an expert item on this PDU.
     fn rules(&self) -> impl Iterator<Item = &str> {
         self.items
             .iter()
@@ -394,17 +395,17 @@ static ERROR_FILTERS: LazyLock<HashSet<&str>> = LazyLock::new(|| {
     filters.filter_map(|filter| filter.name.to_str().ok()).collect()
 });
 
-/// All PDUs of a capture; requests know their answers.
+/// Returns all PDUs of a capture after two passes, so that requests link to their responses.
 fn shown(capture: &Path) -> Vec<Pdu> {
     let frames = two_pass_output(capture).pdus.iter();
     let pdus = frames.flat_map(|(&frame, pdus)| pdus.iter().map(move |items| Pdu { frame, items }));
-    // What is said of connections stands in frames without messages. Only an answer in another protocol is a PDU.
+    // Connection findings are in frames without messages. Only a response in another protocol counts as a PDU.
     let rules = EVENT_RULES
         .iter()
         .flat_map(|check| check.rules)
         .filter(|rule| !FOREIGN.rules.contains(rule));
-    let of_connections: Vec<&str> = rules.map(|rule| rule.name).collect();
-    pdus.filter(|pdu| !pdu.rules().any(|rule| of_connections.contains(&rule)))
+    let connection_rules: Vec<&str> = rules.map(|rule| rule.name).collect();
+    pdus.filter(|pdu| !pdu.rules().any(|rule| connection_rules.contains(&rule)))
         .collect()
 }
 
@@ -412,7 +413,7 @@ fn api(key: i16) -> &'static str {
     schema::api(key).map_or("unknown API key", |api| api.name)
 }
 
-/// Errors that Kafka may come to give have a row each.
+/// Returns the row label of an error code. Codes that Kafka may add later get a row each.
 fn error(code: i64) -> String {
     match ValueNames::ErrorCodes.name_of(code) {
         Some(name) => format!("{name} ({code})"),
@@ -421,16 +422,16 @@ fn error(code: i64) -> String {
     }
 }
 
-/// The counts that PDUs should have, by path, and the number of PDUs without an API.
+/// Returns the expected counts by path, and the number of PDUs without an API key.
 fn expected(shown: &[Pdu]) -> (BTreeMap<String, u32>, u32) {
     let findings = findings();
     let brokers = brokers(shown);
     let mut counts = Counts::default();
     let mut without_api = 0;
     for pdu in shown {
-        for rule in pdu.rules().filter(|rule| !OF_RECORDS.contains(rule)) {
+        for rule in pdu.rules().filter(|rule| !RECORD_RULES.contains(rule)) {
             let (severity, summary) = findings[rule];
-            counts.raise(&["Findings", severity, summary], 3);
+            counts.increment(&["Findings", severity, summary], 3);
         }
         let (Some(key), Some(version)) = (pdu.number("kraft.api_key"), pdu.number("kraft.api_version")) else {
             without_api += 1;
@@ -443,13 +444,13 @@ fn expected(shown: &[Pdu]) -> (BTreeMap<String, u32>, u32) {
             "unknown version".to_owned()
         };
         let api = api(key);
-        let broker = brokers.get(&pdu.call()).map(|id| format!("Broker {id}"));
+        let broker = brokers.get(&pdu.exchange_key()).map(|id| format!("Broker {id}"));
         if pdu.value("kraft.response_to").is_some() {
-            counts.raise(&["Messages", api, &version, "Responses"], 4);
-            counts.answer(pdu, api, broker.as_deref());
+            counts.increment(&["Messages", api, &version, "Responses"], 4);
+            counts.count_response(pdu, api, broker.as_deref());
         } else {
-            counts.raise(&["Messages", api, &version, "Requests"], 4);
-            counts.question(pdu, api, broker.as_deref());
+            counts.increment(&["Messages", api, &version, "Requests"], 4);
+            counts.count_request(pdu, api, broker.as_deref());
         }
     }
     (counts.0, without_api)
@@ -466,58 +467,61 @@ impl Default for Counts {
 }
 
 impl Counts {
-    /// Raises the last `raised` rows of a path; the others are there from then on, too.
-    fn raise(&mut self, path: &[&str], raised: usize) {
+    /// Increments the last `levels` rows of a path, and creates the rows above them.
+    fn increment(&mut self, path: &[&str], levels: usize) {
         for depth in 1..=path.len() {
-            *self.0.entry(path[..depth].join("/")).or_default() += u32::from(depth > path.len() - raised);
+            let count = self.0.entry(path[..depth].join("/")).or_default();
+            if depth > path.len() - levels {
+                *count += 1;
+            }
         }
     }
 
-    fn question(&mut self, pdu: &Pdu, api: &str, broker: Option<&str>) {
+    fn count_request(&mut self, pdu: &Pdu, api: &str, broker: Option<&str>) {
         let waits = pdu.value("kraft.response_in").is_none() && pdu.value("kraft.acks") != Some("0");
-        self.raise(&["Requests without response", api], if waits { 2 } else { 0 });
+        self.increment(&["Requests without response", api], if waits { 2 } else { 0 });
         let Some(broker) = broker else { return };
-        self.raise(&["Brokers", broker, api], 3);
-        self.raise(&["Brokers", broker, api, "Without response"], waits.into());
+        self.increment(&["Brokers", broker, api], 3);
+        self.increment(&["Brokers", broker, api, "Without response"], waits.into());
         for (rule, row) in [("retry", "Retries"), ("restart", "Restarts")] {
-            pdu.rules()
-                .filter(|told| *told == rule)
-                .for_each(|_| self.raise(&["Brokers", broker, api, row], 1));
+            for _ in pdu.rules().filter(|name| *name == rule) {
+                self.increment(&["Brokers", broker, api, row], 1);
+            }
         }
     }
 
-    fn answer(&mut self, pdu: &Pdu, api: &str, broker: Option<&str>) {
-        pdu.errors()
-            .into_iter()
-            .for_each(|code| self.raise(&["Errors", &error(code), api], 3));
-        let Some(code) = pdu.number("kraft.error_code") else {
+    fn count_response(&mut self, pdu: &Pdu, api: &str, broker: Option<&str>) {
+        for code in pdu.errors() {
+            self.increment(&["Errors", &error(code), api], 3);
+        }
+        let (Some(broker), Some(code)) = (broker, pdu.number::<i64>("kraft.error_code")) else {
             return;
         };
-        let refusal = (code != 0).then(|| error(code));
-        match (broker, &refusal) {
-            (Some(broker), Some(error)) => {
-                let end = if error.starts_with("REQUEST_TIMED_OUT") {
-                    "Timed out"
-                } else {
-                    "Rejected"
-                };
-                self.raise(&["Brokers", broker, api, end, error], 2);
-            }
-            (Some(broker), None) => self.raise(&["Brokers", broker, api, "Accepted"], 1),
-            (None, _) => {}
+
+        if code != 0 {
+            let error = error(code);
+            let outcome = if error.starts_with("REQUEST_TIMED_OUT") {
+                "Timed out"
+            } else {
+                "Rejected"
+            };
+            self.increment(&["Brokers", broker, api, outcome, &error], 2);
+            return;
         }
+
+        self.increment(&["Brokers", broker, api, "Accepted"], 1);
         let is_fenced = pdu
             .value("kraft.is_fenced")
             .is_some_and(|value| value != "0" && value != "False");
-        if let (Some(broker), None, true) = (broker, &refusal, is_fenced) {
-            self.raise(&["Brokers", broker, api, "Fenced"], 1);
+        if is_fenced {
+            self.increment(&["Brokers", broker, api, "Fenced"], 1);
         }
     }
 }
 
-/// The brokers that requests name.
+/// Returns the broker ID in each request, by exchange.
 fn brokers(shown: &[Pdu]) -> HashMap<(Option<u32>, Option<i32>), i32> {
-    let named = |pdu: &Pdu| Some((pdu.call(), pdu.number("kraft.broker_id")?));
+    let named = |pdu: &Pdu| Some((pdu.exchange_key(), pdu.number("kraft.broker_id")?));
     shown
         .iter()
         .filter(|pdu| pdu.value("kraft.response_to").is_none())
@@ -525,13 +529,13 @@ fn brokers(shown: &[Pdu]) -> HashMap<(Option<u32>, Option<i32>), i32> {
         .collect()
 }
 
-/// The row of each rule: what Wireshark calls its severity, and its summary.
+/// Returns Wireshark's severity label and the summary of each rule, by rule name.
 fn findings() -> HashMap<&'static str, (&'static str, &'static str)> {
-    let named = |rule: &kraft::internals::bytes::expert::ExpertInfo| match rule.severity {
-        kraft::internals::bytes::expert::Severity::Chat => "Chat",
-        kraft::internals::bytes::expert::Severity::Note => "Note",
-        kraft::internals::bytes::expert::Severity::Warn => "Warning",
-        kraft::internals::bytes::expert::Severity::Error => "Error",
+    let named = |rule: &ExpertInfo| match rule.severity {
+        Severity::Chat => "Chat",
+        Severity::Note => "Note",
+        Severity::Warn => "Warning",
+        Severity::Error => "Error",
     };
     kraft::internals::rules::rules()
         .map(|rule| &rule.info)

@@ -1,5 +1,5 @@
-//! Tests the tables and the story of a real tshark (`-z kraft,brokers`, `kraft,quorum`, `kraft,report`) with every capture. What they say
-//! of each is in its golden text.
+//! Tests tshark's tables and report (`-z kraft,brokers`, `kraft,quorum`, `kraft,report`) with every capture. The golden
+//! files cover their contents.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ fn two_passes_without_protocol_trees_print_the_same_totals_as_one() {
     });
 }
 
-/// Also the tree of counters, the response times and the findings. Only the second run has protocol trees.
+/// Also covers the stats tree, the response times and the findings. Only the second run has protocol trees.
 #[test]
 fn tables_are_the_same_in_one_pass_and_two() {
     in_parallel(&all_captures(), |capture| {
@@ -69,18 +69,20 @@ fn a_filter_chooses_which_repetitions_are_counted() {
             let file = tshark().readable_copy(&recording);
             let json = option("json", filter);
             let report = read(&[passes, &["-r", &file, "-z", &json]].concat());
-            let is_it = |text: &str| text.contains("Node 2 is connected to a broker");
-            let events = report.events.iter().filter(|it| is_it(&it.text));
+            let is_wanted = |text: &str| text.contains("Node 2 is connected to a broker");
+            let events = report.events.iter().filter(|entry| is_wanted(&entry.text));
             assert_eq!(
-                events.map(|it| (it.frame, it.count, it.last_frame)).collect::<Vec<_>>(),
+                events
+                    .map(|entry| (entry.frame, entry.count, entry.last_frame))
+                    .collect::<Vec<_>>(),
                 [expected],
                 "{filter}"
             );
-            // The trouble is what it is at the end, whatever the filter.
-            let troubles = report.problems.iter().filter(|it| is_it(&it.text));
+            // The problem reflects the state at the end of the capture, regardless of the filter.
+            let problems = report.problems.iter().filter(|entry| is_wanted(&entry.text));
             assert!(
-                troubles
-                    .map(|it| (it.first_frame, it.count, it.last_frame))
+                problems
+                    .map(|entry| (entry.first_frame, entry.count, entry.last_frame))
                     .eq([(127, 380, 900)]),
                 "{report}"
             );
@@ -90,42 +92,42 @@ fn a_filter_chooses_which_repetitions_are_counted() {
 
 #[test]
 fn the_brokers_table_agrees_with_the_protocol_tree() {
-    let told = in_parallel(&all_captures(), |capture| {
-        let mut shown: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
+    let in_table = in_parallel(&all_captures(), |capture| {
+        let mut in_tree: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
         for pdus in two_pass_output(capture).pdus.values() {
             for items in pdus {
                 let value = |filter| items.iter().find(|item| item.filter == filter).map(|item| &*item.show);
-                let asks = value("kraft.response_to").is_none();
+                let is_request = value("kraft.response_to").is_none();
                 let number = |filter| value(filter).and_then(|value| value.parse::<i32>().ok());
                 match (number("kraft.api_key"), number("kraft.broker_id")) {
-                    (Some(62), Some(id)) if asks => shown.entry(id).or_default()[0] += 1,
-                    (Some(63), Some(id)) if asks => shown.entry(id).or_default()[1] += 1,
+                    (Some(62), Some(id)) if is_request => in_tree.entry(id).or_default()[0] += 1,
+                    (Some(63), Some(id)) if is_request => in_tree.entry(id).or_default()[1] += 1,
                     _ => {}
                 }
             }
         }
         let [brokers, ..] = tables_in(&totals(capture).statistics);
-        let mut told: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
+        let mut in_table: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
         for row in rows(&brokers) {
             let count = |column: &str| row[column].parse::<u32>().expect("a count is a number");
-            let counts = told
+            let counts = in_table
                 .entry(row["Broker"].parse().expect("an id is a number"))
                 .or_default();
             *counts = [counts[0] + count("Attempts"), counts[1] + count("Heartbeats")];
         }
-        // Those that only the metadata log names.
-        told.retain(|_, counts| *counts != [0, 0]);
-        assert_eq!(told, shown, "{}", name(capture));
-        told.len()
+        // Drop the brokers that appear only in the metadata log.
+        in_table.retain(|_, counts| *counts != [0, 0]);
+        assert_eq!(in_table, in_tree, "{}", name(capture));
+        in_table.len()
     });
-    let any: usize = told.into_iter().sum();
-    assert!(any > 20, "only {any} brokers were seen");
+    let total: usize = in_table.into_iter().sum();
+    assert!(total > 20, "only {total} brokers were seen");
 }
 
 #[test]
 fn a_filter_for_requests_keeps_their_responses_in_the_table() {
     let recording = capture("problem-old-broker.pcap");
-    let of = |filter: &str, id: &str| {
+    let broker_row = |filter: &str, id: &str| {
         let [brokers, ..] = tables(&recording, &[], filter);
         let all = rows(&brokers);
         let row = all
@@ -147,8 +149,8 @@ fn a_filter_for_requests_keeps_their_responses_in_the_table() {
     };
     for id in ["1", "2"] {
         let [all, filtered] = [
-            of("", id),
-            of(&format!("kraft.broker_id == {id} and kraft.client_id"), id),
+            broker_row("", id),
+            broker_row(&format!("kraft.broker_id == {id} and kraft.client_id"), id),
         ];
         assert_eq!(all, filtered);
         // The filter that the row names does the same.
@@ -156,9 +158,9 @@ fn a_filter_for_requests_keeps_their_responses_in_the_table() {
         let named = rows(&brokers)
             .into_iter()
             .find(|row| row["Broker"] == id)
-            .expect("it has a row")["Filter"]
+            .expect("the broker should have a row")["Filter"]
             .clone();
-        assert_eq!(of(&named, id), all);
+        assert_eq!(broker_row(&named, id), all);
     }
     assert_eq!(rows(&tables(&recording, &[], "kraft.broker_id == 2")[0]).len(), 1);
 }
@@ -182,7 +184,7 @@ fn every_filter_of_a_row_finds_something() {
 }
 
 #[test]
-fn a_table_that_is_asked_for_twice_counts_once() {
+fn a_table_that_is_requested_twice_counts_once() {
     let file = tshark().readable_copy(&capture("problem-old-broker.pcap"));
     let once = tshark().run(&["-q", "-z", "kraft,brokers", "-r", &file]);
     let twice = tshark().run(&["-q", "-z", "kraft,brokers", "-z", "kraft,brokers", "-r", &file]);
@@ -198,7 +200,7 @@ fn tables_include_messages_whose_tree_fails() {
 }
 
 #[test]
-fn the_tables_of_other_traffic_only_say_that_there_is_no_kafka() {
+fn the_tables_are_empty_without_kafka_traffic() {
     let recording = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases/http-on-9093.pcap");
     let text = text_of_tables(&recording, &[], "");
     assert!(tables_in(&text).iter().all(|table| rows(table).is_empty()), "{text}");
@@ -215,17 +217,17 @@ fn capture(wanted: &str) -> PathBuf {
         .unwrap_or_else(|| panic!("{wanted} is missing"))
 }
 
-/// The lines of the tables that tshark prints of a capture: their heads, their sections, their rows.
+/// Returns the lines of the brokers table and the quorum table.
 fn tables(capture: &Path, options: &[&str], filter: &str) -> [Vec<String>; 2] {
     tables_in(&text_of_tables(capture, options, filter))
 }
 
-/// The tables, the story and the events.
+/// Returns tshark's output for the tables, the report and the events.
 fn text_of_tables(capture: &Path, options: &[&str], filter: &str) -> String {
     let file = tshark().readable_copy(capture);
-    let asked = TABLES.map(|table| option(table, filter));
-    let asked: Vec<&str> = asked.iter().flat_map(|asked| ["-z", asked]).collect();
-    tshark().run(&[options, &["-q", "-r", &file], &asked].concat())
+    let taps = TABLES.map(|table| option(table, filter));
+    let taps: Vec<&str> = taps.iter().flat_map(|taps| ["-z", taps]).collect();
+    tshark().run(&[options, &["-q", "-r", &file], &taps].concat())
 }
 
 fn option(name: &str, filter: &str) -> String {
@@ -236,7 +238,7 @@ fn tables_in(statistics: &str) -> [Vec<String>; 2] {
     ["Brokers", "Quorum"].map(|title| table(statistics, &format!("Kafka KRaft {title}")))
 }
 
-/// The rows of a table, by column.
+/// Parses the rows of a table into maps from column name to cell.
 fn rows(table: &[String]) -> Vec<BTreeMap<String, String>> {
     let cells = |line: &String| line.split(" |").map(|cell| cell.trim().to_owned()).collect::<Vec<_>>();
     let head = cells(table.first().expect("a table has a head"));

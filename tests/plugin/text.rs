@@ -1,4 +1,4 @@
-//! Tests the report as text: in a pipe, on a terminal, and as tables. What it says of each capture is in its golden text.
+//! Tests the report as text: in a pipe, on a terminal, and as tables. The golden files cover its contents.
 
 use std::io;
 use std::path::Path;
@@ -10,7 +10,7 @@ use kraft::internals::report::taps::{REPORT_TAP, Tap};
 use kraft::internals::report::text::Style;
 use kraft::internals::report::{Report, Verdict};
 
-use super::report::read_back;
+use super::report::tshark_report;
 use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{table, totals};
@@ -21,13 +21,13 @@ const SCREEN: Style = Style {
     color: false,
 };
 
-/// It has a trouble, two notes, and 16 events.
+/// A capture with one problem, two notes and 16 events.
 const OLD_BROKER: &str = "captures/ok/problem-old-broker.pcap";
 
 #[test]
 fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
     in_parallel(&all_captures(), |capture| {
-        let report = read_back(capture);
+        let report = tshark_report(capture);
         let printed = &totals(capture).statistics;
         let expected = format!("\n{report}{}", table_of(&report, "events"));
         assert!(
@@ -39,9 +39,9 @@ fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
 }
 
 #[test]
-fn only_a_healthy_story_begins_with_no_trouble_found() {
+fn only_a_healthy_report_begins_with_no_problems_detected() {
     in_parallel(&all_captures(), |capture| {
-        let report = read_back(capture);
+        let report = tshark_report(capture);
         let beginning = match report.verdict {
             Verdict::Ok => "No problems detected.\nKafka, ",
             Verdict::Incomplete => "No problems in the traffic that could be read.\nKafka, ",
@@ -58,11 +58,11 @@ fn only_a_healthy_story_begins_with_no_trouble_found() {
 }
 
 #[test]
-fn in_a_pipe_each_entry_is_told_once_and_in_one_line() {
+fn in_a_pipe_each_entry_is_printed_once_on_one_line() {
     in_parallel(&all_captures(), |capture| {
-        let report = read_back(capture);
+        let report = tshark_report(capture);
         let text = report.to_string();
-        let history = text.split_once("\nTimeline").map_or("", |(_, history)| history);
+        let timeline = text.split_once("\nTimeline").map_or("", |(_, timeline)| timeline);
         for entry in [&report.problems, &report.resolved, &report.notes]
             .into_iter()
             .flatten()
@@ -73,9 +73,9 @@ fn in_a_pipe_each_entry_is_told_once_and_in_one_line() {
                 format!(" Filter: {}\n", entry.filter),
             ];
             assert!(parts.iter().all(|part| text.contains(part)), "{entry}\n{text}");
-            assert!(!history.contains(&format!("{} (", entry.text)), "{entry}\n{text}");
+            assert!(!timeline.contains(&format!("{} (", entry.text)), "{entry}\n{text}");
             assert!(
-                !history.contains(&format!("{}. {} (", entry.text, entry.remedy)),
+                !timeline.contains(&format!("{}. {} (", entry.text, entry.remedy)),
                 "{entry}\n{text}"
             );
         }
@@ -83,8 +83,8 @@ fn in_a_pipe_each_entry_is_told_once_and_in_one_line() {
 }
 
 #[test]
-fn the_history_keeps_a_refusal_but_not_its_reason() {
-    let text = read_back(Path::new(OLD_BROKER)).to_string();
+fn the_timeline_keeps_a_rejection_but_not_its_reason() {
+    let text = tshark_report(Path::new(OLD_BROKER)).to_string();
     assert!(
         text.contains("was rejected: UNSUPPORTED_VERSION (35) (3 times, frames 108 to 121)\n"),
         "{text}"
@@ -97,9 +97,9 @@ fn the_history_keeps_a_refusal_but_not_its_reason() {
 }
 
 #[test]
-fn on_a_screen_only_troubles_need_more_room_than_there_is() {
+fn only_problems_may_overflow_the_screen() {
     let cut = in_parallel(&all_captures(), |capture| {
-        let report = read_back(capture);
+        let report = tshark_report(capture);
         let text = text_of(&report, SCREEN);
         let is_unbreakable = |line: &str| line.starts_with("  Filter: ") || !line.trim().contains(' ');
         assert!(
@@ -109,7 +109,7 @@ fn on_a_screen_only_troubles_need_more_room_than_there_is() {
         );
         let has_more = ["\nResolved\n", "\nNotes\n", "\nTimeline"]
             .iter()
-            .any(|it| text.contains(it));
+            .any(|item| text.contains(item));
         assert!(text.lines().count() <= 22 || !has_more, "{text}");
         // Wrapping loses nothing.
         let pipe = report.to_string();
@@ -124,8 +124,8 @@ fn on_a_screen_only_troubles_need_more_room_than_there_is() {
 }
 
 #[test]
-fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
-    let mut report = read_back(Path::new(OLD_BROKER));
+fn thousands_of_problems_and_events_are_counted_but_not_printed() {
+    let mut report = tshark_report(Path::new(OLD_BROKER));
     report.problems = vec![report.problems[0].clone(); 5000];
     report.events = vec![report.events[0].clone(); 3000];
     let [pipe, screen] = [Style::PLAIN, SCREEN].map(|style| text_of(&report, style));
@@ -133,15 +133,15 @@ fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
         [&pipe, &screen].map(|text| text.matches("Upgrade this broker").count()),
         [50, 10]
     );
-    let foot = |entries, events| {
+    let footer = |entries, events| {
         format!(
             "\nNot shown: {entries}. See --json, or tshark -z kraft,json\n\
              Not shown: {events}. See --table events, or tshark -z kraft,events\n"
         )
     };
-    assert!(pipe.ends_with(&foot("4950 problems", "2950 events")), "{pipe}");
+    assert!(pipe.ends_with(&footer("4950 problems", "2950 events")), "{pipe}");
     assert!(
-        screen.ends_with(&foot("4990 problems, 2 notes", "3000 events")),
+        screen.ends_with(&footer("4990 problems, 2 notes", "3000 events")),
         "{screen}"
     );
     assert_eq!(table_of(&report, "events").lines().count(), 3001);
@@ -149,7 +149,7 @@ fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
 
 #[test]
 fn times_have_a_date_if_the_capture_goes_past_midnight() {
-    let mut report = read_back(Path::new("captures/ok/problem-duplicate-id.pcap"));
+    let mut report = tshark_report(Path::new("captures/ok/problem-duplicate-id.pcap"));
     assert!(
         report
             .to_string()
@@ -166,22 +166,22 @@ fn times_have_a_date_if_the_capture_goes_past_midnight() {
 }
 
 #[test]
-fn news_say_when_a_trouble_begins_and_that_it_is_over() {
-    let trouble = read_back(Path::new("captures/ok/problem-duplicate-id.pcap"))
+fn updates_show_when_a_problem_begins_and_is_resolved() {
+    let problem = tshark_report(Path::new("captures/ok/problem-duplicate-id.pcap"))
         .problems
         .remove(0);
-    let trouble = Entry {
+    let problem = Entry {
         text: "It fails".to_owned().into(),
         remedy: "Mend it".to_owned().into(),
-        ..trouble
+        ..problem
     };
-    let news = [None, Some(trouble.last_time)].map(|ended| kraft::ProblemUpdate {
-        problem: trouble.clone(),
-        resolved_at: ended,
+    let update = [None, Some(problem.last_time)].map(|resolved_at| kraft::ProblemUpdate {
+        problem: problem.clone(),
+        resolved_at: resolved_at,
     });
-    let news = news.map(|news| written(|out| news.write_text(Style::PLAIN, out)));
+    let update = update.map(|update| written(|out| update.write_text(Style::PLAIN, out)));
     assert_eq!(
-        news,
+        update,
         [
             "Problem since 21:04:36 UTC: It fails.\n  Mend it.\n",
             "Resolved at 21:04:42 UTC: It fails.\n"
@@ -189,26 +189,26 @@ fn news_say_when_a_trouble_begins_and_that_it_is_over() {
     );
 }
 
-/// The plugin replaces them before it writes JSON, but a file may come from anywhere.
+/// The plugin replaces control characters before it writes JSON, but a file may come from anywhere.
 #[test]
 fn control_characters_in_json_do_not_reach_the_terminal() {
-    let json = written(|out| read_back(Path::new(OLD_BROKER)).write_json(out));
+    let json = written(|out| tshark_report(Path::new(OLD_BROKER)).write_json(out));
     let odd = r"\u001b[2J\r\nFORGED\u009b\u202e";
     let json = json
         .replace("127.0.0.1", odd)
         .replace("Upgrade", odd)
         .replace("kraft.expert", odd);
-    let report = Report::from_json(json.as_bytes()).expect("it is a report");
+    let report = Report::from_json(json.as_bytes()).expect("the output should be a JSON report");
     for style in [Style::PLAIN, SCREEN] {
         let tables = ["brokers", "events"].map(|name| written(|out| report.write_table(name, style, out)));
-        let news = written(|out| {
+        let update = written(|out| {
             kraft::ProblemUpdate {
                 problem: report.problems[0].clone(),
                 resolved_at: None,
             }
             .write_text(style, out)
         });
-        for text in tables.into_iter().chain([text_of(&report, style), news]) {
+        for text in tables.into_iter().chain([text_of(&report, style), update]) {
             let is_odd = |c: char| (c.is_control() && c != '\n') || c == '\u{202e}';
             assert!(
                 text.contains("FORGED") && !text.contains("\nFORGED") && !text.contains(is_odd),
@@ -220,7 +220,7 @@ fn control_characters_in_json_do_not_reach_the_terminal() {
 
 #[test]
 fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
-    let report = read_back(Path::new(OLD_BROKER));
+    let report = tshark_report(Path::new(OLD_BROKER));
     let file = tshark().readable_copy(Path::new(OLD_BROKER));
     let on_terminal = |size: &str, variables: &[&str]| {
         let script = format!("script -qec \"stty {size}; $* 2>/dev/null\" /dev/null");
@@ -257,9 +257,9 @@ fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
 #[test]
 fn tables_from_json_have_the_cells_of_those_of_tshark() {
     in_parallel(&all_captures(), |capture| {
-        let report = read_back(capture);
+        let report = tshark_report(capture);
         for (table_name, title) in (0..REPORT_TAP).map(|number| Tap::new(number).names()) {
-            let theirs = table(&totals(capture).statistics, title);
+            let from_tshark = table(&totals(capture).statistics, title);
             let pipe = table_of(
                 &Report {
                     not_read: Vec::new(),
@@ -269,7 +269,7 @@ fn tables_from_json_have_the_cells_of_those_of_tshark() {
             )
             .replace('|', "¦");
             let screen = words(&written(|out| report.write_table(table_name, SCREEN, out))).replace('|', "¦");
-            let rows: Vec<&String> = theirs[1..].iter().filter(|line| line.ends_with('|')).collect();
+            let rows: Vec<&String> = from_tshark[1..].iter().filter(|line| line.ends_with('|')).collect();
             // A section has a title and a head.
             let ours: Vec<&str> = pipe.split("\n\n").flat_map(|section| section.lines().skip(2)).collect();
             assert_eq!(ours.len(), rows.len(), "{}: {pipe}", name(capture));
@@ -292,7 +292,7 @@ fn tables_from_json_have_the_cells_of_those_of_tshark() {
 
 #[test]
 fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
-    let report = read_back(Path::new("captures/ok/problem-duplicate-id.pcap"));
+    let report = tshark_report(Path::new("captures/ok/problem-duplicate-id.pcap"));
     expect![[r#"
         Nodes
         Node  Address         State              Epoch  Log end  Lag  Last seen  Filter                               Votes requested  Votes granted  Pre-votes  Cluster  Problem
@@ -329,13 +329,16 @@ fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
 
 #[test]
 fn a_table_says_what_was_not_read() {
-    let text = table_of(&read_back(Path::new("captures/ok/tls-without-secrets.pcap")), "topics");
+    let text = table_of(
+        &tshark_report(Path::new("captures/ok/tls-without-secrets.pcap")),
+        "topics",
+    );
     assert!(text.contains("\n\nNot read\n  3 connections are encrypted"), "{text}");
 }
 
 #[test]
 fn an_unknown_table_is_an_error_that_names_the_others() {
-    let error = read_back(Path::new(OLD_BROKER)).write_table("nodes", Style::PLAIN, &mut io::sink());
+    let error = tshark_report(Path::new(OLD_BROKER)).write_table("nodes", Style::PLAIN, &mut io::sink());
     let expected = "There is no table nodes, only brokers, quorum, clients, groups, topics, latency, events";
     assert_eq!(error.expect_err("there is none").to_string(), expected);
 }
@@ -351,7 +354,7 @@ fn text_of(report: &Report, style: Style) -> String {
 
 fn written(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> String {
     let mut out = Vec::new();
-    write(&mut out).expect("a vector has room");
+    write(&mut out).expect("writing to a Vec cannot fail");
     String::from_utf8(out).expect("it is text")
 }
 

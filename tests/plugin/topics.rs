@@ -73,7 +73,7 @@ fn lua_dissectors_can_decode_keys_and_values() {
     ];
     let shown = tshark().run(&[&arguments[..], &["-e", "told.value", "-e", "kraft.record.offset"]].concat());
     // Though it fails at every key, all keys of a message reach it, and the message is whole. One key is no text.
-    let first = shown.lines().next().expect("a message");
+    let first = shown.lines().next().expect("the message should encode");
     assert!(
         first.starts_with("order-0,note-0,order-0,") && first.ends_with("\t0,1,2,3,4"),
         "{shown}"

@@ -11,28 +11,28 @@ use crate::support::random::Random;
 use crate::support::tshark::{Tshark, tshark};
 
 /// The port of the controllers in all captures.
-const CONTROLLER: u16 = 9093;
+const CONTROLLER_PORT: u16 = 9093;
 /// The default port of brokers.
-const KAFKA: u16 = 9092;
+const BROKER_PORT: u16 = 9092;
 
 #[test]
 fn disabled_is_like_not_installed() {
-    let absent = Tshark::with_plugin("absent", b"");
+    let without_plugin = Tshark::with_plugin("absent", b"");
     let ports = gated_ports();
-    assert!(ports.contains(&KAFKA) && ports.contains(&44_818), "{ports:?}");
+    assert!(ports.contains(&BROKER_PORT) && ports.contains(&44_818), "{ports:?}");
     let capture = case("produce-ids-65536.pcap");
     for port in ports {
-        let renamed = with_ports_mapped(&capture, |old| if old == KAFKA { port } else { old });
+        let remapped = with_ports_mapped(&capture, |old| if old == BROKER_PORT { port } else { old });
         let file = format!("off-{port}.pcap");
-        let without = rows(&absent, &file, &renamed, &[]);
+        let without = rows(&without_plugin, &file, &remapped, &[]);
         assert_eq!(
-            rows(tshark(), &file, &renamed, &["--disable-protocol", "kraft"]),
+            rows(tshark(), &file, &remapped, &["--disable-protocol", "kraft"]),
             without,
             "port {port}"
         );
-        if port != CONTROLLER && port != KAFKA {
+        if port != CONTROLLER_PORT && port != BROKER_PORT {
             assert_eq!(
-                rows(tshark(), &file, &renamed, &["--disable-heuristic", "kraft_tcp"]),
+                rows(tshark(), &file, &remapped, &["--disable-heuristic", "kraft_tcp"]),
                 without,
                 "port {port}"
             );
@@ -40,7 +40,7 @@ fn disabled_is_like_not_installed() {
     }
 }
 
-/// The ports that the plugin stands before.
+/// Returns the ports on which the plugin runs before another dissector.
 fn gated_ports() -> Vec<u16> {
     let decodes = tshark().run(&["-G", "decodes"]);
     let gates = decodes
@@ -52,26 +52,26 @@ fn gated_ports() -> Vec<u16> {
 #[test]
 fn responses_that_look_like_requests_do_not_open_connections() {
     let capture = case("produce-ids-65536.pcap");
-    let of = |port: u16| with_ports_mapped(&capture, |old| if old == KAFKA { port } else { old });
-    for midway in [without_handshake(&of(40_000)), without_handshake(&of(44_818))] {
-        let rows = rows(tshark(), "produce-midway.pcap", &midway, &[]);
-        // Its Produce requests open it, so their responses stay responses.
+    let on_port = |port: u16| with_ports_mapped(&capture, |old| if old == BROKER_PORT { port } else { old });
+    for midstream in [without_handshake(&on_port(40_000)), without_handshake(&on_port(44_818))] {
+        let rows = rows(tshark(), "produce-midway.pcap", &midstream, &[]);
+        // The Produce requests identify the client, so the responses are not mistaken for requests.
         let ours: Vec<_> = rows.iter().filter(|row| row[1] == "KRaft").collect();
         let is_in_turn = |(place, row): (usize, &&[String; 4])| row[2].contains(["Request", "Response"][place % 2]);
         assert!(ours.iter().enumerate().all(is_in_turn), "{rows:?}");
     }
 }
 
-/// The port says who the client is, be the beginning of the connection captured or not.
+/// The port identifies the client, whether or not the handshake was captured.
 #[test]
 fn responses_are_not_taken_for_requests_on_the_default_ports() {
     let mut writer = CaptureWriter::new();
     let topics = [
         0u8, 0, 0, 1, 0, 6, b'o', b'r', b'd', b'e', b'r', b's', 0, 0, 0, 1, 0, 0, 0, 0, 0, 0,
     ];
-    // Of a Produce response, ids from 65536 on read as a Fetch, the topic as the client id.
+    // A Produce response with a correlation ID from 65536 looks like a Fetch request with the topic as client ID.
     let response = [&[0, 0, 0, 50, 0, 1, 0, 7][..], &topics, &[0; 24]].concat();
-    for port in [CONTROLLER, KAFKA] {
+    for port in [CONTROLLER_PORT, BROKER_PORT] {
         for mut connection in [writer.open(40_001, port), Connection::midstream(40_002, port)] {
             writer.send(&mut connection, End::Server, &response);
         }
@@ -91,25 +91,25 @@ fn responses_are_not_taken_for_requests_on_the_default_ports() {
 /// Many protocols begin with a length as Kafka does.
 #[test]
 fn other_protocols_with_a_length_prefix_are_left_alone() {
-    let absent = Tshark::with_plugin("absent-lengths", b"");
+    let without_plugin = Tshark::with_plugin("absent-lengths", b"");
     let mut writer = CaptureWriter::new();
     let postgresql = [0, 0, 0, 8, 4, 210, 22, 47];
     let dns = b"\0\x1d\x12\x34\x01\0\0\x01\0\0\0\0\0\0\x07example\x03com\0\0\x01\0\x01";
-    for (port, question) in (40_001..).zip([&postgresql[..], dns]) {
-        let mut connection = writer.open(port, CONTROLLER);
-        writer.send(&mut connection, End::Client, question);
+    for (port, request) in (40_001..).zip([&postgresql[..], dns]) {
+        let mut connection = writer.open(port, CONTROLLER_PORT);
+        writer.send(&mut connection, End::Client, request);
         writer.send(&mut connection, End::Server, b"S");
     }
     let capture = writer.finish();
     for passes in [&[][..], &["-2"]] {
         assert_eq!(
             rows(tshark(), "lengths.pcap", &capture, passes),
-            rows(&absent, "lengths.pcap", &capture, passes)
+            rows(&without_plugin, "lengths.pcap", &capture, passes)
         );
     }
 }
 
-/// Many connections in other protocols, to ports of nobody, of the plugin and of others. Nobody has used Kafka there.
+/// Covers unassigned ports, the plugin's ports and those of other dissectors, none of which has carried Kafka.
 #[test]
 fn other_protocols_are_left_alone_on_every_port() {
     let mut writer = CaptureWriter::new();
@@ -120,15 +120,15 @@ fn other_protocols_are_left_alone_on_every_port() {
         let mut connection = writer.open(client, port);
         let opening = make(&mut random);
         writer.send(&mut connection, End::Client, &opening);
-        let answer = make(&mut random);
-        writer.send(&mut connection, End::Server, &answer);
+        let response = make(&mut random);
+        writer.send(&mut connection, End::Server, &response);
     }
     let rows = rows(tshark(), "protocols.pcap", &writer.finish(), &[]);
     let ours: Vec<_> = rows.iter().filter(|row| row[1] == "KRaft").collect();
     assert!(rows.len() > 4000 && ours.is_empty(), "{ours:?}");
 }
 
-/// Clients that know what a server can do begin with any request, even without a client id.
+/// Clients that already know a server's API versions can begin with any request, even without a client ID.
 #[test]
 fn a_server_that_has_used_kafka_is_recognized_again() {
     let metadata = [&[0, 0, 0, 14, 0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff][..], &[0; 4]].concat();
@@ -162,7 +162,7 @@ fn a_server_that_has_used_kafka_is_recognized_again() {
     }
 }
 
-/// A capture that begins after the handshakes of its connections: those that it has at its beginning.
+/// Removes the first three packets of a capture, which are the TCP handshake.
 fn without_handshake(capture: &[u8]) -> Vec<u8> {
     let (header, mut rest) = capture.split_at(24);
     for _ in 0..3 {
@@ -184,26 +184,25 @@ fn http_on_the_port_of_controllers_stays_http() {
         );
         assert!(rows.iter().all(|row| row[1] != "KRaft"));
     }
-    let told = rows(tshark(), "http.pcap", &capture, &["-d", "tcp.port==9093,kraft"]);
+    let forced = rows(tshark(), "http.pcap", &capture, &["-d", "tcp.port==9093,kraft"]);
     assert_eq!(
-        told.iter().filter(|row| row[1] == "KRaft").count(),
+        forced.iter().filter(|row| row[1] == "KRaft").count(),
         8,
-        "Decode As means it: {told:?}"
+        "Decode As should take precedence: {forced:?}"
     );
 }
 
 #[test]
-fn http_on_port_9092_is_shown_as_on_a_port_of_nobody() {
+fn http_on_port_9092_is_shown_as_on_an_unassigned_port() {
     let protocols = |port: u16, passes: &[&str]| {
-        let renamed = with_ports_mapped(
-            &case("http-on-9093.pcap"),
-            |old| if old == CONTROLLER { port } else { old },
-        );
-        let rows = rows(tshark(), &format!("http-{port}.pcap"), &renamed, passes);
+        let remapped = with_ports_mapped(&case("http-on-9093.pcap"), |old| {
+            if old == CONTROLLER_PORT { port } else { old }
+        });
+        let rows = rows(tshark(), &format!("http-{port}.pcap"), &remapped, passes);
         rows.into_iter().map(|[_, protocol, ..]| protocol).collect::<Vec<_>>()
     };
     for passes in [&[][..], &["-2"]] {
-        let on_9092 = protocols(KAFKA, passes);
+        let on_9092 = protocols(BROKER_PORT, passes);
         assert_eq!(
             on_9092.iter().filter(|protocol| protocol.starts_with("HTTP")).count(),
             8,
@@ -231,14 +230,14 @@ fn a_port_can_be_given_back() {
 
 #[test]
 fn port_9092_needs_neither_a_handshake_nor_the_heuristic() {
-    let midway = without_handshake(&case("produce-ids-65536.pcap"));
+    let midstream = without_handshake(&case("produce-ids-65536.pcap"));
     for arguments in [
         &[][..],
         &["-2"],
         &["--disable-heuristic", "kraft_tcp"],
         &["--disable-protocol", "kafka"],
     ] {
-        let rows = rows(tshark(), "midway-9092.pcap", &midway, arguments);
+        let rows = rows(tshark(), "midway-9092.pcap", &midstream, arguments);
         let produce = |what| {
             rows.iter()
                 .filter(|row| row[1] == "KRaft" && row[2].contains(what))
@@ -254,33 +253,33 @@ fn port_9092_needs_neither_a_handshake_nor_the_heuristic() {
 
 #[test]
 fn tls_on_port_9092_is_decrypted_as_on_any_other_port() {
-    let capture = fs::read("captures/ok/tls13-kafka-4.4.pcapng").expect("the capture is there");
+    let capture = fs::read("captures/ok/tls13-kafka-4.4.pcapng").expect("the capture should exist");
     let protocols = |port: u16, passes: &[&str]| {
-        let renamed = with_ports_mapped(&capture, |old| if old == CONTROLLER { port } else { old });
-        let rows = rows(tshark(), &format!("tls-{port}.pcapng"), &renamed, passes);
+        let remapped = with_ports_mapped(&capture, |old| if old == CONTROLLER_PORT { port } else { old });
+        let rows = rows(tshark(), &format!("tls-{port}.pcapng"), &remapped, passes);
         rows.into_iter().map(|[_, protocol, ..]| protocol).collect::<Vec<_>>()
     };
     for passes in [&[][..], &["-2"]] {
-        let on_9092 = protocols(KAFKA, passes);
+        let on_9092 = protocols(BROKER_PORT, passes);
         assert!(
             on_9092.iter().filter(|protocol| *protocol == "KRaft").count() > 300,
             "{on_9092:?}"
         );
-        assert_eq!(on_9092, protocols(CONTROLLER, passes));
+        assert_eq!(on_9092, protocols(CONTROLLER_PORT, passes));
     }
 }
 
 #[test]
 fn a_broker_port_that_is_used_as_controller_port_is_reported() {
     const BROKER: u16 = 19_092;
-    let capture = fs::read("captures/ok/problem-broker-port.pcap").expect("the capture is there");
-    let renamed = with_ports_mapped(&capture, |old| if old == BROKER { KAFKA } else { old });
+    let capture = fs::read("captures/ok/problem-broker-port.pcap").expect("the capture should exist");
+    let remapped = with_ports_mapped(&capture, |old| if old == BROKER { BROKER_PORT } else { old });
     for passes in [&[][..], &["-2"]] {
-        let rows = rows(tshark(), "raft-client-on-9092.pcap", &renamed, passes);
-        let told = rows.iter().filter(|row| {
+        let rows = rows(tshark(), "raft-client-on-9092.pcap", &remapped, passes);
+        let forced = rows.iter().filter(|row| {
             row[1] == "KRaft" && row[2].contains("is connected to a broker (127.0.0.1:9092), not a controller")
         });
-        assert_eq!(told.count(), 1, "{passes:?}");
+        assert_eq!(forced.count(), 1, "{passes:?}");
     }
 }
 
@@ -320,10 +319,10 @@ fn tls_behind_a_proxy_header_stays_tls() {
     let (_, hello) = PROTOCOLS
         .iter()
         .find(|(name, _)| *name == "TLS")
-        .expect("it has a sample");
+        .expect("there should be a TLS sample");
     let mut writer = CaptureWriter::new();
     let mut random = Random::new();
-    let mut connection = writer.open(61_000, CONTROLLER);
+    let mut connection = writer.open(61_000, CONTROLLER_PORT);
     let header = b"PROXY TCP4 192.0.2.1 192.0.2.2 50000 9093\r\n";
     writer.send(
         &mut connection,
@@ -343,8 +342,8 @@ fn tls_behind_a_proxy_header_stays_tls() {
 }
 
 #[test]
-fn answers_in_another_protocol_are_reported() {
-    let of = |file: &str| {
+fn responses_in_another_protocol_are_reported() {
+    let run_on = |file: &str| {
         let path = tshark().write(file, &case(file));
         let fields = [
             "-2",
@@ -361,33 +360,33 @@ fn answers_in_another_protocol_are_reported() {
         ];
         tshark().run(&fields)
     };
-    let answers = of("answers-of-other-protocols.pcap");
+    let responses = run_on("answers-of-other-protocols.pcap");
     assert_eq!(
-        answers.matches("but the client speaks plaintext").count(),
+        responses.matches("but the client speaks plaintext").count(),
         1,
-        "said once: {answers}"
+        "should be reported once: {responses}"
     );
     assert_eq!(
-        answers.matches("is a web server, not Kafka").count(),
+        responses.matches("is a web server, not Kafka").count(),
         1,
-        "said once: {answers}"
+        "should be reported once: {responses}"
     );
-    assert_eq!(answers.matches("is not Kafka's protocol").count(), 4, "{answers}");
+    assert_eq!(responses.matches("is not Kafka's protocol").count(), 4, "{responses}");
     assert!(
-        answers.lines().all(|line| line.starts_with('\t')),
-        "nothing is answered: {answers}"
+        responses.lines().all(|line| line.starts_with('\t')),
+        "no request should have a response: {responses}"
     );
     assert_eq!(
-        of("tls-against-plaintext.pcap")
+        run_on("tls-against-plaintext.pcap")
             .matches("but the client speaks plaintext")
             .count(),
         1
     );
-    let between = of("foreign-bytes-between.pcap");
+    let between = run_on("foreign-bytes-between.pcap");
     assert_eq!(
         between.lines().filter(|line| !line.starts_with('\t')).count(),
         2,
-        "both requests have answers: {between}"
+        "both requests should have responses: {between}"
     );
 }
 
@@ -412,14 +411,18 @@ fn negative_response_times_are_not_counted() {
 #[test]
 fn the_second_pass_shows_what_the_first_did() {
     in_parallel(&sample(captures(), 4), |path| {
-        let capture = fs::read(path).expect("a capture");
+        let capture = fs::read(path).expect("the capture should exist");
         // By the port, and by the heuristic.
-        for port in [CONTROLLER, 19_093] {
-            let renamed = || with_ports_mapped(&capture, |old| if old == CONTROLLER { port } else { old });
-            let capture = if port == CONTROLLER { capture.clone() } else { renamed() };
+        for port in [CONTROLLER_PORT, 19_093] {
+            let remapped = || with_ports_mapped(&capture, |old| if old == CONTROLLER_PORT { port } else { old });
+            let capture = if port == CONTROLLER_PORT {
+                capture.clone()
+            } else {
+                remapped()
+            };
             let file = format!("passes-{port}-{}", name(path));
             let [one, two] = [&[][..], &["-2"]].map(|passes| rows(tshark(), &file, &capture, passes));
-            // Some of Wireshark's own heuristics take other bytes for theirs only once.
+            // Some of Wireshark's own heuristics claim a packet in only one of the passes.
             let is_ours = |row: &[String; 4]| row[3].contains("kraft");
             let differs = one
                 .iter()
@@ -430,13 +433,13 @@ fn the_second_pass_shows_what_the_first_did() {
     });
 }
 
-/// Number, protocol, info and layers of each frame.
+/// Returns the number, protocol column, Info column and protocol layers of each frame.
 fn rows(tshark: &Tshark, file: &str, capture: &[u8], arguments: &[&str]) -> Vec<[String; 4]> {
     let file = tshark.write(file, capture);
     let fields = ["frame.number", "_ws.col.Protocol", "_ws.col.Info", "frame.protocols"];
     let fields: Vec<&str> = fields.iter().flat_map(|field| ["-e", field]).collect();
-    let said = tshark.run(&[&["-n", "-r", &file], arguments, &["-T", "fields"], &fields].concat());
-    let rows = said
+    let output = tshark.run(&[&["-n", "-r", &file], arguments, &["-T", "fields"], &fields].concat());
+    let rows = output
         .lines()
         .map(|line| line.split('\t').map(str::to_owned).collect::<Vec<_>>());
     rows.filter_map(|row| row.try_into().ok()).collect()

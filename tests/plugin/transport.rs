@@ -15,7 +15,7 @@ use crate::support::expert_items::connection_expert_items;
 use crate::support::frames::{frames, pcap};
 use crate::support::tshark::tshark;
 
-/// A filter for all that is said of connections in frames without messages.
+/// Returns a filter for all connection findings in frames without messages.
 fn filter() -> String {
     let rules = EVENT_RULES
         .iter()
@@ -27,8 +27,8 @@ fn filter() -> String {
         .join(" || ")
 }
 
-/// Number, evidence, expert messages and repetitions of each frame in which something is said of its connection.
-fn said(file: &str, arguments: &[&str]) -> Vec<Vec<String>> {
+/// Returns the frame number, evidence, expert messages and occurrences of each frame with a connection finding.
+fn finding_rows(file: &str, arguments: &[&str]) -> Vec<Vec<String>> {
     let filter = filter();
     let fields = [
         "frame.number",
@@ -45,9 +45,10 @@ fn said(file: &str, arguments: &[&str]) -> Vec<Vec<String>> {
         .collect()
 }
 
-/// The lines of the packet list with these frames. Not by the field `_ws.col.info`: from Wireshark 4.4 on it holds what the column
-/// said before what is said of connections was added.
-fn listed(file: &str) -> Vec<String> {
+/// Returns the packet list lines of the frames with connection findings.
+///
+/// Avoids the field `_ws.col.info`: since Wireshark 4.4 it holds the column text from before the findings were added.
+fn packet_list(file: &str) -> Vec<String> {
     tshark()
         .run(&["-2", "-n", "-r", file, "-Y", &filter()])
         .lines()
@@ -61,38 +62,41 @@ fn findings_about_connections_are_the_same_in_wireshark() {
         .into_iter()
         .filter(|path| !name(path).contains("malformed"))
         .collect();
-    let in_all_forms = sample(captures.clone(), 3);
+    let fully_checked = sample(captures.clone(), 3);
     let rules = in_parallel(&captures, |path| {
         let analysis = dissect_capture(path).analysis;
-        let told = connection_expert_items(&analysis);
-        if told.is_empty() {
+        let expected = connection_expert_items(&analysis);
+        if expected.is_empty() {
             return Vec::new();
         }
         let file = tshark().readable_copy(path);
-        let shown = said(&file, &["-2"]);
-        assert_eq!(shown.len(), told.len(), "{file}: {shown:?}");
-        for (row, (frame, told)) in shown.iter().zip(&told) {
-            let evidence = told.evidence.map_or(String::new(), |(_, frame)| frame.to_string());
+        let shown = finding_rows(&file, &["-2"]);
+        assert_eq!(shown.len(), expected.len(), "{file}: {shown:?}");
+        for (row, (frame, expected)) in shown.iter().zip(&expected) {
+            let evidence = expected.evidence.map_or(String::new(), |(_, frame)| frame.to_string());
             assert_eq!((&row[0], &row[1]), (&frame.to_string(), &evidence), "{file}: {row:?}");
-            assert!(row[2].ends_with(&told.text), "{file}: {row:?}: {}", told.text);
+            assert!(row[2].ends_with(&expected.text), "{file}: {row:?}: {}", expected.text);
             assert_eq!(
                 row[3],
-                told.occurrences.map_or(String::new(), |times| times.to_string()),
+                expected.occurrences.map_or(String::new(), |times| times.to_string()),
                 "{file}: {row:?}"
             );
         }
-        if in_all_forms.contains(&path.to_owned()) {
-            for (line, (_, told)) in listed(&file).iter().zip(&told) {
-                assert!(line.ends_with(&format!(" [{}]", told.rule.summary)), "{file}: {line}");
+        if fully_checked.contains(&path.to_owned()) {
+            for (line, (_, expected)) in packet_list(&file).iter().zip(&expected) {
+                assert!(
+                    line.ends_with(&format!(" [{}]", expected.rule.summary)),
+                    "{file}: {line}"
+                );
             }
-            let once: Vec<String> = said(&file, &[]).into_iter().map(|row| row[0].clone()).collect();
+            let once: Vec<String> = finding_rows(&file, &[]).into_iter().map(|row| row[0].clone()).collect();
             assert_eq!(
                 once,
                 shown.into_iter().map(|row| row[0].clone()).collect::<Vec<_>>(),
                 "{file}: in one pass"
             );
         }
-        told.iter().map(|(_, told)| told.rule.name).collect()
+        expected.iter().map(|(_, expected)| expected.rule.name).collect()
     });
     let rules: BTreeSet<&str> = rules.into_iter().flatten().collect();
     assert!(rules.len() >= 7, "{rules:?}");
@@ -109,18 +113,18 @@ fn findings_about_connections_are_expert_information() {
 #[test]
 fn disabled_findings_about_connections_disappear() {
     let file = tshark().readable_copy(Path::new("captures/ok/problem-controller-down.pcap"));
-    assert!(!said(&file, &[]).is_empty());
-    assert!(said(&file, &["--disable-protocol", "kraft"]).is_empty());
+    assert!(!finding_rows(&file, &[]).is_empty());
+    assert!(finding_rows(&file, &["--disable-protocol", "kraft"]).is_empty());
 }
 
 #[test]
 fn a_port_that_was_given_back_has_no_findings() {
-    // Nothing but attempts that are refused, twenty a second.
+    // These frames are only refused connection attempts, twenty per second.
     let refused = tshark().write(
         "refused.pcap",
         &pcap(&frames("captures/ok/problem-controller-down.pcap")[106..400]),
     );
-    let rules = |arguments: &[&str]| said(&refused, arguments).len();
+    let rules = |arguments: &[&str]| finding_rows(&refused, arguments).len();
     assert_eq!((rules(&[]), rules(&["-2"])), (1, 1));
     assert_eq!(rules(&["-o", "kraft.tcp.port:19093"]), 0);
 }
@@ -128,18 +132,20 @@ fn a_port_that_was_given_back_has_no_findings() {
 #[test]
 fn tls_on_a_plaintext_listener_is_reported() {
     let file = tshark().readable_copy(Path::new("captures/cases/tls-against-plaintext.pcap"));
-    let said = said(&file, &["-2"]);
-    let [first] = &said[..] else { panic!("{said:?}") };
+    let finding_rows = finding_rows(&file, &["-2"]);
+    let [first] = &finding_rows[..] else {
+        panic!("{finding_rows:?}")
+    };
     let text = "10.1.0.1:9093 closed a TLS connection without a response. Is the listener plaintext?";
     assert!(first[0] == "5" && first[2].ends_with(text), "{first:?}");
 }
 
 #[test]
 fn tls_to_a_plaintext_broker_is_only_reported_on_ports_of_kafka() {
-    let capture = fs::read("captures/ok/clients-tls-to-plaintext.pcap").expect("a capture");
+    let capture = fs::read("captures/ok/clients-tls-to-plaintext.pcap").expect("the capture should exist");
     let findings = |port| {
         let moved = with_ports_mapped(&capture, |old| if old == 9192 { port } else { old });
-        said(&tshark().write(&format!("tls-to-{port}.pcap"), &moved), &[]).len()
+        finding_rows(&tshark().write(&format!("tls-to-{port}.pcap"), &moved), &[]).len()
     };
     assert_eq!([9092, 31492].map(findings), [1, 0]);
 }
@@ -147,18 +153,23 @@ fn tls_to_a_plaintext_broker_is_only_reported_on_ports_of_kafka() {
 #[test]
 fn a_listener_that_requires_sasl_closes_plain_connections() {
     let file = tshark().readable_copy(Path::new("captures/cases/no-sasl-on-sasl-listener.pcap"));
-    let said: Vec<String> = said(&file, &["-2"]).into_iter().map(|row| row[2].clone()).collect();
-    // The last request is a Metadata request, which a controller refuses with or without a login.
-    let [first] = &said[..] else { panic!("{said:?}") };
+    let finding_rows: Vec<String> = finding_rows(&file, &["-2"])
+        .into_iter()
+        .map(|row| row[2].clone())
+        .collect();
+    // The last request is a Metadata request, which a controller rejects with or without SASL authentication.
+    let [first] = &finding_rows[..] else {
+        panic!("{finding_rows:?}")
+    };
     assert!(
         first.contains("10.1.0.1:9093 closed the connection instead of responding."),
         "{first}"
     );
 }
 
-/// A server that does not answer a login. A client that does not go on with one may just have ended.
+/// Only a server that does not respond is reported. A client that stops authenticating may simply have exited.
 #[test]
-fn unfinished_logins_are_reported() {
+fn unfinished_sasl_authentication_is_reported() {
     let request = |key: i16, version: i16, body: &[u8]| {
         let header = [
             &key.to_be_bytes()[..],
@@ -167,56 +178,59 @@ fn unfinished_logins_are_reported() {
             b"b-1",
         ]
         .concat();
-        sized(&[&header, body].concat())
+        with_size_prefix(&[&header, body].concat())
     };
-    let shakes = request(17, 1, b"\0\x06GSSAPI");
-    let accepted = sized(b"\0\0\0\x01\0\0\0\0\0\x01\0\x06GSSAPI");
-    let logs_in = request(36, 0, b"\0\0\0\x05token");
+    let handshake = request(17, 1, b"\0\x06GSSAPI");
+    let accepted = with_size_prefix(b"\0\0\0\x01\0\0\0\0\0\x01\0\x06GSSAPI");
+    let authenticate = request(36, 0, b"\0\0\0\x05token");
     let ends = [(End::Client, true), (End::Server, true), (End::Client, false)];
     let mut writer = CaptureWriter::new();
-    let closed = ends.into_iter().zip(40_000..).map(|((by, asks), client)| {
-        let mut connection = writer.open(client, 9093);
-        writer.send(&mut connection, End::Client, &shakes);
-        writer.send(&mut connection, End::Server, &accepted);
-        if asks {
-            writer.send(&mut connection, End::Client, &logs_in);
-        }
-        writer.close(&connection, by)
-    });
+    let closed = ends
+        .into_iter()
+        .zip(40_000..)
+        .map(|((closed_by, authenticates), client)| {
+            let mut connection = writer.open(client, 9093);
+            writer.send(&mut connection, End::Client, &handshake);
+            writer.send(&mut connection, End::Server, &accepted);
+            if authenticates {
+                writer.send(&mut connection, End::Client, &authenticate);
+            }
+            writer.close(&connection, closed_by)
+        });
     let closed: Vec<u32> = closed.collect();
-    // The end of this login was not captured, but the client goes on.
+    // The end of this authentication was not captured, but the client continues.
     let mut connection = writer.open(40_010, 9093);
-    writer.send(&mut connection, End::Client, &shakes);
+    writer.send(&mut connection, End::Client, &handshake);
     writer.send(&mut connection, End::Server, &accepted);
-    writer.send(&mut connection, End::Client, &logs_in);
+    writer.send(&mut connection, End::Client, &authenticate);
     connection.lose(End::Server, 20);
     writer.send(&mut connection, End::Client, &request(63, 0, &[0; 24]));
     writer.close(&connection, End::Client);
     let file = tshark().write("logins.pcap", &writer.finish());
-    let says = [
+    let messages = [
         "10.20.0.2:9093 did not respond to SASL authentication before the client closed the connection",
         "10.20.0.2:9093 closed the connection during SASL authentication. See its log for the reason",
     ];
     for passes in [&[][..], &["-2"]] {
-        let said = said(&file, passes);
-        assert_eq!(said.len(), says.len(), "{passes:?}: {said:?}");
-        for ((row, frame), says) in said.iter().zip(&closed).zip(says) {
+        let finding_rows = finding_rows(&file, passes);
+        assert_eq!(finding_rows.len(), messages.len(), "{passes:?}: {finding_rows:?}");
+        for ((row, frame), messages) in finding_rows.iter().zip(&closed).zip(messages) {
             assert!(
-                row[0] == frame.to_string() && row[2].ends_with(says),
+                row[0] == frame.to_string() && row[2].ends_with(messages),
                 "{passes:?}: {row:?}"
             );
         }
     }
 }
 
-/// A message with its size prefix.
-fn sized(message: &[u8]) -> Vec<u8> {
+/// Prepends the size prefix to a message.
+fn with_size_prefix(message: &[u8]) -> Vec<u8> {
     [&(message.len() as u32).to_be_bytes(), message].concat()
 }
 
-/// The end of a connection comes without bytes, as a rule.
+/// The segment that closes a connection usually has no payload.
 #[test]
-fn unanswered_registrations_say_why() {
+fn a_retry_explains_why_the_last_registration_got_no_response() {
     let texts = |file: &str, passes: &[&str]| {
         let file = tshark().readable_copy(&Path::new("captures/cases").join(file));
         let fields = [
@@ -268,7 +282,7 @@ fn where_reassembly_is_off_nothing_is_malformed() {
 }
 
 #[test]
-fn requests_are_not_called_unanswered_if_the_server_was_not_captured() {
+fn responses_are_not_reported_missing_if_the_server_was_not_captured() {
     let file = tshark().readable_copy(Path::new("captures/cases/only-requests.pcap"));
     for passes in [&[][..], &["-2"]] {
         let tree = tshark().run(&[passes, &["-q", "-r", &file, "-z", "kraft,tree"]].concat());
@@ -290,15 +304,15 @@ fn requests_are_not_called_unanswered_if_the_server_was_not_captured() {
     }
 }
 
-/// Brokers, too: not only ports that may be those of controllers.
+/// Broker ports are covered, too, not only those that may belong to controllers.
 #[test]
 fn every_server_that_uses_kafka_is_watched() {
     const BROKER: u16 = 9292;
-    let capture = fs::read("captures/cases/no-sasl-on-sasl-listener.pcap").expect("the capture is there");
+    let capture = fs::read("captures/cases/no-sasl-on-sasl-listener.pcap").expect("the capture should exist");
     let renamed = with_ports_mapped(&capture, |port| if port == 9093 { BROKER } else { port });
     let texts = |name, capture: &[u8]| {
         let file = tshark().write(name, capture);
-        said(&file, &["-2"])
+        finding_rows(&file, &["-2"])
             .iter()
             .map(|row| row[2].replace(":9292 ", ":9093 "))
             .collect::<Vec<_>>()

@@ -23,14 +23,14 @@ use crate::support::pdml::{self, Item, Pdus};
 use crate::support::tshark::{stdout_and_stderr, tshark};
 use crate::support::tshark_output::two_pass_output;
 
-/// Segments that arrive out of order are put in order by the offline reader, and by tshark only when it is told to; with
-/// holes and cut packets it then loses what it finds by default.
+/// The offline reader always reorders segments, but tshark only with this preference. It is not used everywhere, because
+/// it makes tshark lose messages after gaps and truncated packets.
 const IN_ORDER: [&str; 2] = ["-o", "tcp.reassemble_out_of_order:TRUE"];
 /// The captures in which segments arrive out of order.
 const OUT_OF_ORDER: [&str; 2] = ["tcp-out-of-order.pcap", "tcp-overlap.pcap"];
-/// Parts of the names of captures in which much depends on what came before.
+/// Name fragments of the captures whose dissection depends heavily on earlier frames.
 const WITH_STATE: [&str; 6] = ["kafka", "problem", "correlation", "seg-", "tcp-", "duplicate"];
-/// A connection that begins with an impossible size is only decoded if the user asks for it.
+/// A connection that begins with an invalid size prefix is only decoded with Decode As.
 const DECODE_AS: [&str; 2] = ["-d", "tcp.port==9093,kraft"];
 
 /// The options with which tshark finds the same PDUs as the offline reader.
@@ -46,19 +46,19 @@ fn shown(capture: &Path, options: &[&str]) -> Pdus {
     pdml::pdus(&tshark().run(&[options, &["-r", &tshark().readable_copy(capture)], &pdml::KRAFT_ONLY].concat()))
 }
 
-pub fn in_two_passes(capture: &Path) -> Cow<'static, Pdus> {
+pub fn two_pass_pdus(capture: &Path) -> Cow<'static, Pdus> {
     match options(capture) {
         [] => Cow::Borrowed(&two_pass_output(capture).pdus),
         options => Cow::Owned(shown(capture, &[&["-2"], options].concat())),
     }
 }
 
-/// Said of bytes after framing was lost.
+/// The expert item for bytes after framing was lost.
 pub const UNFRAMED: &str = "kraft.expert.unframed";
 
-/// The captures whose trees are compared. tshark drops a message with a hole, which the offline reader keeps. Those of clients would
-/// take too long.
-pub fn read_alike() -> Vec<PathBuf> {
+/// Returns the captures whose trees are compared. Excludes the one with a gap, where tshark drops a message that the
+/// offline reader keeps, and the client captures, which would take too long.
+pub fn comparable_captures() -> Vec<PathBuf> {
     captures()
         .into_iter()
         .filter(|path| name(path) != "tcp-lost-segment.pcap" && !name(path).starts_with("client"))
@@ -67,35 +67,33 @@ pub fn read_alike() -> Vec<PathBuf> {
 
 #[test]
 fn the_protocol_tree_agrees_with_the_tape() {
-    let wrong = in_parallel(&read_alike(), |capture| {
-        let tree = in_two_passes(capture);
+    let mismatches = in_parallel(&comparable_captures(), |capture| {
+        let tree = two_pass_pdus(capture);
         let mut expected = Pdus::new();
-        let DissectedCapture {
-            pdus: scenario,
-            analysis,
-        } = dissect_capture(capture);
-        for said in &scenario {
+        let DissectedCapture { pdus: pdus, analysis } = dissect_capture(capture);
+        for dissected in &pdus {
             expected
-                .entry(said.captured.frame)
+                .entry(dissected.captured.frame)
                 .or_default()
-                .push(Drawing::items(said, &analysis));
+                .push(ExpectedTree::items(dissected, &analysis));
         }
         let frames = expected
             .keys()
             .chain(tree.keys())
             .collect::<std::collections::BTreeSet<_>>();
         let differences = frames.into_iter().filter_map(|frame| {
-            let [want, got] = [&expected, &tree].map(|pdus| pdus.get(frame).map_or(&[][..], Vec::as_slice));
-            difference(want, got).map(|what| format!("{} frame {frame}: {what}", name(capture)))
+            let [expected_items, actual_items] =
+                [&expected, &tree].map(|pdus| pdus.get(frame).map_or(&[][..], Vec::as_slice));
+            difference(expected_items, actual_items).map(|detail| format!("{} frame {frame}: {detail}", name(capture)))
         });
         differences.collect::<Vec<_>>()
     });
-    let wrong = wrong.concat();
+    let mismatches = mismatches.concat();
     assert!(
-        wrong.is_empty(),
+        mismatches.is_empty(),
         "{} frames differ:\n{}",
-        wrong.len(),
-        wrong[..wrong.len().min(20)].join("\n")
+        mismatches.len(),
+        mismatches[..mismatches.len().min(20)].join("\n")
     );
 }
 
@@ -104,10 +102,10 @@ fn one_pass_shows_the_same_trees_as_two() {
     let has_state = |path: &PathBuf| WITH_STATE.iter().any(|part| name(path).contains(part));
     let captures = sample(captures().into_iter().filter(has_state).collect(), 2);
     in_parallel(&captures, |capture| {
-        let mut two = in_two_passes(capture).into_owned();
+        let mut two = two_pass_pdus(capture).into_owned();
         let mut one = shown(capture, options(capture));
-        // Answers, names of topics with the frames that tell them, and repetitions are known when they were seen.
-        const LATE: [&str; 5] = [
+        // Response links, topic names with their evidence, and occurrences can depend on later frames.
+        const SECOND_PASS_FIELDS: [&str; 5] = [
             "kraft.response_in",
             "kraft.topic.name",
             "kraft.evidence",
@@ -115,7 +113,7 @@ fn one_pass_shows_the_same_trees_as_two() {
             "kraft.last_occurrence",
         ];
         for pdu in one.values_mut().chain(two.values_mut()).flatten() {
-            pdu.retain(|item| !LATE.contains(&&*item.filter));
+            pdu.retain(|item| !SECOND_PASS_FIELDS.contains(&&*item.filter));
         }
         assert!(one == two, "{}", name(capture));
     });
@@ -137,7 +135,7 @@ fn the_info_column_describes_the_message() {
     let capture = captures()
         .into_iter()
         .find(|path| name(path) == "errors-v4.pcap")
-        .expect("a bundled capture");
+        .expect("the capture should exist");
     let columns = ["-T", "fields", "-e", "_ws.col.Protocol", "-e", "_ws.col.Info"];
     let file = tshark().readable_copy(&capture);
     let text = tshark().run(&[&["-r", &file, "-Y", "kraft.api_key == 62"], &columns[..]].concat());
@@ -164,7 +162,7 @@ fn a_column_with_details_shows_both_forms_of_an_id() {
     let capture = captures()
         .into_iter()
         .find(|path| name(path) == "v4-kafka-3.9.pcap")
-        .expect("a bundled capture");
+        .expect("the capture should exist");
     let file = tshark().readable_copy(&capture);
     let column = "gui.column.format:\"Process\",\"%Cus:kraft.incarnation_id:0:D\"";
     let text = tshark().run(&["-r", &file, "-Y", "kraft.incarnation_id", "-o", column]);
@@ -177,35 +175,35 @@ fn a_column_with_details_shows_both_forms_of_an_id() {
     assert_eq!(first, Some(&*format!("88c4de60-76f3-491f-aa1b-cfafe931b643{details}")));
 }
 
-/// What a PDU should be shown with.
-struct Drawing<'a> {
-    said: &'a DissectedPdu,
+/// Builds the protocol tree items that a PDU is expected to have.
+struct ExpectedTree<'a> {
+    dissected: &'a DissectedPdu,
     analysis: &'a Analysis,
     findings: &'a [Finding],
-    /// For each open node, the bytes that offsets are in.
+    /// For each open node, the buffer that its offsets refer to.
     open: Vec<&'a [u8]>,
-    /// How much is open where the offsets of other bytes begin.
-    unpacked: Option<usize>,
+    /// The depth at which offsets begin to refer to a decompressed buffer.
+    decompressed_depth: Option<usize>,
     items: Vec<Item>,
 }
 
-impl<'a> Drawing<'a> {
-    /// The items that a PDU should be shown with, generated ones and expert items included.
-    fn items(said: &'a DissectedPdu, analysis: &'a Analysis) -> Vec<Item> {
-        let findings = said
+impl<'a> ExpectedTree<'a> {
+    /// Returns the expected items of a PDU, including generated items and expert items.
+    fn items(dissected: &'a DissectedPdu, analysis: &'a Analysis) -> Vec<Item> {
+        let findings = dissected
             .summary
             .id
             .map(|id| analysis.journal.findings_of(id))
             .unwrap_or_default();
-        let mut drawing = Drawing {
-            said,
+        let mut tree = ExpectedTree {
+            dissected,
             analysis,
             findings,
-            open: vec![&said.captured.bytes],
-            unpacked: None,
+            open: vec![&dissected.captured.bytes],
+            decompressed_depth: None,
             items: Vec::new(),
         };
-        let events = said.tape.events();
+        let events = dissected.tape.events();
         for (i, event) in events.iter().enumerate() {
             match *event {
                 TapeEvent::Open {
@@ -216,20 +214,20 @@ impl<'a> Drawing<'a> {
                     count,
                     ..
                 } => {
-                    let field_of = schema::field(field).expect("a field of the schema");
-                    if field_of.filter.is_some() {
-                        drawing.opened(field_of, at, len, prefix, count, node_events(&events[i..]));
-                        drawing.findings_at(ByteRange { at, len });
+                    let spec = schema::field(field).expect("a field of the schema");
+                    if spec.filter.is_some() {
+                        tree.add_node(spec, at, len, prefix, count, node_events(&events[i..]));
+                        tree.add_findings_at(ByteRange { at, len });
                     }
-                    drawing.open.push(drawing.top());
+                    tree.open.push(tree.current_buffer());
                 }
                 TapeEvent::Leaf { field, at, len, value } => {
-                    if drawing.leaf(field, at, len, value) {
-                        drawing.findings_at(ByteRange { at, len });
+                    if tree.add_leaf(field, at, len, value) {
+                        tree.add_findings_at(ByteRange { at, len });
                     }
                 }
                 TapeEvent::Fault { fault, .. } => {
-                    drawing.add(
+                    tree.add(
                         &format!("kraft.expert.{}", fault.expert_info().name),
                         0,
                         0,
@@ -237,58 +235,60 @@ impl<'a> Drawing<'a> {
                     );
                 }
                 TapeEvent::Buffer { number, .. } => {
-                    *drawing.open.last_mut().expect("it is open") = said.tape.buffer(number);
-                    drawing.unpacked.get_or_insert(drawing.open.len());
+                    *tree.open.last_mut().expect("a node should be open") = dissected.tape.buffer(number);
+                    tree.decompressed_depth.get_or_insert(tree.open.len());
                 }
                 TapeEvent::Close => {
-                    drawing.open.pop();
-                    drawing.unpacked = drawing.unpacked.filter(|depth| *depth <= drawing.open.len());
+                    tree.open.pop();
+                    if tree.decompressed_depth.is_some_and(|depth| depth > tree.open.len()) {
+                        tree.decompressed_depth = None;
+                    }
                 }
             }
         }
-        drawing.items.extend(generated(said, analysis));
-        let links = drawing.findings.iter().filter_map(|finding| link(finding, analysis));
-        drawing.items.extend(links.collect::<Vec<_>>());
-        drawing.findings_at(ByteRange::WHOLE_PDU);
-        drawing.items
+        tree.items.extend(generated_items(dissected, analysis));
+        let links = tree.findings.iter().filter_map(|finding| link(finding, analysis));
+        tree.items.extend(links.collect::<Vec<_>>());
+        tree.add_findings_at(ByteRange::WHOLE_PDU);
+        tree.items
     }
 
-    fn top(&self) -> &'a [u8] {
+    fn current_buffer(&self) -> &'a [u8] {
         self.open.last().expect("the PDU is open")
     }
 
     fn add(&mut self, filter: &str, at: u32, len: u32, show: String) {
         self.items.push(Item {
-            is_decompressed: self.unpacked.is_some(),
+            is_decompressed: self.decompressed_depth.is_some(),
             ..item(filter, at, len, show)
         });
     }
 
-    fn findings_at(&mut self, place: ByteRange) {
+    fn add_findings_at(&mut self, place: ByteRange) {
         let at_place = self.findings.iter().filter(|finding| finding.place == place);
         self.items
-            .extend(at_place.flat_map(|finding| found(finding, self.analysis)));
+            .extend(at_place.flat_map(|finding| finding_items(finding, self.analysis)));
     }
 
-    fn opened(&mut self, field: &FieldSpec, at: u32, len: u32, prefix: u8, count: u32, node: &[TapeEvent]) {
+    fn add_node(&mut self, field: &FieldSpec, at: u32, len: u32, prefix: u8, count: u32, node: &[TapeEvent]) {
         let (len, show) = match field.kind {
             FieldType::Struct(_) => (if field.style == FieldStyle::Derived { 0 } else { len }, String::new()),
             FieldType::Bytes | FieldType::Records if contains_hidden(node) => (len, String::new()),
-            FieldType::Bytes | FieldType::Records => (len, hex(payload(self.top(), at, len, prefix))),
+            FieldType::Bytes | FieldType::Records => (len, hex(payload(self.current_buffer(), at, len, prefix))),
             _ => (len, count.to_string()),
         };
         self.add(filter_of(field), at, len, show);
     }
 
-    /// Whether findings may stand there.
-    fn leaf(&mut self, id: FieldId, at: u32, len: u32, value: FieldValue) -> bool {
+    /// Adds the items of a leaf, and returns whether findings can be attached to it.
+    fn add_leaf(&mut self, id: FieldId, at: u32, len: u32, value: FieldValue) -> bool {
         let field = schema::field(id).expect("a field of the schema");
         let filter = filter_of(field);
-        let pdu = self.top();
+        let pdu = self.current_buffer();
         let len = if field.style == FieldStyle::Aspect { 0 } else { len };
         match value {
             FieldValue::Int(_) if matches!(field.kind, FieldType::Float64) => {
-                self.add(filter, at, len, ESCAPED.to_owned())
+                self.add(filter, at, len, ESCAPED.to_owned());
             }
             FieldValue::Int(n)
                 if field
@@ -320,7 +320,7 @@ impl<'a> Drawing<'a> {
             FieldValue::Hidden { .. } => {
                 let is_named = field.style == FieldStyle::Secret || !matches!(field.kind, FieldType::String);
                 self.add(if is_named { filter } else { "kraft.secret" }, at, len, String::new());
-                if self.said.summary.sasl_token_field() == Some(id) {
+                if self.dissected.summary.sasl_token_field() == Some(id) {
                     self.token(payload_of(pdu, at, len, value));
                 }
             }
@@ -340,11 +340,16 @@ impl<'a> Drawing<'a> {
         }
         let names = &self.analysis.state.names;
         match names.topic_name(id) {
-            Some((name, seen)) => {
+            Some((name, source)) => {
                 let name = String::from_utf8_lossy(&names.bytes(name)).into_owned();
                 self.add("kraft.topic.name", 0, 0, name);
-                let seen = self.analysis.state.pdus.frame_ref(seen).expect("it was seen");
-                self.add("kraft.evidence", 0, 0, seen.frame.to_string());
+                let source = self
+                    .analysis
+                    .state
+                    .pdus
+                    .frame_ref(source)
+                    .expect("the PDU should have a frame");
+                self.add("kraft.evidence", 0, 0, source.frame.to_string());
             }
             None if id == METADATA_TOPIC_ID => {
                 self.add(
@@ -358,7 +363,7 @@ impl<'a> Drawing<'a> {
         }
     }
 
-    /// What a token of SASL tells.
+    /// Adds the user name or error from a SASL token.
     fn token(&mut self, token: &[u8]) {
         match sasl::token_info(token) {
             Some(TokenInfo::User(user)) => self.add("kraft.sasl.user", 0, 0, text(user)),
@@ -378,30 +383,23 @@ fn payload_of(pdu: &[u8], at: u32, len: u32, value: FieldValue) -> &[u8] {
     payload(pdu, at, len, value.prefix())
 }
 
-/// What a rule has found: an expert item, its evidence if that explains it, and its repetitions.
-fn found(finding: &Finding, analysis: &Analysis) -> Vec<Item> {
+/// Returns the items of a finding: the expert item, the evidence for its cause, and its occurrences.
+fn finding_items(finding: &Finding, analysis: &Analysis) -> Vec<Item> {
     let rule = finding.rule;
-    let evidence = finding
-        .evidence
-        .filter(|_| rule.evidence == Evidence::Cause)
-        .and_then(|id| analysis.state.pdus.frame_ref(id));
-    let expert = item(&format!("kraft.expert.{}", rule.name), 0, 0, String::new());
-    let evidence = evidence.map(|seen| item("kraft.evidence", 0, 0, seen.frame.to_string()));
-    let repeated = analysis.occurrences(finding).map(|streak| {
-        [
-            ("kraft.occurrences", streak.count),
-            ("kraft.last_occurrence", streak.last.frame),
-        ]
-        .map(|(name, number)| item(name, 0, 0, number.to_string()))
-    });
-    [expert]
-        .into_iter()
-        .chain(evidence)
-        .chain(repeated.into_iter().flatten())
-        .collect()
+    let mut items = vec![item(&format!("kraft.expert.{}", rule.name), 0, 0, String::new())];
+    if rule.evidence == Evidence::Cause {
+        if let Some(cause) = finding.evidence.and_then(|id| analysis.state.pdus.frame_ref(id)) {
+            items.push(item("kraft.evidence", 0, 0, cause.frame.to_string()));
+        }
+    }
+    if let Some(occurrences) = analysis.occurrences(finding) {
+        items.push(item("kraft.occurrences", 0, 0, occurrences.count.to_string()));
+        items.push(item("kraft.last_occurrence", 0, 0, occurrences.last.frame.to_string()));
+    }
+    items
 }
 
-/// The link to another message of the same broker that a finding gives.
+/// Returns a finding's link to an earlier message of the same broker, if it has one.
 fn link(finding: &Finding, analysis: &Analysis) -> Option<Item> {
     let filter = match finding.rule.evidence {
         Evidence::RetryOf => "kraft.retry_of",
@@ -416,18 +414,18 @@ fn link(finding: &Finding, analysis: &Analysis) -> Option<Item> {
     ))
 }
 
-/// What is not in the bytes of the PDU.
-fn generated(said: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
-    let summary = &said.summary;
+/// Returns the generated items, which do not correspond to bytes of the PDU.
+fn generated_items(dissected: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
+    let summary = &dissected.summary;
     let mut items = Vec::new();
     if let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) {
         items.push(item("kraft.api_key", 0, 0, key.to_string()));
         items.push(item("kraft.api_version", 0, 0, version.to_string()));
         let names_broker = schema::api(key).is_some_and(|api| api.request.top_level("BrokerId").is_some());
-        let named = summary
-            .id
-            .filter(|_| names_broker)
-            .and_then(|id| analysis.state.pdus.named_broker(id));
+        let named = match summary.id {
+            Some(id) if names_broker => analysis.state.pdus.named_broker(id),
+            _ => None,
+        };
         if let Some(NamedBroker::Id(id)) = named {
             items.push(item("kraft.broker_id", 0, 0, id.to_string()));
         }
@@ -472,8 +470,8 @@ fn item(filter: &str, at: u32, len: u32, show: String) -> Item {
     }
 }
 
-/// Stands for what Wireshark writes in its own way: a text with control characters, a floating point number; and for what
-/// another test looks at.
+/// A placeholder that matches any value. Used where Wireshark has its own format (control characters, floating point
+/// numbers), and for values that another test covers.
 const ESCAPED: &str = "(escaped)";
 
 fn text(bytes: &[u8]) -> String {
@@ -487,30 +485,46 @@ fn text(bytes: &[u8]) -> String {
 
 pub fn hex(bytes: &[u8]) -> String {
     let mut text = String::new();
-    bytes.iter().for_each(|byte| _ = write!(text, "{byte:02x}:"));
+    for byte in bytes {
+        let _ = write!(text, "{byte:02x}:");
+    }
     text.pop();
     text
 }
 
-/// The first difference between what should be shown of a frame and what is.
-fn difference(want: &[Vec<Item>], got: &[Vec<Item>]) -> Option<String> {
-    // What is shown raw between PDUs is none, and the offline reader has nothing of it.
-    let got: Vec<_> = got
+/// Describes the first difference between the expected and the actual PDUs of a frame, if any.
+fn difference(expected_items: &[Vec<Item>], actual_items: &[Vec<Item>]) -> Option<String> {
+    // Unframed bytes are not PDUs, and the offline reader does not report them.
+    let actual_items: Vec<_> = actual_items
         .iter()
         .filter(|items| items.iter().all(|item| item.filter != UNFRAMED))
         .collect();
-    if want.len() != got.len() {
-        return Some(format!("{} PDUs, not {}", got.len(), want.len()));
+    if expected_items.len() != actual_items.len() {
+        return Some(format!("{} PDUs, not {}", actual_items.len(), expected_items.len()));
     }
-    want.iter().zip(got).find_map(|(want, got)| {
-        let [want, got] = [want, got].map(|items| items.iter().filter(|item| !is_subject(item)).collect::<Vec<_>>());
-        let same = want.iter().zip(&got).take_while(|(want, got)| agree(want, got)).count();
-        let differ = same < want.len().max(got.len());
-        differ.then(|| format!("item {same}: should be {:?}, is {:?}", want.get(same), got.get(same)))
-    })
+    expected_items
+        .iter()
+        .zip(actual_items)
+        .find_map(|(expected_items, actual_items)| {
+            let [expected_items, actual_items] = [expected_items, actual_items]
+                .map(|items| items.iter().filter(|item| !is_subject(item)).collect::<Vec<_>>());
+            let same = expected_items
+                .iter()
+                .zip(&actual_items)
+                .take_while(|(expected_items, actual_items)| agree(expected_items, actual_items))
+                .count();
+            if same == expected_items.len().max(actual_items.len()) {
+                return None;
+            }
+            Some(format!(
+                "item {same}: should be {:?}, is {:?}",
+                expected_items.get(same),
+                actual_items.get(same)
+            ))
+        })
 }
 
-/// Whether an item repeats what the message is about, under a name that is the same in all messages. `plugin::found` tests these.
+/// Returns whether an item is a generated alias that has the same name in all messages. Other tests cover these.
 fn is_subject(item: &Item) -> bool {
     const SUBJECTS: [&str; 6] = [
         "kraft.error",
@@ -523,11 +537,25 @@ fn is_subject(item: &Item) -> bool {
     item.len == 0 && SUBJECTS.contains(&&*item.filter)
 }
 
-fn agree(want: &Item, got: &Item) -> bool {
-    let show = if want.show == ESCAPED { &got.show } else { &want.show };
-    // Wireshark counts offsets in other bytes in its own way.
-    let at = if want.is_decompressed { got.at } else { want.at };
-    (&want.filter, at, want.len, show) == (&got.filter, got.at, got.len, &got.show)
+fn agree(expected_items: &Item, actual_items: &Item) -> bool {
+    let show = if expected_items.show == ESCAPED {
+        &actual_items.show
+    } else {
+        &expected_items.show
+    };
+    // Wireshark has its own offsets for decompressed buffers.
+    let at = if expected_items.is_decompressed {
+        actual_items.at
+    } else {
+        expected_items.at
+    };
+    (&expected_items.filter, at, expected_items.len, show)
+        == (
+            &actual_items.filter,
+            actual_items.at,
+            actual_items.len,
+            &actual_items.show,
+        )
 }
 
 #[test]
@@ -535,13 +563,16 @@ fn expert_statistics_have_complete_texts() {
     let capture = captures()
         .into_iter()
         .find(|path| name(path) == "problem-fast-restart.pcap")
-        .expect("a capture");
-    let told = tshark().run(&["-q", "-z", "expert", "-r", &tshark().readable_copy(&capture)]);
+        .expect("the capture should exist");
+    let output = tshark().run(&["-q", "-z", "expert", "-r", &tshark().readable_copy(&capture)]);
     assert!(
-        told.contains("   4   Response              KRaft  Broker 1 has likely restarted: wait until"),
-        "{told}"
+        output.contains("   4   Response              KRaft  Broker 1 has likely restarted: wait until"),
+        "{output}"
     );
-    assert!(told.contains(" look for a second broker with this node.id\n"), "{told}");
+    assert!(
+        output.contains(" look for a second broker with this node.id\n"),
+        "{output}"
+    );
 }
 
 #[test]
@@ -549,10 +580,10 @@ fn a_broker_id_finds_both_directions() {
     let capture = captures()
         .into_iter()
         .find(|path| name(path) == "v4-kafka-3.9.pcap")
-        .expect("a bundled capture");
+        .expect("the capture should exist");
     let file = tshark().readable_copy(&capture);
     let count = |filter: &str| tshark().run(&["-r", &file, "-Y", filter]).lines().count();
-    // What is fetched of the metadata log tells of brokers, too.
+    // Fetched metadata records also contain broker IDs.
     let by_name = "kraft.broker_id == 2 and not kraft.record_batch";
     let requests = count(&format!("{by_name} and kraft.client_id and not kraft.response_to"));
     assert!(requests > 0);
