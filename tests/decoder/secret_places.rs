@@ -113,9 +113,9 @@ impl Filling<'_> {
 }
 
 /// A message on its own connection. A response may be preceded by its request.
-pub struct Case {
+pub struct SecretCase {
     description: String,
-    pub asked: Option<Vec<u8>>,
+    pub request: Option<Vec<u8>>,
     pub sender: Side,
     pub bytes: Vec<u8>,
 }
@@ -126,7 +126,7 @@ fn framed(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// Adds the message, intact and damaged in all ways, if it contains the secret.
-fn add_cases(filling: &Filling, api: &'static Api, direction: Direction, version: i16, out: &mut Vec<Case>) {
+fn add_cases(filling: &Filling, api: &'static Api, direction: Direction, version: i16, out: &mut Vec<SecretCase>) {
     let message = filling.message(api, direction, version);
     let Some(at) = message.windows(SECRET.len()).position(|part| part == SECRET.as_bytes()) else {
         return;
@@ -141,9 +141,9 @@ fn add_cases(filling: &Filling, api: &'static Api, direction: Direction, version
 
     let is_request = direction == Direction::Request;
     let mut add = |damage: &str, request: Option<Vec<u8>>, bytes| {
-        out.push(Case {
+        out.push(SecretCase {
             description: format!("{} v{version}, {damage}", api.message(direction).name()),
-            asked: request,
+            request,
             sender: if is_request { Side::A } else { Side::B },
             bytes,
         });
@@ -216,7 +216,7 @@ fn with_api(request: &[u8], key: i16, version: i16) -> Vec<u8> {
 const USER_DATA_APIS: [&str; 2] = ["Produce", "ShareFetch"];
 
 /// Adds the cases of all messages that have a secret with this filling.
-fn add_all_cases(filling: &Filling, out: &mut Vec<Case>) {
+fn add_all_cases(filling: &Filling, out: &mut Vec<SecretCase>) {
     for api in APIS.iter().filter(|api| !USER_DATA_APIS.contains(&api.name)) {
         for direction in [Direction::Request, Direction::Response] {
             let versions = api.versions();
@@ -334,7 +334,7 @@ fn damaged_batches() -> Vec<Vec<u8>> {
 }
 
 /// All cases that these tests send.
-pub fn everything() -> Vec<Case> {
+pub fn all_cases() -> Vec<SecretCase> {
     let mut out = Vec::new();
     let credential = batches::record(0, values().last().expect("there should be values with secrets"));
     let batch = batches::batch(0, 0, &[credential]);
@@ -399,13 +399,13 @@ fn pdu(bytes: &[u8], length: usize, sender: Side, frame: u32, records: fn() -> R
 
 /// All output for a message: the object tree, the Info column, the labels and values in the tree, the findings, and the
 /// library's `Message`.
-fn all_output(case: &Case, captured: usize, records: fn() -> RecordsWanted) -> String {
+fn all_output(case: &SecretCase, captured: usize, records: fn() -> RecordsWanted) -> String {
     let mut analysis = Analysis::new();
     let mut tape = Tape::new();
     let mut out = String::new();
     assert_eq!(analysis.state.add_connection(None), CONNECTION);
     analysis.state.connection_mut(CONNECTION).expected_client = Some(Side::A);
-    if let Some(request) = &case.asked {
+    if let Some(request) = &case.request {
         analysis.dissect(
             &pdu(request, request.len(), Side::A, 1, records),
             Pass::First,
@@ -463,7 +463,7 @@ fn write_items(tape: &Tape, pdu: &[u8], analysis: &Analysis, out: &mut String) {
 }
 
 /// The first line of `text` that contains the secret, as text or in hex.
-pub fn leak(text: &str) -> Option<&str> {
+pub fn find_leak(text: &str) -> Option<&str> {
     let hex = HEXLOWER.encode(SECRET.as_bytes());
     text.lines()
         .find(|line| line.contains(SECRET) || line.replace(':', "").contains(&hex))
@@ -471,7 +471,7 @@ pub fn leak(text: &str) -> Option<&str> {
 
 #[test]
 fn no_text_contains_a_secret() {
-    for case in everything() {
+    for case in all_cases() {
         let whole = case.bytes.len();
         // With all records decoded, without any, and with a part of the message that was not captured.
         let variants: [(usize, fn() -> RecordsWanted); 4] = [
@@ -483,10 +483,10 @@ fn no_text_contains_a_secret() {
         for (captured, records) in variants {
             let text = all_output(&case, captured, records);
             assert!(
-                leak(&text).is_none(),
+                find_leak(&text).is_none(),
                 "{}, {captured} bytes: {:?}\n{text}",
                 case.description,
-                leak(&text)
+                find_leak(&text)
             );
         }
     }
@@ -495,7 +495,7 @@ fn no_text_contains_a_secret() {
 /// If they were not, the other tests would prove nothing.
 #[test]
 fn whole_messages_are_decoded_to_their_end() {
-    for case in everything()
+    for case in all_cases()
         .iter()
         .filter(|case| case.description.ends_with("whole") && !case.description.contains("Fetch"))
     {

@@ -69,7 +69,7 @@ pub fn create_topics() -> Vec<u8> {
 }
 
 /// A message with an unknown version, whose bytes stay undecoded.
-pub fn of_an_unknown_version() -> Vec<u8> {
+pub fn with_unknown_version() -> Vec<u8> {
     let mut bytes = alter_configs(1);
     bytes[6..8].copy_from_slice(&99i16.to_be_bytes());
     bytes
@@ -97,7 +97,7 @@ fn the_text_of_a_message_has_no_password() {
         assert!(text.contains(SIZE) && text.contains("17 bytes, not shown"), "{text}");
         assert!(!text.contains(PASSWORD), "{text}");
     }
-    let raw = dumped(&pdu(&of_an_unknown_version()));
+    let raw = dumped(&pdu(&with_unknown_version()));
     assert!(
         raw.contains("bytes, not shown") && !raw.contains(&hex(PASSWORD)),
         "{raw}"

@@ -473,7 +473,7 @@ fn findings(out: &mut String) {
             ],
         );
         for rule in rules.iter().filter(|rule| rule.severity == severity) {
-            let example = examples.get(rule.name).filter(|_| is_severe);
+            let example = if is_severe { examples.get(rule.name) } else { None };
             row(
                 out,
                 &[&code(&filter(rule)), example.map_or(rule.summary, String::as_str)],

@@ -100,7 +100,7 @@ fn wireshark_shows_no_password_that_a_server_repeats() {
         let mut connection = writer.open(port, 9093);
         writer.send(&mut connection, End::Client, &alter_configs(0));
         let text = format!("Policy refuses the request for configuration {value}");
-        // Correlation id, throttle time, one resource with error 44, its text, broker 3.
+        // Correlation ID, throttle time, one resource with error 44, its error message, broker 3.
         let head = [0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 44, 0, text.len() as u8];
         let response = [&head[..], text.as_bytes(), &[4, 0, 1, b'3']].concat();
         writer.send(

@@ -326,7 +326,8 @@ fn assert_times_match(times: &BTreeMap<i16, SrtRow>, shown: &[Pdu], capture: &st
             || shown.iter().any(is_large);
         assert_eq!(count as usize, all.len(), "{capture}: API key {key}");
         let is_fetch = matches!(api(key), "Fetch" | "ShareFetch");
-        if let (true, Some(waits)) = (is_fetch, times.get(&LONG_POLL_ROW)) {
+        let long_polls = if is_fetch { times.get(&LONG_POLL_ROW) } else { None };
+        if let Some(waits) = long_polls {
             let sum = average * f64::from(count) + waits.average * f64::from(waits.count);
             let error = (sum - all.iter().sum::<f64>()).abs();
             assert!(error < 1.5e-6 * f64::from(count + waits.count), "{capture}: {error}");

@@ -270,7 +270,7 @@ fn tables_from_json_have_the_cells_of_those_of_tshark() {
             .replace('|', "¦");
             let screen = words(&written(|out| report.write_table(table_name, SCREEN, out))).replace('|', "¦");
             let rows: Vec<&String> = from_tshark[1..].iter().filter(|line| line.ends_with('|')).collect();
-            // A section has a title and a head.
+            // A section has a title and a header row.
             let ours: Vec<&str> = pipe.split("\n\n").flat_map(|section| section.lines().skip(2)).collect();
             assert_eq!(ours.len(), rows.len(), "{}: {pipe}", name(capture));
             for (row, line) in rows.into_iter().zip(ours) {
@@ -328,7 +328,7 @@ fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
 }
 
 #[test]
-fn a_table_says_what_was_not_read() {
+fn a_table_lists_what_was_not_read() {
     let text = table_of(
         &tshark_report(Path::new("captures/ok/tls-without-secrets.pcap")),
         "topics",
@@ -340,10 +340,10 @@ fn a_table_says_what_was_not_read() {
 fn an_unknown_table_is_an_error_that_names_the_others() {
     let error = tshark_report(Path::new(OLD_BROKER)).write_table("nodes", Style::PLAIN, &mut io::sink());
     let expected = "There is no table nodes, only brokers, quorum, clients, groups, topics, latency, events";
-    assert_eq!(error.expect_err("there is none").to_string(), expected);
+    assert_eq!(error.expect_err("the table should not exist").to_string(), expected);
 }
 
-/// A table, as in a pipe.
+/// Returns a table of the report as plain text.
 pub fn table_of(report: &Report, name: &str) -> String {
     written(|out| report.write_table(name, Style::PLAIN, out))
 }
@@ -355,7 +355,7 @@ fn text_of(report: &Report, style: Style) -> String {
 fn written(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> String {
     let mut out = Vec::new();
     write(&mut out).expect("writing to a Vec cannot fail");
-    String::from_utf8(out).expect("it is text")
+    String::from_utf8(out).expect("the output should be UTF-8")
 }
 
 fn words(text: &str) -> String {

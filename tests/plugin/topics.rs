@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::support::tshark::tshark;
 
-/// A producer and a consumer of a topic a codec, with JSON, text and what is neither.
+/// A producer and a consumer with one topic per codec. The records contain JSON, text and binary data.
 const CODECS: &str = "captures/ok/codecs-kafka-4.4.pcap";
 
 fn fields(arguments: &[&str]) -> Vec<String> {
@@ -72,8 +72,8 @@ fn lua_dissectors_can_decode_keys_and_values() {
         "fields",
     ];
     let shown = tshark().run(&[&arguments[..], &["-e", "told.value", "-e", "kraft.record.offset"]].concat());
-    // Though it fails at every key, all keys of a message reach it, and the message is whole. One key is no text.
-    let first = shown.lines().next().expect("the message should encode");
+    // The Lua dissector fails on every key, but still gets all keys, and the message is complete. One key is not text.
+    let first = shown.lines().next().expect("a message should match");
     assert!(
         first.starts_with("order-0,note-0,order-0,") && first.ends_with("\t0,1,2,3,4"),
         "{shown}"
@@ -117,7 +117,7 @@ fn text_is_shown_as_text_and_stays_bytes_for_filters() {
 }
 
 #[test]
-fn batches_and_records_of_the_metadata_log_say_what_they_are() {
+fn batches_and_records_of_the_metadata_log_have_descriptive_labels() {
     let capture = tshark().readable_copy(Path::new("captures/ok/log-kafka-4.4.pcap"));
     let shown = tshark().run(&["-r", &capture, "-O", "kraft", "-Y", "kraft.record_batch"]);
     for label in [
