@@ -20,7 +20,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-# The small tshark for Windows has no DNS dissector (windows/trim.py), so this capture says less there.
+# The small tshark for Windows has no DNS dissector (windows/trim.py), so its output for this capture is shorter.
 WITH_DNS = "clients-unknown-name.pcap"
 CAPTURES = sorted(path for folder in ("ok", "bad") for path in Path("captures", folder).iterdir()
                   if path.suffix in (".pcap", ".pcapng") and path.name != WITH_DNS)
@@ -48,7 +48,7 @@ def main():
 
 
 def report_runs():
-    """The arguments of each run of kraftshark. It passes a pcapng file with secrets to tshark, which is not everywhere."""
+    """The arguments of each run of kraftshark. It passes a pcapng file with secrets to tshark, which is not installed everywhere."""
     for capture in CAPTURES:
         if capture.suffix == ".pcap":
             yield ["--json", capture.as_posix()]
@@ -56,7 +56,7 @@ def report_runs():
 
 
 def all_runs(tshark, folder):
-    """The arguments of each run of tshark. Cut captures lie in the folder, which is `@`."""
+    """The arguments of each run of tshark. `@` is the folder with the truncated captures."""
     for capture in CAPTURES:
         yield [*TREES, capture.as_posix()]
     for capture, length in itertools.product(SOME, SNAP_LENGTHS):
@@ -72,7 +72,7 @@ def all_runs(tshark, folder):
 
 
 def with_tree_limit(tshark, capture, least):
-    """A run with this limit or a slightly higher one. Wireshark 4.6 ends if the limit hits the last item of its own frame dissector."""
+    """A run with this limit or a slightly higher one. Wireshark 4.6 exits if the limit hits the last item of its own frame dissector."""
     for limit in itertools.count(least):
         run = ["-o", f"gui.max_tree_items:{limit}", *TREES, capture.as_posix()]
         if b'Unhandled exception ("Adding frame.' not in subprocess.run([*tshark, *run], capture_output=True).stderr:

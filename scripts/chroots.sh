@@ -65,7 +65,7 @@ attempt() {
     return 1
 }
 
-refuse() {
+fail_with() {
     reason=$*
     return 1
 }
@@ -73,7 +73,7 @@ refuse() {
 # --- Chroots ---------------------------------------------------------------------------------------------------------
 
 # Runs a command in a chroot with /proc and /dev. The mounts end with the command. Some programs, such as PowerShell, need / to be one.
-# shellcheck disable=SC2016 # the inner shell is to expand these
+# shellcheck disable=SC2016 # the inner shell expands these
 in_root() {
     unshare --mount -- bash -euc '
         mount --bind "$1" "$1"
@@ -169,7 +169,7 @@ provide_there() {
 
 make_root() {
     local suite=$1 cargo=$2
-    ((EUID == 0)) || refuse "root is needed to create the chroot" || return
+    ((EUID == 0)) || fail_with "root is needed to create the chroot" || return
     type -P debootstrap >/dev/null || attempt "installing debootstrap" install_debootstrap || return
     is_bootstrapped "$root" || attempt "creating a chroot with $suite" bootstrap "$root" "$suite" || return
     attempt "copying network settings" lend_network "$root" || return
@@ -180,7 +180,7 @@ make_root() {
 settle() {
     root=$folder/$1
     make_root "$@" || { may_skip=yes && return 1; }
-    has_wireshark || { may_skip=yes && refuse "$1 has Wireshark $(version_of tshark --version)"; } || return
+    has_wireshark || { may_skip=yes && fail_with "$1 has Wireshark $(version_of tshark --version)"; } || return
     attempt "removing files of an interrupted run" clear_root || return
     attempt "copying the checkout" copy_checkout "$root$SOURCE" || return
     attempt "copying cargo's settings" copy_cargo_settings "$root$HOME_THERE/cargo"
@@ -197,8 +197,8 @@ clear_root() {
 # Runs a command in the chroot of the current version.
 there() { in_root "$root" env -i "${environment[@]}" "$@"; }
 
-# The same, in the copy of the checkout.
-# shellcheck disable=SC2016 # the inner shell is to expand it
+# Runs a command in the chroot's copy of the checkout.
+# shellcheck disable=SC2016 # the inner shell expands it
 there_in_source() { there sh -c 'cd "$1" && shift && exec "$@"' sh "$SOURCE" "$@"; }
 
 # The version number that a program's --version prints in the chroot; empty if it does not run.

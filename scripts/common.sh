@@ -43,7 +43,7 @@ if ((EUID == 0)) && [[ ${SUDO_USER:-root} != root && $SUDO_USER == "$(stat -c %U
 fi
 as_builder() { "${builder[@]}" "$@"; }
 
-# shellcheck disable=SC2016 # the inner shell is to expand it: HOME is the builder's
+# shellcheck disable=SC2016 # the inner shell expands it: HOME is the builder's
 cargo_home() { as_builder sh -c 'echo "${CARGO_HOME:-$HOME/.cargo}"'; }
 
 # Runs cargo with the given arguments. If it fails, stops with the given message.

@@ -127,7 +127,7 @@ cargo_of_apt() {
 
 packages_of() { if [[ "$1 $2" == 'cargo apt' ]]; then cargo_of_apt; else cell_of "$1" "$2"; fi; }
 
-# The package managers say how much they will install, and ask, unless nobody can answer.
+# The package managers show what they will install and prompt for confirmation, unless the run is non-interactive.
 install_packages() {
     local unasked=yes
     if [[ -t 0 ]]; then unasked=''; fi

@@ -88,8 +88,8 @@ JAVA = Path(__file__).resolve().parent / "java"
 APPLICATIONS = JAVA.with_name("clients")
 
 
-class Trouble(Exception):
-    """Something that the person at the keyboard can mend; the text says how."""
+class RecordingError(Exception):
+    """An error that the user can fix. The message explains how."""
 
 
 def say(text):
@@ -104,9 +104,9 @@ def kafka_uuid():
 
 
 def tool(name, remedy):
-    """The path of a program, or Trouble with the remedy."""
+    """The path of a program, or a RecordingError with the remedy."""
     if (path := shutil.which(name)) is None:
-        raise Trouble(f"{name} is not on the PATH: {remedy}")
+        raise RecordingError(f"{name} is not on the PATH: {remedy}")
     return path
 
 
@@ -120,7 +120,7 @@ def run(command, what):
     """Run a helper to its end; its output is shown only if it fails."""
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
     if done.returncode:
-        raise Trouble(f"{what} failed, {Path(command[0]).name} said:\n{done.stdout.strip()[-3000:]}")
+        raise RecordingError(f"{what} failed, {Path(command[0]).name} printed:\n{done.stdout.strip()[-3000:]}")
 
 
 # ------------------------------------------------------------------------------------------------------ Kafka's jars
@@ -135,7 +135,7 @@ class Releases:
         for home in homes:
             jars = list(Path(home).glob("libs/kafka_2.*-[0-9]*.[0-9].jar"))
             if not jars:
-                raise Trouble(f"{home} is not an unpacked Kafka: it has no libs/kafka_2.13-VERSION.jar")
+                raise RecordingError(f"{home} is not an unpacked Kafka: it has no libs/kafka_2.13-VERSION.jar")
             version = jars[0].stem.split("-")[1]
             self.found[minor(version)] = version, str(Path(home) / "libs" / "*")
 
@@ -184,7 +184,7 @@ def major(version):
 
 
 def capture_command(ports):
-    """A command that writes a pcap of the loopback interface to its standard output, and what it says once it runs."""
+    """A command that writes a pcap of the loopback interface to its standard output, and the message that it prints once it runs."""
     loopback = "lo0" if sys.platform == "darwin" else "lo"
     what = " or ".join(f"tcp port {port}" for port in ports)
     if dumpcap := shutil.which("dumpcap"):
@@ -203,7 +203,7 @@ def capturing(ports, path):
     try:
         while ready not in messages.read_text(errors="replace"):
             if process.poll() is not None:
-                raise Trouble(
+                raise RecordingError(
                     f"{Path(command[0]).name} cannot capture:\n{messages.read_text(errors='replace').strip()}\n"
                     "Run as root, or give the program the right: setcap cap_net_raw,cap_net_admin+ep on it, "
                     "or the group wireshark (Debian: dpkg-reconfigure wireshark-common)"
@@ -246,18 +246,18 @@ class Tools:
             )
 
     def run(self, words):
-        """The exit code of the tool and what it said."""
+        """The exit code of the tool and its output."""
         since = self.log.stat().st_size
         self.java.stdin.write("\t".join(words).encode() + b"\n")
         self.java.stdin.flush()
         ready, _, _ = select.select([self.java.stdout], [], [], TOOL_SECONDS)
-        answer = self.java.stdout.readline() if ready else b""
+        exit_code = self.java.stdout.readline() if ready else b""
         with open(self.log, "rb") as log:
             log.seek(since)
-            said = log.read().decode(errors="replace")
-        if not answer:
-            raise Trouble(f"{words[0]} {'ended its process' if ready else 'took too long'}, it said:\n{said[-3000:]}")
-        return int(answer), said
+            printed = log.read().decode(errors="replace")
+        if not exit_code:
+            raise RecordingError(f"{words[0]} {'ended its process' if ready else 'took too long'}, it printed:\n{printed[-3000:]}")
+        return int(exit_code), printed
 
     def end(self):
         self.java.kill()
@@ -354,12 +354,12 @@ class Process:
             if not self.running() or time.monotonic() > deadline:
                 why = "took too long" if self.running() else "ended"
                 end = ((self.folder / "console.log").read_text(errors="replace") + text)[-3000:]
-                raise Trouble(f"{self.name} {why} before {pattern!r} was in its log; the end of it:\n{end}")
+                raise RecordingError(f"{self.name} {why} before {pattern!r} was in its log; the end of it:\n{end}")
             time.sleep(0.1)
 
 
 class Run:
-    """One scenario on its way: its processes and the verbs of its steps."""
+    """A running scenario: its processes and the verbs of its steps."""
 
     def __init__(self, scenario, releases, folder, port, agent):
         self.scenario, self.releases, self.folder, self.agent = scenario, releases, folder, agent
@@ -383,7 +383,7 @@ class Run:
         self.sockets = [socket.create_server(address, backlog=0), socket.create_connection(address)]
 
     def make_keys(self):
-        """A key store with a key of its own making, which also serves as the trust store."""
+        """A key store with a self-signed key, which also serves as the trust store."""
         run([
             java_tool("keytool"), "-genkeypair", "-alias", "kraft", "-keyalg", "RSA", "-keysize", "2048",
             "-validity", "36500", "-dname", "CN=kraft.example.test", "-ext", "SAN=ip:127.0.0.1", "-storetype", "PKCS12",
@@ -421,7 +421,7 @@ class Run:
         return [name for name, process in self.processes.items() if process.node.role == CONTROLLER]
 
     def dump(self, name):
-        """The metadata log of the node as Kafka's own tool tells it; a broker's log is what it has fetched. With
+        """The metadata log of the node as Kafka's own tool prints it; a broker's log is what it has fetched. With
         `dump_snapshot`, its snapshot first; with `dump_topics`, rather the logs of topics that are not Kafka's own."""
         how, patterns = "--cluster-metadata-decoder", ["__cluster_metadata-0/*.log"]
         if self.scenario.dump_snapshot:
@@ -430,10 +430,10 @@ class Run:
             how, patterns = "--print-data-log", ["[a-z]*-[0-9]*/*.log"]
         folders = self.processes[name].log_dirs
         logs = [log for folder in folders for pattern in patterns for log in sorted(folder.glob(pattern))]
-        code, said = self.run_tool(["DumpLogSegments", how, "--files", ",".join(map(str, logs))])
+        code, printed = self.run_tool(["DumpLogSegments", how, "--files", ",".join(map(str, logs))])
         if code:
-            raise Trouble(f"DumpLogSegments ended with {code}:\n{said[-3000:]}")
-        lines = said.replace(f"{self.folder}/", "").splitlines(keepends=True)
+            raise RecordingError(f"DumpLogSegments ended with {code}:\n{printed[-3000:]}")
+        lines = printed.replace(f"{self.folder}/", "").splitlines(keepends=True)
         return "".join(line for line in lines if not line.startswith("SLF4J"))
 
     def run_tool(self, words):
@@ -444,21 +444,21 @@ class Run:
         return self.toolbox.run(words)
 
     def tool(self, words, keep=None):
-        """Run a command line tool of Kafka's, or a program of java/. `keep` has patterns of words in what it says,
+        """Run a command line tool of Kafka's, or a program of java/. `keep` has patterns for values in its output,
         by the names that later commands call them."""
-        code, said = self.run_tool(self.words(words))
+        code, printed = self.run_tool(self.words(words))
         if code:
-            raise Trouble(f"{words} ended with {code}:\n{said[-3000:]}")
+            raise RecordingError(f"{words} ended with {code}:\n{printed[-3000:]}")
         for name, pattern in (keep or {}).items():
-            if (found := re.search(pattern, said)) is None:
-                raise Trouble(f"{words} did not say {pattern!r}, but:\n{said[-3000:]}")
+            if (found := re.search(pattern, printed)) is None:
+                raise RecordingError(f"{words} did not print {pattern!r}, but:\n{printed[-3000:]}")
             self.values[name] = found.group(1)
 
     def refused(self, words, pattern):
         """Run a command that must fail for that reason."""
-        code, said = self.run_tool(self.words(words))
-        if not code or not re.search(pattern, said):
-            raise Trouble(f"{words} ended with {code}, not for {pattern!r}:\n{said[-3000:]}")
+        code, printed = self.run_tool(self.words(words))
+        if not code or not re.search(pattern, printed):
+            raise RecordingError(f"{words} ended with {code}, not for {pattern!r}:\n{printed[-3000:]}")
 
     def client(self, version, words):
         """Run java/Client.java with the clients of another release."""
@@ -467,21 +467,21 @@ class Run:
         run(java(version, self.releases.programs(version), folder, "Client", *self.words(words)), f"Client {words}")
 
     def application(self, words, pattern):
-        """Run a program of clients/ to its end, and show the line in which it says what it must say."""
+        """Run a program of clients/ to its end, and show the line of its output that matches the pattern."""
         name, *arguments = self.words(words)
         if name.endswith(".java"):
             runner = java(*self.releases.get(self.scenario.kafka), self.folder)
         else:
             runner = [tool("node", "install Node.js") if name.endswith(".js") else sys.executable]
         try:
-            said = subprocess.run(
+            printed = subprocess.run(
                 [*runner, APPLICATIONS / name, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                 text=True, errors="replace", timeout=TOOL_SECONDS,
             ).stdout
         except subprocess.TimeoutExpired as late:
-            raise Trouble(f"{words} took too long") from late
-        if (found := re.search(f".*{pattern}.*", said)) is None:
-            raise Trouble(f"{words} did not say {pattern!r}, but:\n{said[-3000:]}")
+            raise RecordingError(f"{words} took too long") from late
+        if (found := re.search(f".*{pattern}.*", printed)) is None:
+            raise RecordingError(f"{words} did not print {pattern!r}, but:\n{printed[-3000:]}")
         say(f"    {found.group()}")
 
     def words(self, text):
@@ -498,7 +498,7 @@ class Run:
         process = self.processes[name]
         state = json.loads((process.log_dirs[0] / "__cluster_metadata-0" / "quorum-state").read_text())
         if state["leaderId"] != process.node.id:
-            raise Trouble(f"node {state['leaderId']} leads, not {name}: record once more")
+            raise RecordingError(f"node {state['leaderId']} leads, not {name}: record once more")
 
     def launch(self, *names):
         """Start the nodes and go on at once."""
@@ -515,7 +515,7 @@ class Run:
         self.processes[name].wait(pattern, times)
 
     def pause(self, name):
-        """Let the node do nothing for a while, as a long garbage collection would."""
+        """Pause the node for a while, as a long garbage collection would."""
         self.processes[name].stop(signal.SIGSTOP)
 
     def resume(self, name):
@@ -526,17 +526,17 @@ class Run:
         threading.Timer(seconds, getattr(self, verb), arguments).start()
 
     def drop(self, *packets):
-        """Let these packets get lost on their way, as a firewall would."""
+        """Drop these packets, as a firewall would."""
         rule = ["INPUT", "-i", "lo", "-p", "tcp", *packets, "-j", "DROP"]
         run([tool("iptables", "install it"), "-I", *rule], "adding a rule to the firewall (only root can)")
         self.firewall.append(rule)
 
     def cut_off(self, name):
-        """Let nobody reach the node any more. It still reaches the others."""
+        """Make the node unreachable. It can still reach the others."""
         self.drop("--dport", str(self.processes[name].port))
 
     def narrow(self, most):
-        """Let packets of the controllers get lost that have more bytes than this."""
+        """Drop the controllers' packets that are larger than this."""
         self.drop("--sport", str(self.values["controller_port"]), "-m", "length", "--length", f"{most + 1}:65535")
 
     def configure(self, name, more):
@@ -580,16 +580,16 @@ REASON = re.compile("registerBroker: event failed|Denied .* request = BrokerRegi
 
 
 def facts(run_):
-    """The registrations of the run in the order in which the controllers answered them, each with its evidence."""
+    """The registrations of the run in the order in which the controllers responded, each with its evidence."""
     logs = {name: process.log.read_text(errors="replace").splitlines() for name, process in run_.processes.items()}
-    answers = [
+    responses = [
         (line[:25], name, number, logged)  # a line begins with its time
         for name in run_.controllers()
         for number, line in enumerate(logs[name])
         if (logged := logged_registration(line)) is not None
     ]
     registrations, tries = [], {}
-    for _, name, number, logged in sorted(answers, key=lambda answer: answer[0]):
+    for _, name, number, logged in sorted(responses, key=lambda entry: entry[0]):
         incarnation = logged["request"]["incarnationId"]
         tries[incarnation] = tries.get(incarnation, 0) + 1
         logged["evidence"] = (
@@ -602,7 +602,7 @@ def facts(run_):
 
 
 def logged_registration(line):
-    """What a line of the controller's request log tells, if it tells of a registration. Names are Kafka's."""
+    """Parse a line of the controller's request log, if it is about a registration. Names are Kafka's."""
     if REQUEST_LOG not in line or '"requestApiKey":62,' not in line:
         return None
     entry, _ = json.JSONDecoder().raw_decode(line[line.index(REQUEST_LOG) + len(REQUEST_LOG):])
@@ -618,7 +618,7 @@ def logged_registration(line):
 
 
 def broker_evidence(logs, request, nth):
-    """The broker's own words: its incarnation, and the outcome of its nth try."""
+    """The broker's log lines about its incarnation and the outcome of its nth attempt."""
     for name, lines in logs.items():
         starts = [i for i, line in enumerate(lines) if f"Incarnation {request['incarnationId']} of broker" in line]
         if starts:
@@ -631,7 +631,7 @@ def broker_evidence(logs, request, nth):
 
 
 def controller_evidence(controller, lines, logged):
-    """What the controller did before it logged the answer: the record it wrote, or why it refused."""
+    """What the controller did before it logged the response: the record it wrote, or why it rejected the request."""
     if logged["response"]["errorCode"]:
         what, wanted = "reason", REASON
     else:
@@ -656,7 +656,7 @@ def quotes(run_):
             if wanted.search(line)
         )
         if (line := next(lines, None)) is None:
-            raise Trouble(f"the log of {node or 'every node'} has no line with {pattern!r}")
+            raise RecordingError(f"the log of {node or 'every node'} has no line with {pattern!r}")
         found.append(line)
     return found
 
@@ -683,7 +683,7 @@ def record(name, scenario, releases, folder, arguments):
     if scenario.tls:
         result, plain = result.with_suffix(".pcapng"), packets
         add_secrets(plain, run_.secrets, packets := folder / "packets.pcapng")
-    told = {
+    log_data = {
         "capture": result.name,
         "about": scenario.about,
         "kafka": {name: process.version for name, process in run_.processes.items()},
@@ -698,13 +698,13 @@ def record(name, scenario, releases, folder, arguments):
         editcap = tool("editcap", WIRESHARK_TOOLS)
         run([editcap, "-F", "pcap", "-r", first, packets, f"1-{scenario.frames}"], "keeping the first frames")
     if (size := packets.stat().st_size) > (scenario.largest or LARGEST_CAPTURE):
-        raise Trouble(f"{name}: {size} bytes are too much for a test capture: shorten its steps")
+        raise RecordingError(f"{name}: {size} bytes are too much for a test capture: shorten its steps")
     shutil.copyfile(packets, result)
     if not scenario.only_ports:
-        result.with_name(f"{name}.log.json").write_text(json.dumps(told, indent=1, ensure_ascii=False) + "\n")
+        result.with_name(f"{name}.log.json").write_text(json.dumps(log_data, indent=1, ensure_ascii=False) + "\n")
     if run_.dumped:
         result.with_name(f"{name}.dump.txt").write_text(run_.dumped)
-    say(f"  {result.name}: {size} bytes, {len(told['registrations'])} registrations")
+    say(f"  {result.name}: {size} bytes, {len(log_data['registrations'])} registrations")
 
 
 def ports_of(run_):
@@ -734,7 +734,7 @@ def ports_must_be_free(scenario, controller_port):
                 probe.bind(("127.0.0.1", port))
             except OSError as error:
                 remedy = "stop what listens there, or choose another with --port"
-                raise Trouble(f"port {port} is taken ({error.strerror}): {remedy}") from error
+                raise RecordingError(f"port {port} is taken ({error.strerror}): {remedy}") from error
 
 
 def arguments_of(argv):
@@ -752,7 +752,7 @@ def arguments_of(argv):
     arguments = parser.parse_args(argv)
     for name in arguments.scenarios:
         if name not in SCENARIOS:
-            parser.error(f"no scenario {name}; --list tells them")
+            parser.error(f"no scenario {name}; see --list")
     return arguments
 
 
@@ -782,7 +782,7 @@ def main(argv=None):
 if __name__ == "__main__":
     try:
         main()
-    except Trouble as trouble:
-        sys.exit(f"record.py: {trouble}")
+    except RecordingError as error:
+        sys.exit(f"record.py: {error}")
     except KeyboardInterrupt:
         sys.exit("record.py: stopped; no file was changed by the scenario under way")

@@ -2,7 +2,7 @@
 
 A step is a verb, which is a method of `Run` in record.py, and its arguments. Texts are Kafka's own: configuration
 keys, and the arguments of its command line tools. A name in braces stands for what the run knows: {server},
-{controller}, {folder}, {controller-2_directory}, and whatever an earlier command has said.
+{controller}, {folder}, {controller-2_directory}, and values kept from the output of earlier commands.
 """
 
 import dataclasses
@@ -69,7 +69,7 @@ PASSWORD = "not-a-secret"  # of the throw-away key store and of every SASL user;
 DYNAMIC_QUORUM = {"controller.quorum.voters": "", "controller.quorum.bootstrap.servers": "127.0.0.1:{controller_port}"}
 DYNAMIC_FORMAT = {CONTROLLER: ("--standalone",), "broker": ("--no-initial-controllers",)}
 
-# A little more than broker.session.timeout.ms: Kafka 4.1 to 4.4 refuse a broker that comes back before, even after a
+# A little more than broker.session.timeout.ms: Kafka 4.1 to 4.4 reject a broker that comes back before, even after a
 # clean stop ("problem-clean-restart").
 SESSION_ENDS = 10
 
@@ -100,8 +100,8 @@ def cluster(more=None):
 
 
 FIRST_STARTS = (("start", CONTROLLER), ("start", "broker-1"))
-REFUSED = "Unable to register broker"  # what a broker logs at each refusal
-SECOND_IS_REFUSED = FIRST_STARTS + (("launch", "broker-2"), ("wait", "broker-2", REFUSED, 3))
+REJECTED = "Unable to register broker"  # what a broker logs at each rejected registration
+SECOND_IS_REJECTED = FIRST_STARTS + (("launch", "broker-2"), ("wait", "broker-2", REJECTED, 3))
 
 
 def healthy(kafka, how="", **more):
@@ -156,7 +156,7 @@ REGISTRATIONS = {
     "problem-duplicate-id": Scenario(
         "a second process takes broker id 1: it is refused as long as the first lives", "3.9.2",
         cluster({"twin": Node(1, port=19094)}),
-        FIRST_STARTS + (("launch", "twin"), ("wait", "twin", REFUSED, 5)),
+        FIRST_STARTS + (("launch", "twin"), ("wait", "twin", REJECTED, 5)),
     ),
     "problem-cluster-id": Scenario(
         "the controller was formatted anew, with another cluster id; broker 1 comes back with the old one", "3.9.2",
@@ -167,7 +167,7 @@ REGISTRATIONS = {
             ("format_anew", CONTROLLER),
             ("start", CONTROLLER),
             ("launch", "broker-1"),
-            ("wait", "broker-1", REFUSED, 2),
+            ("wait", "broker-1", REJECTED, 2),
         ),
     ),
     "problem-foreign-storage": Scenario(
@@ -179,16 +179,16 @@ REGISTRATIONS = {
     "problem-old-broker": Scenario(
         "broker 2 is older than the metadata.version of the cluster", "3.9.2",
         cluster({"broker-2": Node(2, port=19093, kafka="3.7.2")}),
-        SECOND_IS_REFUSED,
+        SECOND_IS_REJECTED,
     ),
     "problem-no-directories": Scenario(
         "broker 2 is so old that it names no log directories, and does not know the error code of the answer", "3.9.2",
         cluster({"broker-2": Node(2, port=19093, kafka="3.6.2")}),
-        SECOND_IS_REFUSED,
+        SECOND_IS_REJECTED,
     ),
     "problem-stolen-directory": Scenario(
         "a log directory of broker 2 has the id of one of broker 1, as after a careless copy", "3.9.2", cluster(),
-        (("copy_directory_id", "broker-1", "broker-2"), *SECOND_IS_REFUSED),
+        (("copy_directory_id", "broker-1", "broker-2"), *SECOND_IS_REJECTED),
     ),
     "problem-fast-restart": Scenario(
         "broker 1 crashes and is back before its session has ended", "3.9.2", cluster(),
@@ -199,7 +199,7 @@ REGISTRATIONS = {
         FIRST_STARTS + (("sleep", 2), ("stop", "broker-1"), ("start", "broker-1"), ("sleep", 2)),
     ),
     # Fetching needs the same right, and a broker that may not fetch ends at once. It gets to register only if it
-    # remembers the leader and the controller is slow to answer.
+    # remembers the leader and the controller is slow to respond.
     "problem-no-authority": Scenario(
         "broker 2 has lost the right to ClusterAction while it was down", "4.4.0", cluster(),
         (
@@ -232,7 +232,7 @@ ANYBODY = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS",
 }
-LOGIN = {
+SASL_CONFIG = {
     "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,EXTERNAL:SASL_PLAINTEXT",
     "sasl.enabled.mechanisms": "PLAIN",
     "listener.name.external.plain.sasl.jaas.config":
@@ -376,7 +376,7 @@ LOG_CONTROLLERS = (
 
 
 def metadata_log(kafka, release, steps, *config, more=None):
-    """Broker 1 fetches the whole log, from its first record to the last; its copy is what the dump tells."""
+    """Broker 1 fetches the whole log, from its first record to the last; its copy is what the dump shows."""
     everything = dict(SMALL_TOPICS)
     for part in (ANYBODY, *config, {"metadata.max.idle.interval.ms": "8000"}):
         everything |= part
@@ -402,7 +402,7 @@ METADATA_LOGS = {
         feature("upgrade --metadata 3.7"),
         topics("--create --topic payments --partitions 2 --replication-factor 2"),
         feature("upgrade --metadata 3.9"),
-    ) + LOG_BROKERS, LOGIN),
+    ) + LOG_BROKERS, SASL_CONFIG),
     "log-kafka-4.4": metadata_log(
         "4.4.0", "3.6", LOG_TOPICS + LOG_LOGINS + (
             feature("upgrade --feature metadata.version=21"),
@@ -418,7 +418,7 @@ METADATA_LOGS = {
         ) + LOG_BROKERS[3:] + LOG_CONTROLLERS + (
             ("tool", "ClusterTool unregister-controller --bootstrap-controller {controller} --id 3001"),
             ("sleep", 1),
-        ), LOGIN,
+        ), SASL_CONFIG,
         more={"controller-2": NEWCOMER},
     ),
 }
@@ -453,7 +453,7 @@ def every_codec():
         create = topics(f"--create --topic {topic} --partitions 1 --replication-factor 1")
         steps += [create, produce(topic, codec, 3), consume(topic, 15)]
     steps += [
-        ("tool", "Client consume {server} codec-none 15 1000"),  # each answer ends within a batch
+        ("tool", "Client consume {server} codec-none 15 1000"),  # each response ends within a batch
         topics("--create --topic transactions --partitions 1 --replication-factor 1"),
         ("tool", "Transactions {server} transactions"),
         consume("transactions", 15),
@@ -467,9 +467,9 @@ TOPICS = {
     "codecs-kafka-0.9": old_codecs("0.9.0.1", "none", "gzip", "snappy", "lz4"),
 }
 
-# ------------------------------------------------------------------------------- quorums, and more trouble
+# ------------------------------------------------------------------------------quorums, and more problems
 
-# Three controllers that know each other. The first leads to begin with, since the others are slower to ask for votes.
+# Three controllers that know each other. The first leads to begin with, since the others are slower to request votes.
 VOTERS = {"controller.quorum.voters": "3000@127.0.0.1:{controller_port},3001@127.0.0.1:9094,3002@127.0.0.1:9095"}
 SLOW_TO_ASK = {"controller.quorum.election.timeout.ms": "3000"}
 THREE = {
@@ -501,7 +501,7 @@ def with_config(config):
 
 
 def controller_at(port):
-    """Configuration of a broker that looks for the controller there; the releases' two ways to say it."""
+    """Configuration of a broker that looks for the controller there; the releases' two ways to configure it."""
     return with_config(
         {"controller.quorum.voters": f"3000@127.0.0.1:{port}", "controller.quorum.bootstrap.servers": ""}
     ), with_config({"controller.quorum.bootstrap.servers": f"127.0.0.1:{port}"})
@@ -554,7 +554,7 @@ def growing(about, kafka, *steps, **more):
     return Scenario(about, kafka, nodes, steps, DYNAMIC_QUORUM, DYNAMIC_FORMAT, **more)
 
 
-# Snapshots are made often, and the log before them is soon deleted: the log begins anew after each second, and once a
+# Snapshots are made often, and the log before them is soon deleted: a new segment begins every second, and once a
 # minute the controller deletes what it may.
 SNAPSHOTS = {
     "metadata.log.max.record.bytes.between.snapshots": "1500",
@@ -562,7 +562,7 @@ SNAPSHOTS = {
     "metadata.max.retention.bytes": "1",
     "metadata.max.retention.ms": "1000",
 }
-CHUNKS = {"controller.quorum.fetch.snapshot.max.bytes": "777"}  # answers end within records
+CHUNKS = {"controller.quorum.fetch.snapshot.max.bytes": "777"}  # responses end within records
 MANY_TOPICS = tuple(
     topics(f"--create --topic topic-{number:02} --replica-assignment 1,1,1 --config retention.ms=86400000")
     for number in range(12)
@@ -804,13 +804,13 @@ WORKS = "Client work {server} orders"  # sends records until one of them fails
 EXPIRES = r"TimeoutException: Expiring \d+ record\(s\) for orders-\d"
 
 
-def of_client(about, trouble, **more):
-    """A client works with two brokers, and after some seconds one of them is in trouble."""
+def of_client(about, problem, **more):
+    """A client works with two brokers, and after some seconds one of them has a problem."""
     ready = (
         ("start", CONTROLLER), ("start", "broker-1", "broker-2"), topics("--create --topic orders --replica-assignment 1,2"),
     )
     return Scenario(
-        about, "4.2.0", cluster(), (*ready, ("later", 6, *trouble), ("refused", WORKS, EXPIRES)),
+        about, "4.2.0", cluster(), (*ready, ("later", 6, *problem), ("refused", WORKS, EXPIRES)),
         only_ports=True, ports=("broker-1", "broker-2"), **more,
     )
 
@@ -825,12 +825,12 @@ SHORT_LOCKS = {
 }
 
 
-def application(program, says, topic="orders"):
-    return "application", f"{program} 127.0.0.1:{OUTSIDE} {topic}", says
+def application(program, expected_output, topic="orders"):
+    return "application", f"{program} 127.0.0.1:{OUTSIDE} {topic}", expected_output
 
 
 def of_application(about, *steps, config=None):
-    """Only what the programs of clients/ and broker 1 say to each other is captured."""
+    """Only the traffic between the programs of clients/ and broker 1 is captured."""
     nodes = cluster({"broker-1": Node(1, port=FIRST_BROKER, config=REACHABLE), "broker-2": with_config(REACHABLE)})
     return Scenario(
         about, "4.2.0", nodes, FIRST_STARTS + steps, SMALL_TOPICS | (config or {}), only_ports=True, ports=(OUTSIDE,),
@@ -855,7 +855,7 @@ CLIENTS = {
         application("SlowShare.java", "InvalidRecordStateException"), config=SHORT_LOCKS,
     ),
     "clients-record-without-key": of_application(
-        "a compacted topic refuses a record without a key (KafkaJS)",
+        "a compacted topic rejects a record without a key (KafkaJS)",
         topics("--create --topic prices --config cleanup.policy=compact"),
         application("with_kafkajs.js keyless", "KafkaJSProtocolError", "prices"),
     ),
@@ -878,7 +878,7 @@ CLIENTS = {
         "a firewall drops all packets to broker 2, but the client reaches broker 1", ("cut_off", "broker-2"),
     ),
     "clients-rejected-changes": Scenario(
-        "an administrator asks for what the cluster refuses; broker 2 is too old for the upgrade", "3.9.2",
+        "an administrator sends requests that the cluster rejects; broker 2 is too old for the upgrade", "3.9.2",
         cluster({"broker-2": Node(2, port=19093, kafka="3.7.2")}),
         (
             ("start", CONTROLLER),

@@ -30,7 +30,7 @@ class Update(unittest.TestCase):
         self.folder.cleanup()
 
     def release(self, *definitions, code=0, options=()):
-        """Takes in a release; gives what is said."""
+        """Merges a release and returns the printed output."""
         jar = os.path.join(self.folder.name, "release.jar")
         with zipfile.ZipFile(jar, "w") as files:
             for definition in definitions:
@@ -53,9 +53,9 @@ class Update(unittest.TestCase):
 
     def test_new_version(self):
         newer = request("1-3", field("Name", "string", "0-2"), field("Id", "uuid", "3+"), field("Count", "int32", "1+", nullableVersions="3+"))
-        said = self.release(newer)
-        self.assertIn("new v3 (known v0-2)", said)
-        self.assertIn("PingRequest.Name ends with v2", said)
+        printed = self.release(newer)
+        self.assertIn("new v3 (known v0-2)", printed)
+        self.assertIn("PingRequest.Name ends with v2", printed)
         want = [field("Name", "string", "0-2"), field("Id", "uuid", "3+"), field("Count", "int32", "1+", nullable="3+")]
         self.assertEqual(self.fields(), ("0-3", want))
         self.assertIn("nothing new", self.release(FIRST))
@@ -76,20 +76,20 @@ class Update(unittest.TestCase):
         self.assertIn("nothing new", self.release(FIRST))
 
     def test_names_stay(self):
-        said = self.release(request("0-3", field("Title", "string", "0+"), field("Count", "int32", "1+")))
-        self.assertIn("PingRequest.Name: named Title in the release", said)
+        printed = self.release(request("0-3", field("Title", "string", "0+"), field("Count", "int32", "1+")))
+        self.assertIn("PingRequest.Name: named Title in the release", printed)
         self.assertEqual([each["name"] for each in self.fields()[1]], ["Name", "Count"])
 
     def test_name_that_is_taken(self):
-        said = self.release(request("0-3", field("OldName", "string", "0-2"), field("Name", "int64", "3+"), field("Count", "int32", "1+")))
-        self.assertIn("renamed to OldName", said)
+        printed = self.release(request("0-3", field("OldName", "string", "0-2"), field("Name", "int64", "3+"), field("Count", "int32", "1+")))
+        self.assertIn("renamed to OldName", printed)
         want = [field("OldName", "string", "0-2"), field("Name", "int64", "3+"), field("Count", "int32", "1+")]
         self.assertEqual(self.fields()[1], want)
 
     def test_message_with_another_name(self):
-        said = self.release({**FIRST, "name": "PongRequest"})
-        self.assertIn("PingRequest: named PongRequest in the release", said)
-        self.assertIn("nothing new", said)
+        printed = self.release({**FIRST, "name": "PongRequest"})
+        self.assertIn("PingRequest: named PongRequest in the release", printed)
+        self.assertIn("nothing new", printed)
 
     def test_contradiction(self):
         for fields in ([field("Name", "string", "0+"), field("Count", "int64", "1+")],

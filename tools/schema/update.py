@@ -40,9 +40,9 @@ def main():
     release = [message for jar in arguments.jars for message in definitions(jar)]
     if not release:
         sys.exit("these jars contain no message definitions")
-    told, wrong = [], []
-    merged = merge_all(facts, release, told, wrong)
-    print(*told, sep="\n", end="\n" if told else "")
+    change_log, wrong = [], []
+    merged = merge_all(facts, release, change_log, wrong)
+    print(*change_log, sep="\n", end="\n" if change_log else "")
     if wrong:
         print(*wrong, sep="\n", file=sys.stderr)
         sys.exit(1)
@@ -163,7 +163,7 @@ def texted(first, last):
 
 # Merge the known facts with those of the release.
 
-def merge_all(facts, release, told, wrong):
+def merge_all(facts, release, change_log, wrong):
     merged = {identity(message): message for message in facts}
     # Unstable versions may still change. The flag of a request also applies to its response.
     unstable = {message["apiKey"] for message in release if message.pop("unstable", False)}
@@ -174,15 +174,15 @@ def merge_all(facts, release, told, wrong):
         if known is None:
             merged[identity(message)] = message
             key = f", key {message['apiKey']}" if "apiKey" in message else ""
-            told.append(f"{name}: new, v{message['versions']}{key}{unsure(message, unstable)}")
+            change_log.append(f"{name}: new, v{message['versions']}{key}{unsure(message, unstable)}")
             continue
         if known["name"] != name:
-            told.append(f"{known['name']}: named {name} in the release (name kept)")
+            change_log.append(f"{known['name']}: named {name} in the release (name kept)")
         try:
-            merged[identity(message)] = merge(known, message, told, unsure(message, unstable))
+            merged[identity(message)] = merge(known, message, change_log, unsure(message, unstable))
         except Contradiction as why:
             if unsure(message, unstable):
-                told.append(f"skipped, because the newest version is unstable in the release: {why}")
+                change_log.append(f"skipped, because the newest version is unstable in the release: {why}")
             else:
                 wrong.append(f"contradiction: {why}")
     return sorted(merged.values(), key=lambda message: (message["type"], message.get("apiKey", -1), message["name"]))
@@ -198,7 +198,7 @@ def identity(message):
     return message["type"], message.get("apiKey", message["name"])
 
 
-def merge(known, released, told, remark=""):
+def merge(known, released, change_log, remark=""):
     name = known["name"]
     ranges = Ranges(known["versions"], released["versions"])
     first, last, notes = ranges.all[0], ranges.all[-1], []
@@ -209,11 +209,11 @@ def merge(known, released, told, remark=""):
             raise Contradiction(f"{name} v{version}: the release and the known facts disagree on whether it is flexible")
     fields = merge_fields(known["fields"], released["fields"], ranges, name, notes)
     if not ranges.new:
-        note_listeners(known, released, told)
-        told.extend(notes if fields == known["fields"] else [f"{name}:", *notes])
+        note_listeners(known, released, change_log)
+        change_log.extend(notes if fields == known["fields"] else [f"{name}:", *notes])
         return {**known, "fields": fields}
-    told.append(f"{name}: new v{', v'.join(map(str, ranges.new))} (known v{known['versions']}){remark}")
-    told.extend(notes)
+    change_log.append(f"{name}: new v{', v'.join(map(str, ranges.new))} (known v{known['versions']}){remark}")
+    change_log.extend(notes)
     message = {**(released if ranges.is_newer else known), "name": name}
     message["versions"] = texted(first, last)
     message["flexible"] = ranges.text(name, known["flexible"], released["flexible"]) or "none"
@@ -221,11 +221,11 @@ def merge(known, released, told, remark=""):
     return message
 
 
-def note_listeners(known, released, told):
-    """Listeners can change without a new version, and the jars do not tell whether the release is newer. So only report it."""
+def note_listeners(known, released, change_log):
+    """Listeners can change without a new version, and the jars do not show whether the release is newer. So only report it."""
     ours, theirs = set(known.get("listeners", [])), set(released.get("listeners", [])) - {"zkBroker"}
     if theirs - ours:
-        told.append(f"{known['name']}: in the release, also supported by {', '.join(sorted(theirs - ours))} (not changed)")
+        change_log.append(f"{known['name']}: in the release, also supported by {', '.join(sorted(theirs - ours))} (not changed)")
 
 
 def merge_fields(known, released, ranges, place, notes):
@@ -238,7 +238,7 @@ def merge_fields(known, released, ranges, place, notes):
         if at is None:
             addition = addition_of(field, ranges, f"{place}.{field['name']}", notes)
             if addition:
-                make_room(merged, field["name"], {index: name for name, index in same.items()}, place, notes)
+                free_name(merged, field["name"], {index: name for name, index in same.items()}, place, notes)
                 before += 1
                 merged.insert(before, addition)
                 same = {name: index + (index >= before) for name, index in same.items()}
@@ -248,7 +248,7 @@ def merge_fields(known, released, ranges, place, notes):
     return merged
 
 
-def make_room(fields, name, released, place, notes):
+def free_name(fields, name, released, place, notes):
     """Renames a known field if the release gives its name to a new field."""
     for index, field in enumerate(fields):
         if field["name"] == name:
