@@ -524,7 +524,7 @@ fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
     captures.sort_by_key(|capture| !name(capture).starts_with("problem-"));
     let mut examples = BTreeMap::new();
     for capture in captures {
-        let DissectedCapture { pdus: pdus, analysis } = dissect_capture(&capture);
+        let DissectedCapture { pdus, analysis } = dissect_capture(&capture);
         let of_messages = pdus
             .iter()
             .flat_map(|pdu| pdu_expert_items(&analysis, pdu.summary.id.expect("the PDU should have an ID")));

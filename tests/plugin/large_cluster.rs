@@ -73,10 +73,10 @@ fn report_and_tree(key: u8, request: &impl Encodable, response: &impl Encodable)
     };
     let head = [0, key, 0, VERSION as u8, 0, 0, 0, 1, 0, 1, b'k', 0];
     let request = with_size_prefix(&head, &|out| {
-        request.encode(out, VERSION).expect("the message should encode")
+        request.encode(out, VERSION).expect("the message should encode");
     });
     let response = with_size_prefix(&[0, 0, 0, 1, 0], &|out| {
-        response.encode(out, VERSION).expect("the message should encode")
+        response.encode(out, VERSION).expect("the message should encode");
     });
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(40_000, 9093);

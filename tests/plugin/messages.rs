@@ -29,7 +29,7 @@ const SECOND_PASS_FIELDS: [&str; 3] = ["kraft.response_in", "kraft.occurrences",
 fn messages_have_the_fields_of_the_protocol_tree() {
     in_parallel(&comparable_captures(), |capture| {
         // The shared trees are those of a second pass, so the messages are, too.
-        let DissectedCapture { pdus: pdus, analysis } = dissect_capture(capture);
+        let DissectedCapture { pdus, analysis } = dissect_capture(capture);
         let library = pdus
             .iter()
             .map(|pdu| Message::from_pdu(&pdu.summary, &as_pdu(&pdu.captured), &pdu.tape, &analysis));

@@ -177,7 +177,7 @@ fn updates_show_when_a_problem_begins_and_is_resolved() {
     };
     let update = [None, Some(problem.last_time)].map(|resolved_at| kraft::ProblemUpdate {
         problem: problem.clone(),
-        resolved_at: resolved_at,
+        resolved_at,
     });
     let update = update.map(|update| written(|out| update.write_text(Style::PLAIN, out)));
     assert_eq!(

@@ -70,7 +70,7 @@ fn the_protocol_tree_agrees_with_the_tape() {
     let mismatches = in_parallel(&comparable_captures(), |capture| {
         let tree = two_pass_pdus(capture);
         let mut expected = Pdus::new();
-        let DissectedCapture { pdus: pdus, analysis } = dissect_capture(capture);
+        let DissectedCapture { pdus, analysis } = dissect_capture(capture);
         for dissected in &pdus {
             expected
                 .entry(dissected.captured.frame)
@@ -227,12 +227,8 @@ impl<'a> ExpectedTree<'a> {
                     }
                 }
                 TapeEvent::Fault { fault, .. } => {
-                    tree.add(
-                        &format!("kraft.expert.{}", fault.expert_info().name),
-                        0,
-                        0,
-                        String::new(),
-                    );
+                    let filter = format!("kraft.expert.{}", fault.expert_info().name);
+                    tree.add(&filter, 0, 0, String::new());
                 }
                 TapeEvent::Buffer { number, .. } => {
                     *tree.open.last_mut().expect("a node should be open") = dissected.tape.buffer(number);
