@@ -513,7 +513,7 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
     (&["protocol_name"], "How the partitions are distributed"),
     (
         &["skip_assignment"],
-        "The leader of the group has nothing to distribute",
+        "The group leader has nothing to distribute",
     ),
     (
         &["group_state"],

@@ -8,7 +8,7 @@ use super::sys;
 use super::tables::kraft_table_packet;
 use crate::report::taps::{DIAGNOSIS_TAP, Tap};
 
-/// Discards what the window has counted, because the frames are about to be read from the start or the window was
+/// Resets the window's tap, because the frames are about to be read from the start or the window was
 /// closed.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_window_reset() {

@@ -213,11 +213,11 @@ impl StreamTable {
     }
 
     fn evict_early_segments(&mut self) {
-        let early_segments = self.streams.values().flat_map(|stream| &stream.early_segments);
-        let bytes: usize = early_segments.map(|(_, segment)| segment.chunk().captured.len()).sum();
+        let out_of_order_segments = self.streams.values().flat_map(|stream| &stream.out_of_order_segments);
+        let bytes: usize = out_of_order_segments.map(|(_, segment)| segment.chunk().captured.len()).sum();
         if bytes > MAX_SPARE_BYTES {
             for stream in self.streams.values_mut() {
-                stream.early_segments = Vec::new();
+                stream.out_of_order_segments = Vec::new();
             }
         }
     }
@@ -276,7 +276,7 @@ struct TrackedStream {
     /// `None` until the connection is recognized as Kafka or as TLS on a Kafka port.
     dissector: Option<Box<StreamDissector>>,
     /// Until there is a dissector: the segments that overtook the first segment of their sender.
-    early_segments: Vec<(Side, OwnedChunk)>,
+    out_of_order_segments: Vec<(Side, OwnedChunk)>,
 }
 
 impl TrackedStream {
@@ -286,7 +286,7 @@ impl TrackedStream {
             last_frame: frame,
             tcp: TcpTracker::default(),
             dissector: None,
-            early_segments: Vec::new(),
+            out_of_order_segments: Vec::new(),
         }
     }
 
@@ -342,7 +342,7 @@ impl TrackedStream {
             return;
         };
         let peer_ack = |sender: Side| self.tcp.sides[sender.other() as usize].last_ack;
-        for (early_sender, segment) in std::mem::take(&mut self.early_segments) {
+        for (early_sender, segment) in std::mem::take(&mut self.out_of_order_segments) {
             dissector.add(segment.chunk(), early_sender, peer_ack(early_sender), sink);
         }
         dissector.add(chunk, sender, peer_ack(sender), sink);
@@ -351,11 +351,11 @@ impl TrackedStream {
     /// Handles payload that was not recognized. If it has overtaken the first segment, it is kept, because the first
     /// segment may still show that the connection is Kafka.
     fn skip_payload(&mut self, chunk: StreamChunk, sender: Side) {
-        let has_overtaken = self.tcp.first_byte(sender).is_some_and(|first| first != chunk.sequence);
-        if has_overtaken && self.early_segments.len() < MAX_EARLY_SEGMENTS {
-            self.early_segments.push((sender, OwnedChunk::new(chunk)));
+        let is_out_of_order = self.tcp.first_byte(sender).is_some_and(|first| first != chunk.sequence);
+        if is_out_of_order && self.out_of_order_segments.len() < MAX_EARLY_SEGMENTS {
+            self.out_of_order_segments.push((sender, OwnedChunk::new(chunk)));
         } else {
-            self.early_segments.retain(|(early_sender, _)| *early_sender != sender);
+            self.out_of_order_segments.retain(|(early_sender, _)| *early_sender != sender);
             self.tcp.skip_data(sender);
         }
     }

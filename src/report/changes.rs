@@ -15,7 +15,7 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
             let process = state.processes.get(process)?;
             let epoch = process.accepted.map_or(-1, |(_, epoch)| epoch);
             say!(
-                "Broker {id} was accepted with epoch {epoch}",
+                "Broker {id} was accepted with broker epoch {epoch}",
                 id = process.broker,
                 epoch
             )
@@ -38,7 +38,7 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
         VoteCast { vote, voter, granted } => describe_vote(vote, voter, granted),
         LeaderElected { node, epoch, before } => {
             let after = before.map(|before| say!(", after node {before}", before));
-            say!("Node {node} is the leader of epoch {epoch}{after}", node, epoch, after)
+            say!("Node {node} is the quorum leader in epoch {epoch}{after}", node, epoch, after)
         }
         LeaderResigned { .. } => return None,
         VoterChangeRequested { node, change } => {
@@ -59,8 +59,8 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
             node,
             end
         ),
-        DuplicateFetchStarted { node } => say!("A second process with node.id {node} reads the metadata log", node),
-        FetchStarted { node, offset } => say!("Node {node} reads the metadata log from offset {offset}", node, offset),
+        DuplicateFetchStarted { node } => say!("A second process with node.id {node} fetches the metadata log", node),
+        FetchStarted { node, offset } => say!("Node {node} started fetching the metadata log at offset {offset}", node, offset),
     };
     Some(sentence)
 }
@@ -68,11 +68,11 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
 fn describe_registration_request(process: &BrokerProcess) -> Sentence {
     let id = process.broker;
     let listener = process.listener;
-    let host = listener.is_known().then(|| say!(", host {listener}", listener));
+    let host = listener.is_known().then(|| say!(", listener {listener}", listener));
     let cluster = process.cluster.map(|cluster| say!(", cluster {cluster}", cluster));
     let process = process
         .incarnation
-        .map(|id| say!(", process {process}", process = Argument::Process(id)));
+        .map(|id| say!(", incarnation {process}", process = Argument::Process(id)));
     say!(
         "Broker {id} requested registration{host}{process}{cluster}",
         id,
@@ -86,7 +86,7 @@ fn describe_rejection(process: &BrokerProcess, error: i64) -> Sentence {
     let id = process.broker;
     let process = process
         .incarnation
-        .map(|id| say!(" (process {process})", process = Argument::Process(id)));
+        .map(|id| say!(" (incarnation {process})", process = Argument::Process(id)));
     let error = Argument::Error(error);
     say!("Broker {id}{process} was rejected: {error}", id, process, error)
 }

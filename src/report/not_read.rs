@@ -47,7 +47,7 @@ impl NotReadList<'_> {
     /// Adds the connections that could not be decrypted at all.
     fn add_encrypted(&mut self) {
         const REMEDY: &str =
-            "Capture them with their TLS keys: kraftshark capture FILE -- PROGRAM. For other ways, see docs/tls.md";
+            "Capture again with TLS key logging: kraftshark capture FILE -- PROGRAM. For other ways, see docs/tls.md";
 
         let with_responses = self.state.coverage.encrypted;
         let without_responses = self.state.capture_defects().unanswered;

@@ -161,7 +161,7 @@ impl TappedPdu {
 
     /// The process that a change in this PDU is about: the one that a metadata record names, or else the requester.
     pub(crate) fn changed_process(&self, change: Change, state: &State) -> Option<ProcessId> {
-        match change.logged_broker() {
+        match change.broker_record() {
             Some(broker) => self.process_of(broker, state),
             None => self.process(state),
         }

@@ -181,7 +181,7 @@ pub enum Change {
 
 impl Change {
     /// The id of the broker that has changed, or `None` if the change does not come from a metadata record.
-    pub(crate) const fn logged_broker(self) -> Option<i32> {
+    pub(crate) const fn broker_record(self) -> Option<i32> {
         use BrokerChange::{FencingInLog, RegisteredInLog, ShutdownInLog, UnregisteredInLog};
         match self {
             Change::Broker(

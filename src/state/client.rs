@@ -44,7 +44,7 @@ pub(crate) struct Client {
     pub(crate) other_cluster: Option<Box<OtherCluster>>,
     /// Whether the client has obtained a producer id or a coordinator, and so is not just a tool that inspects the
     /// cluster.
-    pub(crate) is_ready_to_work: bool,
+    pub(crate) has_producer_id_or_coordinator: bool,
     /// Whether a server has responded to more than ApiVersions and SASL authentication.
     pub(crate) is_served: bool,
     /// The controller listener that has responded to the client's ApiVersions requests, and those responses.

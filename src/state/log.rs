@@ -18,7 +18,7 @@ const MAX_BROKERS: usize = 100_000;
 
 /// The state of a broker according to the metadata log.
 #[derive(Clone, Debug)]
-pub struct LoggedBroker {
+pub struct BrokerRecord {
     /// The incarnation id.
     pub(crate) incarnation: [u8; 16],
     /// The broker epoch.
@@ -37,7 +37,7 @@ pub struct LoggedBroker {
     pub pdu: PduId,
 }
 
-impl LoggedBroker {
+impl BrokerRecord {
     /// The status that the records add up to.
     pub(crate) fn status(&self) -> BrokerStatus {
         if self.unregistered {
@@ -93,7 +93,7 @@ pub struct MetadataLog {
     /// The offset from which ISR changes have not been applied yet.
     pub(crate) next_isr_offset: i64,
     /// The registered brokers, by id.
-    pub brokers: BoundedMap<i32, LoggedBroker, MAX_BROKERS>,
+    pub brokers: BoundedMap<i32, BrokerRecord, MAX_BROKERS>,
     /// The finalized level of each feature, and the PDU with the record.
     pub feature_levels: BoundedMap<Name, (i16, PduId), MAX_FEATURES>,
     /// The PDU, and its time, with the record that says that the migration from ZooKeeper is waiting for brokers.
@@ -120,7 +120,7 @@ impl MetadataLog {
                     listener,
                     sender: Endpoint::UNKNOWN,
                 };
-                let logged = LoggedBroker {
+                let logged = BrokerRecord {
                     incarnation,
                     epoch,
                     registered: (origin, pdu),
@@ -154,7 +154,7 @@ impl MetadataLog {
     }
 
     /// Applies the record at `offset` to a broker, if its registration is known.
-    fn update_broker(&mut self, broker: i32, offset: i64, pdu: PduId, update: impl FnOnce(&mut LoggedBroker)) {
+    fn update_broker(&mut self, broker: i32, offset: i64, pdu: PduId, update: impl FnOnce(&mut BrokerRecord)) {
         if let Some(logged) = self.brokers.get_mut(&broker) {
             update(logged);
             logged.offset = offset;

@@ -105,7 +105,7 @@ fn the_shares_add_up_even_in_a_capture_that_starts_midstream() {
                     .map(|(key, _)| number(row, key))
                     .sum();
                 assert!(
-                    (97.0..=103.0).contains(&shares) && number(row, "time") <= duration.as_secs_f64(),
+                    (97.0..=103.0).contains(&shares) && number(row, "total_time") <= duration.as_secs_f64(),
                     "{name}: {row:?}"
                 );
             }

@@ -298,7 +298,7 @@ fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
         Node  Address         State              Epoch  Log end  Lag  Last seen  Filter                               Votes requested  Votes granted  Pre-votes  Cluster  Problem
         3000  127.0.0.1:9093  leader                 1        9        12.351 s  kraft.controller_id == 3000                        0              0
            1  127.0.0.1       observer               1        9    0   12.363 s  kraft.replica_state.replica_id == 1                0              0
-           1  127.0.0.1       duplicate node.id      1        8    0   12.262 s  kraft.replica_state.replica_id == 1                0              0                      Two processes have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094. Both read the metadata log (frame 108)
+           1  127.0.0.1       duplicate node.id      1        8    0   12.262 s  kraft.replica_state.replica_id == 1                0              0                      Two processes have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094. Both fetch the metadata log (frame 108)
 
         Leaders by epoch
         Node  State                                    Epoch  Last seen  Filter              Cluster
@@ -316,7 +316,7 @@ fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
             Filter: kraft.replica_state.replica_id == 1; Votes requested: 0
             Votes granted: 0
             Problem: Two processes have node.id 1, change one: 127.0.0.1:19092 and
-            127.0.0.1:19094. Both read the metadata log (frame 108)
+            127.0.0.1:19094. Both fetch the metadata log (frame 108)
 
         Leaders by epoch
         Node  State                                    Epoch  Last seen

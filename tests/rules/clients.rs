@@ -291,8 +291,7 @@ const CONSUMERS: &[Pair] = &[
         does_not_trigger: |scenario| run_old_consumer(scenario, true),
         field: "",
         evidence_frame: Some(2),
-        text: "worker-1 is likely too old for [::]:9093: it never fetches records. Upgrade its Kafka library: it sends requests of \
-               Kafka 0.10, and Kafka 4 accepts Fetch v4 and higher",
+        text: "worker-1 is likely too old for [::]:9093: it never fetches records. Upgrade its Kafka library: it sends Kafka 0.10 requests, and Kafka 4 accepts Fetch v4 and higher",
     },
 ];
 

@@ -95,7 +95,7 @@ fn a_reset_of_an_idle_connection_is_attributed_to_a_middlebox() {
     assert!(
         repeated[1]
             .text
-            .starts_with("Idle connections to [::]:9093 are dropped by something in between. "),
+            .starts_with("Idle connections to [::]:9093 are dropped by a middlebox. "),
         "{repeated:?}"
     );
 }

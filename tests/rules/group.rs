@@ -98,8 +98,7 @@ const COMMITTING: &[Pair] = &[
         does_not_trigger: |scenario| close_and_replace_member(scenario, Side::B),
         field: "",
         evidence_frame: Some(1),
-        text: "Consumer worker-2 exited without leaving group billing, so its partitions waited for the session timeout (10 s). If it was not \
-               stopped, see its log",
+        text: "Consumer worker-2 exited without leaving group billing, so its partitions waited for the session timeout (10 s). If it was not stopped on purpose, check its log",
     },
     Pair {
         rule: "member_session_expired",

@@ -614,7 +614,7 @@ const LAG: &[Pair] = &[
         does_not_trigger: |scenario| fetch_as_two_processes(scenario, 9, 1),
         field: "",
         evidence_frame: Some(17),
-        text: "Two processes have node.id 9: change one of them. Both read the metadata log",
+        text: "Two processes have node.id 9: change one of them. Both fetch the metadata log",
     },
     Pair {
         rule: "duplicate_node_id",
@@ -622,7 +622,7 @@ const LAG: &[Pair] = &[
         does_not_trigger: |scenario| fetch_as_two_processes_from(scenario, [HOST_1, HOST_2], 9, 1),
         field: "",
         evidence_frame: Some(17),
-        text: "Two processes have node.id 9, change one: ::1 and ::2. Both read the metadata log",
+        text: "Two processes have node.id 9, change one: ::1 and ::2. Both fetch the metadata log",
     },
     Pair {
         rule: "removed_voter_running",

@@ -560,7 +560,7 @@ const EPOCHS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(2),
-        text: "Node 2 reads the metadata log but does not register. If it is a broker: does its controller.quorum.voters name \
+        text: "Node 2 fetches the metadata log but does not register. If it is a broker: does its controller.quorum.voters name \
                the leader? See its log for what it is waiting for",
     },
     Pair {
@@ -569,7 +569,7 @@ const EPOCHS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log_for(scenario, 29_999),
         field: "",
         evidence_frame: Some(2),
-        text: "Node 2 reads the metadata log but does not register. If it is a broker: does its controller.quorum.voters name \
+        text: "Node 2 fetches the metadata log but does not register. If it is a broker: does its controller.quorum.voters name \
                the leader? See its log for what it is waiting for",
     },
 ];
@@ -943,7 +943,7 @@ const SASL: &[Pair] = &[
         does_not_trigger: |scenario| sasl_authenticate(scenario, ALICE, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL user alice failed to authenticate. Check user and password (sasl.jaas.config) on both sides. See the log of the server",
+        text: "SASL user alice failed to authenticate. Check user and password (sasl.jaas.config) on both sides. See the server log",
     },
     Pair {
         rule: "sasl_failed",
@@ -960,7 +960,7 @@ const SASL: &[Pair] = &[
         does_not_trigger: |scenario| sasl_authenticate(scenario, BEARER, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "SASL authentication failed. Check user and password (sasl.jaas.config) on both sides. See the log of the server",
+        text: "SASL authentication failed. Check user and password (sasl.jaas.config) on both sides. See the server log",
     },
     Pair {
         rule: "sasl_expired",

@@ -256,7 +256,7 @@ const LOG: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(3),
-        text: "Broker 1 was fenced, after it had asked to be fenced or to shut down",
+        text: "Broker 1 was fenced at its own request (fencing or controlled shutdown)",
     },
     Pair {
         rule: "broker_fenced",
@@ -264,7 +264,7 @@ const LOG: &[Pair] = &[
         does_not_trigger: |scenario| fetch_after_election(scenario, &[shutdown_heartbeat()], unregister(1, 7)),
         field: "",
         evidence_frame: Some(1),
-        text: "Controller 3000 fenced broker 1, which had asked to be fenced or to shut down",
+        text: "Controller 3000 fenced broker 1 at its own request (fencing or controlled shutdown)",
     },
     Pair {
         rule: "broker_unregistered",

@@ -609,7 +609,7 @@ const SEQUENCE: &[Pair] = &[
         does_not_trigger: |scenario| restart_with_previous_epoch(scenario, REGISTRATION_VERSION, 7),
         field: "PreviousBrokerEpoch",
         evidence_frame: Some(1),
-        text: "Broker 1 was not shut down cleanly: Previous Broker Epoch is not its last epoch",
+        text: "Broker 1 was not shut down cleanly: its PreviousBrokerEpoch does not match its last broker epoch",
     },
     Pair {
         // Up to v2 a registration has no place for the epoch.
@@ -618,7 +618,7 @@ const SEQUENCE: &[Pair] = &[
         does_not_trigger: |scenario| restart_with_previous_epoch(scenario, 2, 5),
         field: "PreviousBrokerEpoch",
         evidence_frame: Some(1),
-        text: "Broker 1 was not shut down cleanly: Previous Broker Epoch is not its last epoch",
+        text: "Broker 1 was not shut down cleanly: its PreviousBrokerEpoch does not match its last broker epoch",
     },
     Pair {
         rule: "unclean_shutdown",
@@ -627,7 +627,7 @@ const SEQUENCE: &[Pair] = &[
         does_not_trigger: retry_second_process,
         field: "PreviousBrokerEpoch",
         evidence_frame: Some(1),
-        text: "Broker 1 was not shut down cleanly: Previous Broker Epoch is not its last epoch",
+        text: "Broker 1 was not shut down cleanly: its PreviousBrokerEpoch does not match its last broker epoch",
     },
     Pair {
         rule: "two_processes",

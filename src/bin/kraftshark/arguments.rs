@@ -65,7 +65,7 @@ pub enum Action {
     ///
     /// Starts dumpcap, runs PROGRAM with the settings that make Python and Node log their TLS keys, adds the keys to
     /// FILE, and prints the report. Ctrl+C stops the program, and a second Ctrl+C kills it. With --json, --html,
-    /// --table or --mask, the output of the program goes to standard error.
+    /// --table or --mask, the output of the program goes to standard error. Its exit status is not passed on.
     #[command(override_usage = "kraftshark capture [OPTIONS] FILE -- PROGRAM...")]
     Capture(CaptureArguments),
 }
@@ -110,7 +110,7 @@ pub struct ReportOptions {
     #[arg(long, conflicts_with_all = ["json", "table"])]
     pub html: bool,
 
-    /// Mask the names of hosts, users, clients, groups and topics, and ids
+    /// Mask ids and the names of hosts, users, clients, groups and topics
     ///
     /// They become host-1, topic-2 and so on. Error messages from servers are omitted, and filters contain only frame
     /// numbers. The capture file is not changed.
@@ -122,7 +122,7 @@ pub struct ReportOptions {
     #[arg(value_parser = PossibleValuesParser::new(Report::table_names()))]
     pub table: Option<String>,
 
-    /// Set the exit status according to the verdict
+    /// Exit with 1 if there are problems, and with 3 if the analysis is incomplete
     #[arg(long)]
     pub check: bool,
 

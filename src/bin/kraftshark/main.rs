@@ -135,7 +135,7 @@ fn check_files(arguments: &ReportArguments) -> io::Result<()> {
         let path = Path::new(command);
         if arguments.files.first().is_some_and(|file| file == path) && !path.exists() {
             return Err(io::Error::other(format!(
-                "Put options after the command: kraftshark {command} [OPTIONS] FILE"
+                "Put options after the command: kraftshark {command} [OPTIONS] ..."
             )));
         }
     }

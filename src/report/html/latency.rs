@@ -26,7 +26,7 @@ const PHASES: [PhaseStyle; 11] = [
     PhaseStyle {
         name: "network",
         color: "sky",
-        description: "a request or response is in flight",
+        description: "a request or response is on the wire",
     },
     PhaseStyle {
         name: "transfer",
@@ -113,7 +113,7 @@ fn percent(row: &Cells, phase: &str) -> i64 {
 
 /// The number of seconds in which a client was neither idle nor in a long poll.
 fn busy_seconds(row: &Cells) -> f64 {
-    let Some(Cell::Seconds(total)) = row.get("time") else {
+    let Some(Cell::Seconds(total)) = row.get("total_time") else {
         return 0.0;
     };
     let busy_percent = 100.0 - percent(row, "idle") as f64 - percent(row, "long poll") as f64;
@@ -122,7 +122,7 @@ fn busy_seconds(row: &Cells) -> f64 {
 
 fn bar(row: &Cells, limits: PageLimits) -> Markup {
     let cell = |key| limits.cell_text(row, key, ColumnType::Text);
-    let total_time = limits.cell_text(row, "time", ColumnType::Duration);
+    let total_time = limits.cell_text(row, "total_time", ColumnType::Duration);
     html! {
         .breakdown {
             p {

@@ -44,7 +44,7 @@ impl Row for BreakdownRow {
         }),
         text("Role", |row, _, out| out.text.push_str(role_name(row.key.role))),
         count("Requests", |row| row.stats.requests),
-        seconds("Time", |row| row.phases.total()),
+        seconds("Total time", |row| row.phases.total()),
         number("Client %", |row, _| {
             row.percent(&[Phase::Client, Phase::ClientZeroWindow])
         }),
@@ -64,7 +64,7 @@ impl Row for BreakdownRow {
         optional_seconds("Queue time", |row| row.stats.mean(row.stats.queue)),
         optional_seconds("Service time", |row| row.stats.mean(row.stats.service)),
         total("Records/request", |row, _| row.records_per_request()),
-        text("Address", |row, analysis, out| {
+        text("Client address", |row, analysis, out| {
             analysis.state.names.write(row.key.client.host, out);
         }),
     ];

@@ -81,7 +81,7 @@ fn fenced(case: &RuleContext, report: &mut Reporter) {
         match controller(case, entry) {
             Some(controller) => {
                 let why = if has_asked {
-                    ", which had asked to be fenced or to shut down"
+                    " at its own request (fencing or controlled shutdown)"
                 } else {
                     ""
                 };
@@ -99,7 +99,7 @@ fn fenced(case: &RuleContext, report: &mut Reporter) {
             }
             None => {
                 let why = if has_asked {
-                    ", after it had asked to be fenced or to shut down"
+                    " at its own request (fencing or controlled shutdown)"
                 } else {
                     ""
                 };

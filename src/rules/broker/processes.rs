@@ -147,7 +147,7 @@ fn unclean_shutdown(case: &RuleContext, report: &mut Reporter) {
             place(case, PREVIOUS_EPOCH),
             Some(before.request),
             say!(
-                "Broker {id} was not shut down cleanly: Previous Broker Epoch is not its last epoch",
+                "Broker {id} was not shut down cleanly: its PreviousBrokerEpoch does not match its last broker epoch",
                 id
             ),
             "",

@@ -73,7 +73,7 @@ fn never_connects(case: &RuleContext, report: &mut Reporter) {
     let may_search = case.errors.is_empty() && !case.state.advertised.has_failed_connection;
     let Some(known) = case
         .known_client()
-        .filter(|client| may_search && (client.topic.is_some() || client.is_ready_to_work))
+        .filter(|client| may_search && (client.topic.is_some() || client.has_producer_id_or_coordinator))
     else {
         return;
     };
@@ -124,7 +124,7 @@ fn is_in_vain(case: &RuleContext, known: &Client, search: BootstrapAttempts) -> 
     // Kafka's own client opens a second connection when it knows the broker by its address.
     let is_second = |id: &&_| **id != case.connection && !case.state.connection(**id).is_closed();
     let is_there = advertiser.is_some_and(|it| it.is_certain || known.connections.iter().any(|id| is_second(&id)));
-    (known.is_ready_to_work || is_in_hurry) && !is_there
+    (known.has_producer_id_or_coordinator || is_in_hurry) && !is_there
 }
 
 /// The client has found a broker after all.

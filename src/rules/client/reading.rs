@@ -81,7 +81,7 @@ fn no_common_version(case: &RuleContext, report: &mut Reporter) {
         )
         .likely();
         let remedy =
-            "Upgrade its Kafka library: it sends requests of Kafka 0.10, and Kafka 4 accepts Fetch v4 and higher";
+            "Upgrade its Kafka library: it sends Kafka 0.10 requests, and Kafka 4 accepts Fetch v4 and higher";
         report.find_once(case.server, ByteRange::WHOLE_PDU, Some(offer.response), cause, remedy);
     }
 }

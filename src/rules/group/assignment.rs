@@ -68,12 +68,12 @@ fn of_group(name: Name, group: &ConsumerGroup, written: &Written, state: &State)
     let conclude = |(&target, &first_write): (&TopicPartition, &PduRef)| {
         let seen = Occurrences::spanning(max_by_key(*assigned, first_write, |seen| seen.pdu), heard);
         let cause = say!(
-            "No member of group {group} has partition {target}, so its records are not consumed",
+            "Partition {target} is not assigned to any member of group {group}, so its records are not consumed",
             group = name,
             target
         );
         let remedy = match topics.contains(&target.topic) {
-            true => "Was it added later? The leader of the group has to refresh its metadata: restart a consumer",
+            true => "Was it added later? The group leader has to refresh its metadata: restart a consumer",
             false => {
                 "Do the members subscribe to different topics? Some libraries only assign those of the leader: use a group for each application"
             }

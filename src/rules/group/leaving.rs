@@ -243,7 +243,7 @@ fn member_gone(case: &RuleContext, report: &mut Reporter) {
             ByteRange::WHOLE_PDU,
             Some(member.first_request),
             cause,
-            "If it was not stopped, see its log",
+            "If it was not stopped on purpose, check its log",
         );
     }
 }

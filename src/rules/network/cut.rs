@@ -91,7 +91,7 @@ fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
                     "Does a proxy or load balancer close idle connections? Lower `fetch.max.wait.ms` below its timeout, or raise that"
                 }
                 false => {
-                    "See the log of the server. If that has nothing, check the timeouts of proxies and load balancers in between"
+                    "See the server log. If that has nothing, check the timeouts of proxies and load balancers in between"
                 }
             },
         ),
@@ -100,7 +100,7 @@ fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
                 "{server} repeatedly closes connections after records with acks=0, so records are lost",
                 server
             ),
-            "That is how a broker rejects them. Set acks=1 to get the error, or see the log of the broker",
+            "That is how a broker rejects them. Set acks=1 to get the error, or see the broker log",
         ),
     };
     (streak.count >= SEVERAL && streak.duration() >= STOPS).then(|| report.raise(&CONNECTIONS_CUT, cause, remedy))

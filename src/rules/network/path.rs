@@ -61,7 +61,7 @@ static REQUEST_LOST: Rule = Rule::new(
 
 /// What to do if idle connections are dropped.
 pub(crate) const KEEP: &str =
-    "Likely a load balancer, NAT or firewall: set `connections.max.idle.ms` of the clients below its limit";
+    "Likely a load balancer, NAT or firewall: set `connections.max.idle.ms` on the clients below its idle timeout";
 
 /// The side that sends a large segment repeats it, but it is never acknowledged. The other side only gets the beginning of a large
 /// response, because Kafka sends its header in a segment of its own. Small ones do not get lost: there are requests and responses.
@@ -144,7 +144,7 @@ fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
         true => report.raise(
             &IDLE_CONNECTION_DROPPED_AGAIN,
             say!(
-                "Idle connections to {server} are dropped by something in between",
+                "Idle connections to {server} are dropped by a middlebox",
                 server
             ),
             KEEP,
@@ -152,7 +152,7 @@ fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
         false => report.raise(
             &IDLE_CONNECTION_DROPPED,
             say!(
-                "An idle connection to {server} was dropped by something in between",
+                "An idle connection to {server} was dropped by a middlebox",
                 server
             ),
             KEEP,
@@ -175,7 +175,7 @@ fn lost(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let is_tried =
         known.accepted_frame > case.state.pdus.frame(call.request)? || known.unreachable_frame > known.accepted_frame;
     let cause = say!(
-        "An idle connection to {server} was dropped, or the broker is cut off",
+        "An idle connection to {server} was dropped, or the broker is unreachable",
         server = case.server
     );
     (!is_tried).then(|| report.raise(&REQUEST_LOST, cause, KEEP))

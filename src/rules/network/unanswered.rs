@@ -240,7 +240,7 @@ fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
         (false, true) => (
             &CLOSED_UNANSWERED_AGAIN,
             say!("{server} closes connections instead of responding", server),
-            "Does the listener require SASL or TLS? Check `security.protocol`, and the log of the server",
+            "Does the listener require SASL or TLS? Check `security.protocol`, and the server log",
         ),
         (true, true) if is_kafka => (
             &CLOSED_UNANSWERED_AGAIN,

@@ -242,7 +242,7 @@ fn refused(case: &EventContext, report: &mut Reporter) -> Option<()> {
         let (cause, remedy) = match suspect.kind {
             ServerKind::NearControllerPort(port) => (
                 say!(
-                    "{server} refuses all connections, a controller here has port {port}: is this one down, or the port in \
+                    "{server} refuses all connections, but another controller uses port {port}: is this one down, or the port in \
                       controller.quorum.bootstrap.servers wrong?",
                     server,
                     port
@@ -278,7 +278,7 @@ fn refused(case: &EventContext, report: &mut Reporter) -> Option<()> {
         );
     } else if is_node {
         let cause = say!(
-            "{server} refuses connections of a Kafka node that likely looks for its controller",
+            "{server} refuses connections from a Kafka node that is likely trying to reach its controller",
             server
         );
         report.raise(
@@ -324,7 +324,7 @@ fn unanswered(case: &EventContext, report: &mut Reporter) -> Option<()> {
     match suspect.kind {
         ServerKind::NearControllerPort(port) if lasts && !suspect.was_up => {
             let cause = say!(
-                "{server} does not respond, a controller here has port {port}: is the port in \
+                "{server} does not respond, but another controller uses port {port}: is the port in \
                  controller.quorum.bootstrap.servers wrong?",
                 server,
                 port

@@ -144,7 +144,7 @@ const CHECKS: &[Check] = &[
             "never_registers",
             Note,
             Sequence,
-            "Node reads the metadata log but does not register",
+            "Node fetches the metadata log but does not register",
         )
         .tier(Tier::ProblemIf(has_given_up))
         .until(Until::Shown(has_registered))
@@ -574,7 +574,7 @@ fn never_registers(case: &RuleContext, report: &mut Reporter) {
         return;
     };
     if case.now - reader.began >= LONG {
-        let cause = say!("Node {node} reads the metadata log but does not register", node);
+        let cause = say!("Node {node} fetches the metadata log but does not register", node);
         let remedy = "If it is a broker: does its controller.quorum.voters name the leader? See its log for what it is waiting for";
         report.find_once(node, ByteRange::WHOLE_PDU, Some(reader.first), cause, remedy);
     }

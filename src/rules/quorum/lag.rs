@@ -138,7 +138,7 @@ fn node_id_twice(case: &RuleContext, report: &mut Reporter) {
         Endpoint::host_only(rivals.endpoints[side as usize].host)
     });
     let clients = [other, Endpoint::host_only(case.client.host)];
-    let remedy = "Both read the metadata log";
+    let remedy = "Both fetch the metadata log";
     match twins::pair(clients).or_else(|| registered(case, replica)) {
         Some([one, other]) => {
             let cause = say!(

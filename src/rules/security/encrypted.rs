@@ -156,7 +156,7 @@ fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     )
     .likely();
     let remedy = "It ends the encrypted connection after its first responses. Check user and password (`sasl.jaas.config`), \
-                  `sasl.mechanism`, and the log of the broker";
+                  `sasl.mechanism`, and the broker log";
     (is_held_back || streak.count >= SEVERAL).then(|| report.raise(&LOGIN_REFUSED, cause, remedy))
 }
 
@@ -182,7 +182,7 @@ fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     )
     .likely();
     let remedy = "It closes each encrypted connection at its first requests. Set `security.protocol` to SASL_SSL, with \
-                  `sasl.mechanism` and a user. Otherwise see the log of the broker";
+                  `sasl.mechanism` and a user. Otherwise see the broker log";
     is_again.then(|| report.raise(&SASL_REQUIRED, cause, remedy))
 }
 
@@ -259,7 +259,7 @@ fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
     (!is_answered && case.known_server().unreachable_frame < since.frame).then_some(())?;
     report.count((), &[], |_| true);
     let cause = say!(
-        "Idle connections to {server} are likely dropped by something in between",
+        "Idle connections to {server} are likely dropped by a middlebox",
         server
     )
     .likely();
@@ -279,7 +279,7 @@ fn lost(case: &EventContext, report: &mut Reporter) -> Option<()> {
     (is_it && case.at.time - exchange.pending_request?.started_at >= HANGS).then_some(())?;
     report.count((), &[Goal::Served(case.server)], goes_on(case));
     let cause = say!(
-        "An idle connection to {server} was likely dropped, or the broker is cut off",
+        "An idle connection to {server} was likely dropped, or the broker is unreachable",
         server
     )
     .likely();

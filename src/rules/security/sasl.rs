@@ -226,7 +226,7 @@ fn login_refused(case: &RuleContext, report: &mut Reporter) {
         None => say!("SASL authentication failed"),
     };
     let check = what_to_check(case, is_known);
-    let said = said.map_or(say!("See the log of the server"), |said| {
+    let said = said.map_or(say!("See the server log"), |said| {
         say!("The server says: {words}", words = words::said(case, said))
     });
     report.find_once(key, place, None, cause, say!("{check} {said}", check, said));

@@ -70,7 +70,7 @@ fn hides(case: &EventContext, report: &mut Reporter) -> Option<()> {
         }))
         .count((), &[], |_| true);
     let lacks = if *has_start {
-        "the secrets to read this one are missing"
+        "the capture has no TLS secrets for this one"
     } else {
         "the capture lacks the start of this one"
     };
@@ -92,7 +92,7 @@ fn explain(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
             Some(words) => return words,
             None => (
                 say!("{server} rejects the certificate of {client}", server, client).symptom(),
-                "Does the truststore of the server have its CA, and is it still valid? See the log of the server",
+                "Does the truststore of the server have its CA, and is it still valid? See the server log",
             ),
         },
         TlsFailureCause::NoClientCertificate => (

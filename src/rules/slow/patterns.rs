@@ -21,7 +21,7 @@ pub(crate) static EACH_RECORD: EndCheck = EndCheck {
 };
 /// Finds producers with a transaction for each record.
 pub(crate) static EACH_TRANSACTION: EndCheck = EndCheck {
-    rule: cause("transaction_per_record", "Producer has a transaction for each record"),
+    rule: cause("transaction_per_record", "Producer uses one transaction per record"),
     look: each_transaction,
 };
 /// Finds producers that hold records back for long.
@@ -81,7 +81,7 @@ fn each_record(state: &State, _: &Journal) -> Vec<Conclusion> {
             None => say!("because each takes {each}", each = Argument::Time(each)),
         };
         let cause = say!(
-            "{who} waits for each record before it sends the next: {records} per second {why}",
+            "{who} sends synchronously, one record at a time: {records} per second {why}",
             who = the_client(client),
             records,
             why
@@ -110,7 +110,7 @@ fn each_transaction(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(client, it): (ClientKey, &ProducePattern)| {
         let records = rate(it.transactions.into(), it.responses.duration());
         let cause = say!(
-            "{who} has a transaction for each record, and finishes {records} per second",
+            "{who} uses one transaction per record, and commits {records} per second",
             who = the_client(client),
             records
         );
@@ -170,7 +170,7 @@ fn each_commit(state: &State, _: &Journal) -> Vec<Conclusion> {
         let records = rate(it.responses.count.into(), it.responses.duration());
         let each = Argument::Time(it.busy / i64::from(it.responses.count - 1));
         let cause = say!(
-            "{who} commits after each record: {records} per second, at {each} for a commit",
+            "{who} commits after each record: {records} per second, at {each} per commit",
             who = consumer(client),
             records,
             each

@@ -108,7 +108,7 @@ fn follower(state: &State, _: &Journal) -> Vec<Conclusion> {
         let time = Argument::Time(time);
         let service = Argument::Time(it.service);
         let cause = say!(
-            "Produce requests of {client} wait for follower {follower} (acks=all): it takes {time} of the {service} that each one needs",
+            "Produce requests of {client} wait for follower {follower} (acks=all): it accounts for {time} of the {service} per request",
             client,
             follower,
             time,

@@ -158,7 +158,7 @@ fn shut_down(state: &State, _: &Journal) -> Vec<Conclusion> {
         let (ProcessStatus::Known(BrokerStatus::Gone), Some((_, answer))) = (standing, broker.shutdown_granted) else {
             return None;
         };
-        let cause = say!("Broker {id} has shut down, as it had announced", id = who.id()?);
+        let cause = say!("Broker {id} completed a controlled shutdown", id = who.id()?);
         Conclusion::at(who, [answer; 2], 1, (cause, say!("")), state)
     };
     beating(state).filter_map(conclude).collect()

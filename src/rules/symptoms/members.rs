@@ -201,7 +201,7 @@ fn rebalance_hangs(state: &State, _: &Journal) -> Vec<Conclusion> {
                 "It waits for a member that does not join again: one that is busy (up to `max.poll.interval.ms`) or dead (up to `session.timeout.ms`)"
             }
             false => {
-                "Does its leader fail while it assigns the partitions? See the logs of the members, and the reasons for rebalances in that of the coordinator"
+                "Does its leader fail while it assigns the partitions? Check the members' logs, and the rebalance reasons in the coordinator's log"
             }
         };
         (lasts >= LASTING && state.connections_of(client).all(Connection::is_complete))

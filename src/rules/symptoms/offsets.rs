@@ -134,9 +134,9 @@ impl<'a> Writers<'a> {
             ),
             Some((odd, RecordDefect::Compressed(codec))) if odd == offset && !knows_codecs => (
                 symptom,
-                say!("The batch there is compressed with {codec}: can its library read that? Otherwise see the log of the consumer", codec = codec.name()),
+                say!("The batch there is compressed with {codec}: can its library read that? Otherwise see the consumer log", codec = codec.name()),
             ),
-            _ => (symptom, "Unless it has paused the partition, it may fail or hang on a record there, or find it too large: see the log of the consumer".into()),
+            _ => (symptom, "Unless it has paused the partition, it may fail or hang on a record there, or find it too large: see the consumer log".into()),
         }
     }
 

@@ -175,7 +175,7 @@ pub(crate) fn on_find_coordinator_response(facts: &Facts, state: &mut State) {
         client.bootstrap = None;
         return;
     }
-    client.is_ready_to_work = true;
+    client.has_producer_id_or_coordinator = true;
     if key.kind() == NameKind::Group {
         state.clients.has_group_coordinator = true;
     } else {
@@ -190,7 +190,7 @@ pub(crate) fn on_init_producer_id_response(facts: &Facts, state: &mut State) {
         client.bootstrap = None;
         return;
     }
-    client.is_ready_to_work = true;
+    client.has_producer_id_or_coordinator = true;
     client.transaction_end = facts.id;
 
     let Some(transactional_id) = client.transactional_id else {
