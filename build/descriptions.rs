@@ -511,10 +511,7 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
     ),
     (&["protocol_type"], "What the group is for: consumer, connect or others"),
     (&["protocol_name"], "How the partitions are distributed"),
-    (
-        &["skip_assignment"],
-        "The group leader has nothing to distribute",
-    ),
+    (&["skip_assignment"], "The group leader has nothing to distribute"),
     (
         &["group_state"],
         "State of the group, such as Stable or PreparingRebalance",

@@ -277,7 +277,7 @@ impl Capture {
             }
             for item in pdu_expert_items(&self.analysis, PduId(index as u32)) {
                 assert!(!item.text.is_empty(), "{item}");
-                let end = item.place.at.checked_add(item.place.len);
+                let end = item.range.at.checked_add(item.range.len);
                 assert!(
                     end.is_some_and(|end| end as usize <= captured.len()),
                     "{item} is outside the PDU"

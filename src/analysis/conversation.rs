@@ -49,7 +49,7 @@ pub(crate) struct NewPdu {
     pub(crate) exchange: Option<Exchange<PendingRequest>>,
 }
 
-/// Determines the id, direction, API and partner of a PDU. In the first pass, also records the PDU and returns a
+/// Determines the id, direction, API and counterpart of a PDU. In the first pass, also records the PDU and returns a
 /// [`NewPdu`].
 pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Option<NewPdu>) {
     let recorded_id = match pass {
@@ -72,7 +72,7 @@ pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Op
         None
     };
     let id = new_pdu.as_ref().map(|new_pdu| new_pdu.id).or(recorded_id);
-    let partner_id = id.and_then(|id| state.pdus.partner_id(id));
+    let counterpart_id = id.and_then(|id| state.pdus.counterpart_id(id));
 
     let mut summary = Summary {
         id,
@@ -83,13 +83,13 @@ pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Op
         body_version: 0,
         inner: None,
         request: None,
-        partner: partner_id.and_then(|id| state.pdus.frame_ref(id)),
+        counterpart: counterpart_id.and_then(|id| state.pdus.frame_ref(id)),
         response_time: None,
     };
-    if let (Direction::Response, Some(request)) = (direction, partner_id) {
+    if let (Direction::Response, Some(request)) = (direction, counterpart_id) {
         summary.request = Some(request);
         summary.api = state.pdus.api(request);
-        summary.response_time = summary.partner.map(|request| pdu.frame.time - request.time);
+        summary.response_time = summary.counterpart.map(|request| pdu.frame.time - request.time);
     }
     (summary, new_pdu)
 }

@@ -330,7 +330,7 @@ impl<'a> MessageContext<'a> {
 
         let partitions = fetch::partitions(self.kind.id, view).filter_map(|partition| {
             // `record_offsets` has already stored the lag, which is the high watermark minus the fetch offset.
-            let lag = state.lags.get(self.new_pdu.id, partition.place.at)?;
+            let lag = state.lags.get(self.new_pdu.id, partition.range.at)?;
             let fetch_offset = partition.offset.saturating_sub(lag);
             partition.to_fetched(fetch_offset, config.is_read_committed, &state.names)
         });
@@ -372,7 +372,7 @@ impl<'a> MessageContext<'a> {
     fn record_lags(&self, state: &mut State) {
         for partition in fetch::partitions(self.kind.id, &self.view) {
             if let Some(lag) = state.connection(self.pdu.connection).lag(&partition) {
-                state.lags.add(self.new_pdu.id, partition.place.at, lag);
+                state.lags.add(self.new_pdu.id, partition.range.at, lag);
             }
         }
     }

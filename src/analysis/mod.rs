@@ -142,7 +142,7 @@ impl Analysis {
         let responses: Vec<PduId> = needed
             .iter()
             .filter(|pdu| pdus.direction(**pdu) == Some(Direction::Request))
-            .filter_map(|request| pdus.partner_id(*request))
+            .filter_map(|request| pdus.counterpart_id(*request))
             .collect();
         needed.extend(responses);
         needed

@@ -60,7 +60,7 @@ pub struct Summary {
     /// For a response: its request, if that was captured.
     pub request: Option<PduId>,
     /// The frame of the matching request or response. In the first pass, the response to a request is not known yet.
-    pub partner: Option<FrameRef>,
+    pub counterpart: Option<FrameRef>,
     /// For a response: the time since its request.
     pub response_time: Option<TimeDelta>,
 }

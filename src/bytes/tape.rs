@@ -16,6 +16,13 @@ pub struct FieldId {
     pub ord: u16,
 }
 
+impl FieldId {
+    /// Whether this is the message itself, as opposed to one of its fields.
+    pub(crate) const fn is_root(self) -> bool {
+        self.ord == 0
+    }
+}
+
 /// The value of a leaf. Numbers are stored here; longer values are read from the PDU.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldValue {
@@ -600,7 +607,7 @@ impl<'a> StructView<'a> {
     /// that the many messages without one need not be searched.
     pub(crate) fn has_error_or_throttle(&self) -> bool {
         match self.events.first() {
-            Some(TapeEvent::Open { field, count, .. }) => field.ord == 0 && *count > 0,
+            Some(TapeEvent::Open { field, count, .. }) => field.is_root() && *count > 0,
             _ => false,
         }
     }

@@ -39,7 +39,7 @@ pub(crate) struct ResponseError<'a> {
     /// The error code.
     pub(crate) code: i64,
     /// The bytes of the error code in the PDU.
-    pub(crate) place: ByteRange,
+    pub(crate) range: ByteRange,
     /// The name of the topic, or its id if the capture does not have the name.
     pub(crate) topic: Option<Name>,
     /// The partition index.
@@ -57,7 +57,7 @@ pub(crate) struct ResponseError<'a> {
 impl<'a> ResponseError<'a> {
     const NONE: ResponseError<'a> = ResponseError {
         code: 0,
-        place: ByteRange::WHOLE_PDU,
+        range: ByteRange::WHOLE_PDU,
         topic: None,
         partition: None,
         group: None,
@@ -201,7 +201,7 @@ fn collect_errors<'a>(
             } if is_error(message, field, code) => {
                 errors.push(ResponseError {
                     code,
-                    place: ByteRange { at, len },
+                    range: ByteRange { at, len },
                     ..ResponseError::NONE
                 });
             }

@@ -60,7 +60,7 @@ pub(crate) struct FetchPartition<'a> {
     /// In a request, the fetch offset. In a response, the high watermark.
     pub(crate) offset: i64,
     /// The bytes of `offset` in the PDU.
-    pub(crate) place: ByteRange,
+    pub(crate) range: ByteRange,
     /// All fields of the partition.
     pub(crate) view: StructView<'a>,
 }
@@ -73,7 +73,7 @@ impl<'a> FetchPartition<'a> {
             topic,
             index,
             offset: offset.int()?,
-            place: offset.range(),
+            range: offset.range(),
             view,
         })
     }
@@ -143,7 +143,7 @@ impl<'a> FetchPartition<'a> {
             end_offset,
             open_transaction_offset,
             batches,
-            place: self.place,
+            range: self.range,
         })
     }
 }
@@ -289,7 +289,7 @@ pub(crate) struct FetchedPartition<'a> {
     /// The captured bytes of the record batches.
     pub(crate) batches: &'a [u8],
     /// The bytes of the high watermark in the PDU.
-    pub(crate) place: ByteRange,
+    pub(crate) range: ByteRange,
 }
 
 impl FetchedPartition<'_> {

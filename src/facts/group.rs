@@ -262,9 +262,9 @@ impl LeavingMember<'_> {
     pub(crate) fn poll_timeout_reason(&self) -> Option<ByteRange> {
         /// The wording of Apache Kafka's Java consumer.
         const PHRASE: &[u8] = b"poll timeout";
-        let (reason, place) = self.reason?;
+        let (reason, range) = self.reason?;
         if reason.windows(PHRASE.len()).any(|window| window == PHRASE) {
-            Some(place)
+            Some(range)
         } else {
             None
         }

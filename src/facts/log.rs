@@ -208,7 +208,7 @@ pub(crate) fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<Lo
 /// Whether a node on the tape is a metadata record, or a control record about the quorum.
 fn is_record(field: FieldId) -> bool {
     let is_control_record = field.message == LEADER_CHANGE_MESSAGE.id || field.message == VOTERS_RECORD.id;
-    field == records::METADATA_RECORD || (field.ord == 0 && is_control_record)
+    field == records::METADATA_RECORD || (field.is_root() && is_control_record)
 }
 
 /// Reads the record whose node is at the start of `events`. Returns `None` if its type does not matter here.
@@ -221,7 +221,7 @@ fn read_record(field: FieldId, events: &[TapeEvent], source: &[u8], names: &Name
         return read_control_record(field.message, &StructView::new(events, source, field.message));
     }
     let message = events.iter().take(MAX_HEADER_EVENTS).find_map(|event| match event {
-        TapeEvent::Open { field, .. } if field.ord == 0 => Some(field.message),
+        TapeEvent::Open { field, .. } if field.is_root() => Some(field.message),
         _ => None,
     })?;
     read_metadata_record(message, &StructView::nested(events, source, message)?, names)

@@ -169,8 +169,8 @@ impl Facts<'_> {
     }
 
     /// The bytes of the top-level error code, or the whole PDU if there is none.
-    pub(crate) fn error_place(&self) -> ByteRange {
-        self.error.map_or(ByteRange::WHOLE_PDU, |(_, place)| place)
+    pub(crate) fn error_range(&self) -> ByteRange {
+        self.error.map_or(ByteRange::WHOLE_PDU, |(_, range)| range)
     }
 
     /// The cluster and the id of the broker in a BrokerRegistration or BrokerHeartbeat exchange; `None` for other APIs.

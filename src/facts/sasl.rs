@@ -55,12 +55,12 @@ impl SaslStep {
         let SaslStep::Token { expires, .. } = self else {
             return None;
         };
-        let (expires_at, place) = expires?;
+        let (expires_at, range) = expires?;
         let expired_for = now - expires_at;
         if expired_for < TimeDelta::from_secs(1) {
             return None;
         }
-        Some((expired_for, place))
+        Some((expired_for, range))
     }
 }
 

@@ -153,7 +153,7 @@ pub struct Finding {
     /// The PDU or the frame.
     pub site: Site,
     /// The bytes it is about.
-    pub place: ByteRange,
+    pub range: ByteRange,
     /// The PDU that is evidence.
     pub evidence: Option<PduId>,
     /// Whether it stands for the repetitions of its problem, too. Otherwise, each has its own finding.

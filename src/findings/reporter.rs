@@ -142,33 +142,33 @@ impl<'a> Reporter<'a> {
     /// Adds a finding of the current rule: its place, its evidence, the cause, and what to do. It is shown each time.
     pub(crate) fn find(
         &mut self,
-        place: ByteRange,
+        range: ByteRange,
         evidence: Option<PduId>,
         cause: impl Into<Sentence>,
         remedy: impl Into<Sentence>,
     ) {
-        self.find_each(place, evidence, cause.into(), remedy.into());
+        self.find_each(range, evidence, cause.into(), remedy.into());
     }
 
-    fn find_each(&mut self, place: ByteRange, evidence: Option<PduId>, cause: Sentence, remedy: Sentence) {
+    fn find_each(&mut self, range: ByteRange, evidence: Option<PduId>, cause: Sentence, remedy: Sentence) {
         let (id, _, is_said) = self.count_key(self.key((&cause, &remedy)), &|_| true);
         if !is_said {
             self.explain(id, evidence, (cause, remedy));
         }
-        self.show(id, place, evidence, false);
+        self.show(id, range, evidence, false);
     }
 
     /// The same for a cause that is shown once and then counted. `key` tells it from other causes of the same rule and party.
     pub(crate) fn find_once(
         &mut self,
         key: impl Hash,
-        place: ByteRange,
+        range: ByteRange,
         evidence: Option<PduId>,
         cause: impl Into<Sentence>,
         remedy: impl Into<Sentence>,
     ) {
         if self.is_new(key) {
-            self.say(place, evidence, cause.into(), remedy.into());
+            self.say(range, evidence, cause.into(), remedy.into());
         }
     }
 
@@ -185,14 +185,14 @@ impl<'a> Reporter<'a> {
     /// Says what the cause is that was counted last.
     pub(crate) fn say(
         &mut self,
-        place: ByteRange,
+        range: ByteRange,
         evidence: Option<PduId>,
         cause: impl Into<Sentence>,
         remedy: impl Into<Sentence>,
     ) {
         if let Some(id) = self.counted {
             self.explain(id, evidence, (cause.into(), remedy.into()));
-            self.show(id, place, evidence, true);
+            self.show(id, range, evidence, true);
         }
     }
 
@@ -261,7 +261,7 @@ impl<'a> Reporter<'a> {
     pub(crate) fn raise_at(
         &mut self,
         rule: &'static Rule,
-        place: ByteRange,
+        range: ByteRange,
         words: impl FnOnce() -> (Sentence, Sentence),
     ) {
         let Some((id, problem)) = self.counted.and_then(|id| Some((id, self.journal.problem(id)?))) else {
@@ -273,7 +273,7 @@ impl<'a> Reporter<'a> {
         {
             let checked = std::mem::replace(&mut self.rule, rule);
             let (cause, remedy) = words();
-            self.say(place, None, cause, remedy);
+            self.say(range, None, cause, remedy);
             self.rule = checked;
         } else {
             self.repeat(id);
@@ -358,7 +358,7 @@ impl<'a> Reporter<'a> {
         }
     }
 
-    fn show(&mut self, problem: ProblemId, place: ByteRange, evidence: Option<PduId>, counts_repetitions: bool) {
+    fn show(&mut self, problem: ProblemId, range: ByteRange, evidence: Option<PduId>, counts_repetitions: bool) {
         let rule = self.rule;
         let (count, last) = self.shown;
         if count >= MAX_FINDINGS && last.is_some_and(|last| last == rule) {
@@ -370,7 +370,7 @@ impl<'a> Reporter<'a> {
             rule,
             problem,
             site: self.trigger.site,
-            place,
+            range,
             evidence,
             counts_repetitions,
         });

@@ -48,7 +48,7 @@ pub enum NamedBroker {
 const MAX_BROKERS: usize = 1000;
 
 /// Sentinels in place of `Option`, which would make [`PduRecord`] larger.
-const NO_PARTNER: u32 = u32::MAX;
+const NO_COUNTERPART: u32 = u32::MAX;
 const NO_BROKER: u16 = u16::MAX;
 
 /// The data that is stored for every PDU.
@@ -56,8 +56,8 @@ const NO_BROKER: u16 = u16::MAX;
 struct PduRecord {
     time: Timestamp,
     frame: u32,
-    /// The id of the matching request or response, or [`NO_PARTNER`].
-    partner: u32,
+    /// The id of the matching request or response, or [`NO_COUNTERPART`].
+    counterpart: u32,
     api: (i16, i16),
     /// The index in [`PduIndex::broker_ids`] of the broker that a request names, or [`NO_BROKER`].
     broker: u16,
@@ -135,7 +135,7 @@ impl PduIndex {
         let mut record = PduRecord {
             time: frame.time,
             frame: frame.frame,
-            partner: NO_PARTNER,
+            counterpart: NO_COUNTERPART,
             api: header.api.unwrap_or((-1, -1)),
             broker: NO_BROKER,
             direction: header.direction,
@@ -143,8 +143,8 @@ impl PduIndex {
         };
         if let Some(request) = request {
             if let Some(request_record) = self.records.get_mut(request.0) {
-                request_record.partner = id.0;
-                record.partner = request.0;
+                request_record.counterpart = id.0;
+                record.counterpart = request.0;
                 record.api = request_record.api;
             }
         }
@@ -222,7 +222,7 @@ impl PduIndex {
     pub fn named_broker(&self, id: PduId) -> Option<NamedBroker> {
         let request = match self.direction(id)? {
             Direction::Request => id,
-            Direction::Response => self.partner_id(id)?,
+            Direction::Response => self.counterpart_id(id)?,
         };
         let index = self.get(request)?.broker;
         if index == NO_BROKER {
@@ -259,10 +259,10 @@ impl PduIndex {
     }
 
     /// The response to the request `id`, or the request of the response `id`. Returns `None` if it was not captured.
-    pub fn partner_id(&self, id: PduId) -> Option<PduId> {
-        match self.get(id)?.partner {
-            NO_PARTNER => None,
-            partner => Some(PduId(partner)),
+    pub fn counterpart_id(&self, id: PduId) -> Option<PduId> {
+        match self.get(id)?.counterpart {
+            NO_COUNTERPART => None,
+            counterpart => Some(PduId(counterpart)),
         }
     }
 

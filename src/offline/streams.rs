@@ -214,7 +214,9 @@ impl StreamTable {
 
     fn evict_early_segments(&mut self) {
         let out_of_order_segments = self.streams.values().flat_map(|stream| &stream.out_of_order_segments);
-        let bytes: usize = out_of_order_segments.map(|(_, segment)| segment.chunk().captured.len()).sum();
+        let bytes: usize = out_of_order_segments
+            .map(|(_, segment)| segment.chunk().captured.len())
+            .sum();
         if bytes > MAX_SPARE_BYTES {
             for stream in self.streams.values_mut() {
                 stream.out_of_order_segments = Vec::new();
@@ -355,7 +357,8 @@ impl TrackedStream {
         if is_out_of_order && self.out_of_order_segments.len() < MAX_EARLY_SEGMENTS {
             self.out_of_order_segments.push((sender, OwnedChunk::new(chunk)));
         } else {
-            self.out_of_order_segments.retain(|(early_sender, _)| *early_sender != sender);
+            self.out_of_order_segments
+                .retain(|(early_sender, _)| *early_sender != sender);
             self.tcp.skip_data(sender);
         }
     }

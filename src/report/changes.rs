@@ -13,12 +13,9 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
         RegistrationRequested(process) => describe_registration_request(state.processes.get(process)?),
         RegistrationAccepted(process) => {
             let process = state.processes.get(process)?;
+            let id = process.broker;
             let epoch = process.accepted.map_or(-1, |(_, epoch)| epoch);
-            say!(
-                "Broker {id} was accepted with broker epoch {epoch}",
-                id = process.broker,
-                epoch
-            )
+            say!("Broker {id} was accepted with broker epoch {epoch}", id, epoch)
         }
         RegistrationRejected { process, error } => describe_rejection(state.processes.get(process)?, error),
         Broker(id, change) => say!("Broker {id} {does}", id, does = describe_broker_change(change)),
@@ -28,17 +25,18 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
         VoteRequested(round) => {
             let node = round.candidate;
             let kind = vote_kind(round);
-            say!(
-                "Node {node} requested {kind}s in epoch {epoch}",
-                node,
-                kind,
-                epoch = round.epoch
-            )
+            let epoch = round.epoch;
+            say!("Node {node} requested {kind}s in epoch {epoch}", node, kind, epoch)
         }
         VoteCast { vote, voter, granted } => describe_vote(vote, voter, granted),
         LeaderElected { node, epoch, before } => {
             let after = before.map(|before| say!(", after node {before}", before));
-            say!("Node {node} is the quorum leader in epoch {epoch}{after}", node, epoch, after)
+            say!(
+                "Node {node} is the quorum leader in epoch {epoch}{after}",
+                node,
+                epoch,
+                after
+            )
         }
         LeaderResigned { .. } => return None,
         VoterChangeRequested { node, change } => {
@@ -60,7 +58,11 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
             end
         ),
         DuplicateFetchStarted { node } => say!("A second process with node.id {node} fetches the metadata log", node),
-        FetchStarted { node, offset } => say!("Node {node} started fetching the metadata log at offset {offset}", node, offset),
+        FetchStarted { node, offset } => say!(
+            "Node {node} started fetching the metadata log at offset {offset}",
+            node,
+            offset
+        ),
     };
     Some(sentence)
 }

@@ -450,7 +450,7 @@ impl FieldCollector<'_> {
         if summary.direction == Direction::Response {
             self.add(
                 generated::RESPONSE_TO,
-                summary.partner.map(|request| int(request.frame)),
+                summary.counterpart.map(|request| int(request.frame)),
             );
         }
     }

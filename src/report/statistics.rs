@@ -193,7 +193,7 @@ impl PduStats {
     ) -> PduStats {
         let view = |message: &MessageSpec| StructView::new(tape.body(), captured, message.id);
         let timing = analysis.timing_of(summary).unwrap_or_default();
-        let request = match (summary.request, summary.partner) {
+        let request = match (summary.request, summary.counterpart) {
             (Some(id), Some(frame)) => Some(MatchedRequest {
                 id,
                 first_byte_at: frame.time - timing.sending,
@@ -434,7 +434,7 @@ impl UnansweredRequests {
             self.on_server_data(stats.connection, set_row);
         }
 
-        let has_response = analysis.state.pdus.partner_id(id).is_some();
+        let has_response = analysis.state.pdus.counterpart_id(id).is_some();
         let mut change = 0;
         if has_response {
             let was_counted = self.requests.remove(&id);

@@ -152,10 +152,10 @@ pub(crate) struct Membership {
     /// The group; `None` if the client has used several.
     group: Option<Name>,
     /// The connection on which the client left without giving a reason, after a long time as a member.
-    left_on: Option<ConnectionId>,
+    leave_connection: Option<ConnectionId>,
     /// The number of times that the client has joined.
     pub(crate) join_count: u32,
-    /// Whether the client has ever rejoined on the connection in `left_on`.
+    /// Whether the client has ever rejoined on the connection in `leave_connection`.
     has_rejoined: bool,
     /// Whether the group lacks something that the client needs, such as the source topics of a streams application.
     is_waiting: bool,
@@ -169,7 +169,7 @@ impl Membership {
         let Some(mut membership) = previous else {
             return Membership {
                 group: Some(group),
-                left_on: None,
+                leave_connection: None,
                 join_count: 0,
                 has_rejoined: false,
                 is_waiting: false,
@@ -184,18 +184,18 @@ impl Membership {
 
     /// Whether the client has left on `connection`, and has left and rejoined like this before.
     pub(crate) fn is_in_rejoin_loop(&self, connection: ConnectionId) -> bool {
-        self.left_on == Some(connection) && self.has_rejoined
+        self.leave_connection == Some(connection) && self.has_rejoined
     }
 
     /// Whether the client has left without giving a reason, after a long time as a member, and has not rejoined yet.
     pub(crate) const fn has_left_without_reason(&self) -> bool {
-        self.left_on.is_some()
+        self.leave_connection.is_some()
     }
 
     /// Records a request to join the group.
     pub(crate) fn on_join_request(&mut self, connection: ConnectionId) {
-        if self.left_on == Some(connection) {
-            self.left_on = None;
+        if self.leave_connection == Some(connection) {
+            self.leave_connection = None;
             self.has_rejoined = true;
         }
     }
@@ -210,10 +210,10 @@ impl Membership {
 
     /// Records that the client leaves the group.
     ///
-    /// `unexplained_on` is the connection of the request if the client gives no reason and was a member for long.
+    /// `unexplained_leave` is the connection of the request if the client gives no reason and was a member for long.
     /// `is_poll_timeout` is set if the client has not called `poll()` in time.
-    pub(crate) fn on_leave(&mut self, unexplained_on: Option<ConnectionId>, is_poll_timeout: bool, now: Timestamp) {
-        self.left_on = unexplained_on;
+    pub(crate) fn on_leave(&mut self, unexplained_leave: Option<ConnectionId>, is_poll_timeout: bool, now: Timestamp) {
+        self.leave_connection = unexplained_leave;
         if is_poll_timeout || !self.is_stable(now) {
             self.stable_from = None;
         }

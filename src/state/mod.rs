@@ -287,7 +287,7 @@ impl State {
             ("clusters or their metadata", self.cluster_evictions()),
             ("events", self.changes.evicted()),
             ("connections at a time", self.coverage.evicted_connections),
-            ("waiting requests", self.coverage.evicted_requests),
+            ("outstanding requests", self.coverage.evicted_requests),
             ("large messages at a time", self.coverage.evicted_messages),
         ]
     }

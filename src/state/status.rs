@@ -281,10 +281,10 @@ mod tests {
             add_running_broker(&mut state, cluster);
         }
         state.update_timeout_bounds(clusters[0], |timeout| {
-            timeout.record_fenced_after(TimeDelta::from_secs(18))
+            timeout.record_fenced_after(TimeDelta::from_secs(18));
         });
         state.update_timeout_bounds(clusters[1], |timeout| {
-            timeout.record_fenced_after(TimeDelta::from_secs(6))
+            timeout.record_fenced_after(TimeDelta::from_secs(6));
         });
         state.now = at(30);
         let statuses = clusters.map(|cluster| final_status(&mut state, Some(cluster)));

@@ -48,7 +48,7 @@ fn an_exchange_allocates_only_for_growth_and_for_the_pending_registration() {
     );
 }
 
-/// The analysis keeps every PDU, its partner, and its findings. Here each broker has its own log directories. If all
+/// The analysis keeps every PDU, its counterpart, and its findings. Here each broker has its own log directories. If all
 /// share them, problems open and are resolved all the time, and a PDU needs twice as much as this test allows.
 #[test]
 fn a_pdu_needs_no_more_than_110_bytes() {

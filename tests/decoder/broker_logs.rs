@@ -106,9 +106,9 @@ fn key_of_request(request: &DissectedPdu) -> ExchangeKey {
 }
 
 fn response_to<'a>(request: &DissectedPdu, pdus: &'a [DissectedPdu]) -> Option<&'a DissectedPdu> {
-    let partner = request.summary.partner?;
+    let counterpart = request.summary.counterpart?;
     let is_response = |pdu: &&DissectedPdu| {
-        pdu.captured.frame == partner.frame
+        pdu.captured.frame == counterpart.frame
             && pdu.captured.destination == request.captured.source
             && is_registration(pdu, Direction::Response)
     };

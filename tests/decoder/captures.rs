@@ -74,6 +74,6 @@ fn severity(event: &TapeEvent) -> Option<Severity> {
 }
 
 fn is_abnormal(pdu: &DissectedPdu) -> bool {
-    let is_orphan = pdu.summary.direction == Direction::Response && pdu.summary.partner.is_none();
+    let is_orphan = pdu.summary.direction == Direction::Response && pdu.summary.counterpart.is_none();
     worst_severity(&pdu.tape).is_some() || pdu.tape.stop().is_some() || is_orphan
 }

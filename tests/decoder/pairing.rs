@@ -49,7 +49,10 @@ fn correlation_ids_only_match_within_a_connection() {
     let [one, other] = [analysis.state.add_connection(None), analysis.state.add_connection(None)];
     let request = send_request(&mut analysis, one, 1, 3);
     let ids = [other, one].map(|connection| send_response(&mut analysis, connection, 1));
-    assert_eq!(ids.map(|id| analysis.state.pdus.partner_id(id)), [None, Some(request)]);
+    assert_eq!(
+        ids.map(|id| analysis.state.pdus.counterpart_id(id)),
+        [None, Some(request)]
+    );
 }
 
 #[test]
@@ -59,12 +62,12 @@ fn a_truncated_response_does_not_take_the_request_of_another() {
     let request = send_request(&mut analysis, connection, 0x102, 3);
     let foreign = [&[][..], &[1], &[0, 0, 2]].map(|bytes| dissect(&mut analysis, connection, Side::B, bytes));
     let part = dissect(&mut analysis, connection, Side::B, &[0, 0, 1]);
-    assert_eq!(analysis.state.pdus.partner_id(request), Some(part));
+    assert_eq!(analysis.state.pdus.counterpart_id(request), Some(part));
     let response = send_response(&mut analysis, connection, 0x102);
-    let partner = |id| analysis.state.pdus.partner_id(id);
-    assert_eq!(foreign.map(partner), [None; 3]);
+    let counterpart = |id| analysis.state.pdus.counterpart_id(id);
+    assert_eq!(foreign.map(counterpart), [None; 3]);
     assert_eq!(
-        [request, part, response].map(partner),
+        [request, part, response].map(counterpart),
         [response, request, request].map(Some)
     );
 }

@@ -155,12 +155,12 @@ fn requests_and_responses_are_paired() {
              dissected,
              pdus,
          }| {
-            let (direction, partner) = match text(&expected["direction"]) {
+            let (direction, counterpart) = match text(&expected["direction"]) {
                 "request" => (Direction::Request, &expected["response_frame"]),
                 _ => (Direction::Response, &expected["request_frame"]),
             };
-            let is_read = pdus.iter().any(|dissected| *partner == dissected.captured.frame);
-            let partner = if is_read { partner } else { &Value::Null };
+            let is_read = pdus.iter().any(|dissected| *counterpart == dissected.captured.frame);
+            let counterpart = if is_read { counterpart } else { &Value::Null };
             // A sidecar does not list a message that has a hole.
             let has_hole = |frame| {
                 pdus.iter()
@@ -168,11 +168,11 @@ fn requests_and_responses_are_paired() {
             };
             let found = dissected
                 .summary
-                .partner
+                .counterpart
                 .map(|found| found.frame)
                 .filter(|frame| is_read || !has_hole(*frame));
             expect_equal("direction", &direction, &dissected.summary.direction)?;
-            expect_equal("partner", partner, &found.into())
+            expect_equal("counterpart", counterpart, &found.into())
         },
     );
 }

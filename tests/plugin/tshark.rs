@@ -261,7 +261,7 @@ impl<'a> ExpectedTree<'a> {
     }
 
     fn add_findings_at(&mut self, place: ByteRange) {
-        let at_place = self.findings.iter().filter(|finding| finding.place == place);
+        let at_place = self.findings.iter().filter(|finding| finding.range == place);
         self.items
             .extend(at_place.flat_map(|finding| finding_items(finding, self.analysis)));
     }
@@ -426,12 +426,12 @@ fn generated_items(dissected: &DissectedPdu, analysis: &Analysis) -> Vec<Item> {
             items.push(item("kraft.broker_id", 0, 0, id.to_string()));
         }
     }
-    if let Some(partner) = summary.partner {
+    if let Some(counterpart) = summary.counterpart {
         let link = match summary.direction {
             Direction::Request => "kraft.response_in",
             Direction::Response => "kraft.response_to",
         };
-        items.push(item(link, 0, 0, partner.frame.to_string()));
+        items.push(item(link, 0, 0, counterpart.frame.to_string()));
     }
     if let Some(TimeDelta(ns)) = summary.response_time {
         let sign = if ns < 0 { "-" } else { "" };

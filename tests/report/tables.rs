@@ -394,10 +394,14 @@ fn the_attempts_of_a_process_are_listed_once_with_their_count() {
     assert_eq!(
         events,
         [
-            &format!("1 | 2 | 3 | Broker 1 requested registration, listener broker-1:9092, incarnation AQEBAQ, {cluster}"),
+            &format!(
+                "1 | 2 | 3 | Broker 1 requested registration, listener broker-1:9092, incarnation AQEBAQ, {cluster}"
+            ),
             "2 | 2 | 4 | Broker 1 (incarnation AQEBAQ) was rejected: DUPLICATE_BROKER_REGISTRATION (101). node.id 1 is taken. \
              Change it if another broker has it; after a restart, wait until the old session times out (default 9 s)",
-            &format!("5 | 1 | 5 | Broker 1 requested registration, listener broker-1:9092, incarnation AgICAg, {cluster}"),
+            &format!(
+                "5 | 1 | 5 | Broker 1 requested registration, listener broker-1:9092, incarnation AgICAg, {cluster}"
+            ),
             "6 | 1 | 6 | Broker 1 was accepted with broker epoch 7",
         ]
     );

@@ -92,9 +92,9 @@ fn every_finding_is_attached_to_exactly_one_tree_item() {
             let id = message.summary.id.expect("the PDU should be recorded");
             for finding in scenario.analysis.journal.findings_of(id).iter() {
                 let events = message.tape.events();
-                let items = events.iter().filter(|event| is_item(event, finding.place)).count();
+                let items = events.iter().filter(|event| is_item(event, finding.range)).count();
                 assert!(
-                    items == 1 || finding.place == ByteRange::WHOLE_PDU,
+                    items == 1 || finding.range == ByteRange::WHOLE_PDU,
                     "{}: {items}",
                     rule_name(finding)
                 );
@@ -211,7 +211,7 @@ fn the_info_column_of_a_rejected_registration_ends_with_the_reason() {
     let responses = scenario
         .messages
         .iter()
-        .filter(|message| message.summary.partner.is_some())
+        .filter(|message| message.summary.counterpart.is_some())
         .skip(1);
     let lines: Vec<String> = responses.map(|message| info_column(&scenario, message)).collect();
     assert_eq!(

@@ -75,7 +75,7 @@ fn describe_findings(scenario: &Scenario, message: &SentMessage, rule: &str) -> 
     let mut descriptions = Vec::new();
     for item in scenario.expert_items(message) {
         if item.rule.name == rule {
-            let field = field_at(item.place, &rows(&message.tape, &message.bytes));
+            let field = field_at(item.range, &rows(&message.tape, &message.bytes));
             let evidence_frame = item.evidence.map(|(_, frame)| frame);
             descriptions.push(describe(&field, evidence_frame, &item.text));
         }

@@ -16,7 +16,7 @@ pub struct ExpertItem {
     /// The text of the item.
     pub text: String,
     /// The bytes that the item refers to.
-    pub place: ByteRange,
+    pub range: ByteRange,
     /// The kind and frame number of the evidence.
     pub evidence: Option<(Evidence, u32)>,
     /// The number of occurrences, if there is more than one.
@@ -63,7 +63,7 @@ fn expert_item(analysis: &Analysis, finding: &Finding) -> ExpertItem {
     ExpertItem {
         rule: &finding.rule.info,
         text,
-        place: finding.place,
+        range: finding.range,
         evidence,
         occurrences,
     }
@@ -76,13 +76,13 @@ impl Display for ExpertItem {
         let ExpertItem {
             rule,
             text,
-            place,
+            range,
             evidence,
             ..
         } = self;
         write!(f, "[{:?} {}", rule.severity, rule.name)?;
-        if *place != ByteRange::WHOLE_PDU {
-            write!(f, " at 0x{:04x}, {}B", place.at, place.len)?;
+        if *range != ByteRange::WHOLE_PDU {
+            write!(f, " at 0x{:04x}, {}B", range.at, range.len)?;
         }
         write!(f, ": {text}")?;
         match evidence {

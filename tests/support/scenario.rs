@@ -416,7 +416,7 @@ fn fault_item(event: &TapeEvent) -> Option<ExpertItem> {
         TapeEvent::Fault { at, len, fault, .. } => Some(ExpertItem {
             rule: fault.expert_info(),
             text: fault.to_string(),
-            place: ByteRange { at, len },
+            range: ByteRange { at, len },
             evidence: None,
             occurrences: None,
         }),

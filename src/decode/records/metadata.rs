@@ -90,7 +90,7 @@ impl BatchDecoder<'_, '_> {
         for event in &self.tape.events()[first_event..] {
             match *event {
                 TapeEvent::Fault { .. } => return,
-                TapeEvent::Open { field, .. } if field.ord == 0 && READ_BY_RULES.contains(&field.message) => return,
+                TapeEvent::Open { field, .. } if field.is_root() && READ_BY_RULES.contains(&field.message) => return,
                 TapeEvent::Leaf {
                     field: fields::METADATA_TYPE,
                     at,

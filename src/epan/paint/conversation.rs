@@ -30,12 +30,12 @@ impl Painter<'_> {
             }
             self.add_client_id(summary);
 
-            let Some(partner) = summary.partner else { return };
+            let Some(counterpart) = summary.counterpart else { return };
             let link = match summary.direction {
                 Direction::Request => self.registry.response_in,
                 Direction::Response => self.registry.response_to,
             };
-            self.add_generated_uint(self.root, link, partner.frame);
+            self.add_generated_uint(self.root, link, counterpart.frame);
             if let Some(response_time) = summary.response_time {
                 self.add_response_time(response_time, summary);
             }

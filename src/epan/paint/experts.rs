@@ -91,7 +91,7 @@ impl Painter<'_> {
             return;
         }
         for finding in self.findings {
-            if finding.place == range {
+            if finding.range == range {
                 // SAFETY: as the caller promises.
                 unsafe { self.add_finding(finding, item) };
             }
@@ -101,7 +101,7 @@ impl Painter<'_> {
     /// Adds the findings about the whole PDU. If the tree is not visible, adds all findings.
     pub(super) unsafe fn add_findings_of_pdu(&mut self) {
         for finding in self.findings {
-            if !self.is_visible || finding.place == ByteRange::WHOLE_PDU {
+            if !self.is_visible || finding.range == ByteRange::WHOLE_PDU {
                 // SAFETY: as the caller promises. A tree and an item have the same type.
                 unsafe { self.add_finding(finding, self.root) };
             }

@@ -234,7 +234,7 @@ impl Painter<'_> {
             self.add_builtin_number(builtin.if_requested(BuiltinField::ApiKey), key.into());
             self.add_builtin_number(builtin.if_requested(BuiltinField::ResponseKey), key.into());
             self.add_builtin_number(builtin.if_requested(BuiltinField::ResponseVersion), version.into());
-            if let Some(request) = summary.partner {
+            if let Some(request) = summary.counterpart {
                 self.add_builtin_number(builtin.if_requested(BuiltinField::RequestFrame), request.frame.into());
             }
         }

@@ -71,7 +71,7 @@ pub(crate) struct QuorumMessage<'a> {
     /// The top-level error code of a response if it is not 0, or else that of its partition. 0 for a request.
     pub(crate) error: i64,
     /// The bytes of that error code in the PDU.
-    pub(crate) place: ByteRange,
+    pub(crate) range: ByteRange,
     /// The fields of a request that its response does not repeat.
     pub(crate) details: QuorumRequestDetails,
 }
@@ -299,7 +299,7 @@ impl LeaderFields {
 struct LogPartitionFields {
     topics: u16,
     topic_name: u16,
-    /// The topic id, which newer versions of Fetch have in place of the name.
+    /// The topic id, which newer versions of Fetch have in range of the name.
     topic_id: Option<u16>,
     partitions: u16,
 }

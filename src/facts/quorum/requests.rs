@@ -45,7 +45,7 @@ fn new_request(content: QuorumContent, cluster: Option<&[u8]>) -> QuorumMessage<
         cluster: cluster.filter(|cluster| !cluster.is_empty()),
         leader: None,
         error: 0,
-        place: ByteRange::WHOLE_PDU,
+        range: ByteRange::WHOLE_PDU,
         details: QuorumRequestDetails::default(),
     }
 }

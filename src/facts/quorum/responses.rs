@@ -72,14 +72,14 @@ fn new_response<'a>(
     leader: Option<LeaderAndEpoch>,
     error: Option<FoundValue>,
 ) -> QuorumMessage<'a> {
-    let code_and_place = error.and_then(|error| Some((error.int()?, error.range())));
-    let (error, place) = code_and_place.unwrap_or((0, ByteRange::WHOLE_PDU));
+    let code_and_range = error.and_then(|error| Some((error.int()?, error.range())));
+    let (error, range) = code_and_range.unwrap_or((0, ByteRange::WHOLE_PDU));
     QuorumMessage {
         content,
         cluster: None,
         leader,
         error,
-        place,
+        range,
         details: QuorumRequestDetails::default(),
     }
 }

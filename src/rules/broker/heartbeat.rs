@@ -212,7 +212,7 @@ fn answer(case: &RuleContext) -> Option<HeartbeatResponse> {
 }
 
 fn stale_broker_epoch(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_place();
+    let place = case.error_range();
     let id = broker(case);
     let given = case.broker.and_then(|broker| broker.accepted);
     let sent = beat(case).map(|beat| beat.epoch);
@@ -245,7 +245,7 @@ fn stale_broker_epoch(case: &RuleContext, report: &mut Reporter) {
 fn timed_out(case: &RuleContext, report: &mut Reporter) {
     let server = case.server;
     report.find(
-        case.error_place(),
+        case.error_range(),
         None,
         say!(
             "Controller {server} did not process the heartbeat in time: is it overloaded?",

@@ -204,7 +204,7 @@ pub(super) fn timeout(case: &RuleContext) -> Sentence {
 fn timed_out(case: &RuleContext, report: &mut Reporter) {
     let server = case.server;
     report.find(
-        case.error_place(),
+        case.error_range(),
         None,
         say!(
             "Controller {server} did not process the registration in time: is it overloaded or shutting down?",
@@ -241,7 +241,7 @@ fn throttled(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn unsupported(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_place();
+    let place = case.error_range();
     if let Some((rule, cause, evidence)) = foretold(case, report, &[&RANGE_INVERTED, &LEVEL_NOT_SUPPORTED]) {
         return report.find(
             place,
@@ -269,7 +269,7 @@ fn unsupported(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn not_authorized(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_place();
+    let place = case.error_range();
     match case.user {
         Some(user) => report.find(
             place,
@@ -291,7 +291,7 @@ fn not_authorized(case: &RuleContext, report: &mut Reporter) {
 
 /// The server is not the active controller. Heartbeats have the same error.
 pub(crate) fn not_controller(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_place();
+    let place = case.error_range();
     let server = case.server;
     let cluster = case.subject.map(|(cluster, _)| cluster);
     if let Some((nodes, first)) =
@@ -345,7 +345,7 @@ fn holder(case: &RuleContext, waiting: &Registration) -> Option<(RegistrationOri
 }
 
 fn duplicate(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_place();
+    let place = case.error_range();
     let timeout = timeout(case);
     if allowed_shutdown(case).is_some() {
         return;
@@ -412,7 +412,7 @@ fn session_lingers(case: &RuleContext, report: &mut Reporter) {
     let id = waiting.broker;
     let timeout = timeout(case);
     report.find(
-        case.error_place(),
+        case.error_range(),
         Some(answer),
         say!(
             "Broker {id} must wait until its old session times out ({timeout})",
@@ -432,11 +432,11 @@ fn migration(case: &RuleContext, report: &mut Reporter) {
         )
         .likely(),
     };
-    report.find(case.error_place(), migrating, cause, "");
+    report.find(case.error_range(), migrating, cause, "");
 }
 
 fn other_cluster(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_place();
+    let place = case.error_range();
     let server = case.server;
     let compare = "Compare cluster.id in meta.properties on both";
     let Some((_, &Registration { cluster: meant, .. })) = waiting(case) else {
@@ -520,11 +520,11 @@ fn invalid(case: &RuleContext, report: &mut Reporter) {
         let cause = say!("A log directory is missing, reserved, listed twice or registered by another broker");
         (None, cause.symptom(), "The request was not captured in full")
     };
-    report.find(case.error_place(), evidence, cause, remedy);
+    report.find(case.error_range(), evidence, cause, remedy);
 }
 
 fn failed(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_place();
+    let place = case.error_range();
     match foretold(case, report, &[&UNKNOWN_PROTOCOL]) {
         Some((_, cause, request)) => report.find(place, Some(request), cause, ""),
         None => {

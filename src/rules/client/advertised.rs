@@ -166,7 +166,7 @@ fn misdirected(case: &RuleContext, report: &mut Reporter) {
                 "So requests reach the wrong one, and get {error}. Give each broker its own in advertised.listeners",
                 error = Argument::Error(refusal.code)
             );
-            report.raise_at(&WRONG_BROKER, refusal.place, || (cause.clone(), remedy));
+            report.raise_at(&WRONG_BROKER, refusal.range, || (cause.clone(), remedy));
         }
     }
 }

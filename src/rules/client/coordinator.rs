@@ -90,7 +90,7 @@ fn no_topic(case: &RuleContext, report: &mut Reporter) {
         settings,
         count
     );
-    report.raise_at(&TOO_FEW_BROKERS, refusal.place, || (cause.likely(), remedy));
+    report.raise_at(&TOO_FEW_BROKERS, refusal.range, || (cause.likely(), remedy));
 }
 
 fn not_created(case: &RuleContext, report: &mut Reporter) {
@@ -106,7 +106,7 @@ fn not_created(case: &RuleContext, report: &mut Reporter) {
             );
             report
                 .about(refusal.target())
-                .find_once(topic, refusal.place, None, cause, remedy);
+                .find_once(topic, refusal.range, None, cause, remedy);
         }
     }
 }
@@ -131,6 +131,6 @@ fn no_member(case: &RuleContext, report: &mut Reporter) {
         );
         let remedy =
             "Stop the members first. A consumer that assigns its partitions itself needs a group id of its own";
-        report.find_once(group, refusal.place, case.request, cause, remedy);
+        report.find_once(group, refusal.range, case.request, cause, remedy);
     }
 }

@@ -68,7 +68,7 @@ fn producer_fenced(case: &RuleContext, report: &mut Reporter) {
     };
     report.find_once(
         (id, remedy),
-        refusal.place,
+        refusal.range,
         producer.map(|producer| producer.response),
         cause,
         remedy,

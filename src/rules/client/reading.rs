@@ -80,8 +80,7 @@ fn no_common_version(case: &RuleContext, report: &mut Reporter) {
             server = case.server
         )
         .likely();
-        let remedy =
-            "Upgrade its Kafka library: it sends Kafka 0.10 requests, and Kafka 4 accepts Fetch v4 and higher";
+        let remedy = "Upgrade its Kafka library: it sends Kafka 0.10 requests, and Kafka 4 accepts Fetch v4 and higher";
         report.find_once(case.server, ByteRange::WHOLE_PDU, Some(offer.response), cause, remedy);
     }
 }
@@ -107,7 +106,7 @@ fn out_of_range(case: &RuleContext, report: &mut Reporter) {
         )
         .likely();
         let remedy = "Raise retention.ms of the topic, or consume sooner. `auto.offset.reset` decides where the consumer resumes";
-        report.find_once(refusal.topic, refusal.place, case.request, cause, remedy);
+        report.find_once(refusal.topic, refusal.range, case.request, cause, remedy);
     }
 }
 
@@ -122,6 +121,6 @@ fn lock_expired(case: &RuleContext, report: &mut Reporter) {
         )
         .likely();
         let remedy = "Process records faster, or raise share.record.lock.duration.ms of the group. The records are delivered again";
-        report.find_once(refusal.topic, refusal.place, case.request, cause, remedy);
+        report.find_once(refusal.topic, refusal.range, case.request, cause, remedy);
     }
 }

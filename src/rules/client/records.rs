@@ -68,7 +68,7 @@ fn records_refused(case: &RuleContext, report: &mut Reporter) {
     {
         if report.is_new((refusal.code, refusal.topic)) {
             let (cause, remedy) = cause_and_remedy(case, refusal);
-            report.say(refusal.place, case.request, cause, remedy);
+            report.say(refusal.range, case.request, cause, remedy);
         }
     }
 }
@@ -86,7 +86,7 @@ fn few_replicas(case: &RuleContext, report: &mut Reporter) {
                 topic = topic(refusal.topic)
             );
             let remedy = "Start the brokers that are down. If none is, min.insync.replicas may exceed the replication factor. Lowering it risks data loss";
-            report.say(refusal.place, case.request, cause, remedy);
+            report.say(refusal.range, case.request, cause, remedy);
         }
     }
 }
@@ -140,7 +140,7 @@ fn error_message(case: &RuleContext, refusal: &ResponseError) -> Option<Sentence
         .message
         .all_values(TOPICS)
         .take(SEARCHED)
-        .skip_while(|(_, value)| value.at <= refusal.place.at);
+        .skip_while(|(_, value)| value.at <= refusal.range.at);
     let of_record = behind
         .take_while(|(ord, _)| *ord != ERROR)
         .find(|(ord, _)| *ord == OF_RECORD);

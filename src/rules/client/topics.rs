@@ -124,7 +124,7 @@ fn failing(case: &RuleContext, error: i64, lasts: TimeDelta) -> impl Iterator<It
         .filter(|_| case.kind.id == METADATA.id)
         .filter_map(move |refusal| {
             let (began, seen) = *case.state.failing_topics.get(&(refusal.topic?, error))?;
-            (case.now - began >= lasts).then_some((refusal.topic?, refusal.place, seen))
+            (case.now - began >= lasts).then_some((refusal.topic?, refusal.range, seen))
         })
 }
 

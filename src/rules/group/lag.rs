@@ -62,7 +62,7 @@ fn behind(case: &RuleContext, report: &mut Reporter) {
             );
             report.about(Some(target)).find_once(
                 group,
-                fetched.place,
+                fetched.range,
                 None,
                 cause,
                 "The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
@@ -98,7 +98,7 @@ fn starts_at_end(case: &RuleContext, report: &mut Reporter) {
                 "If it should consume them, let `auto.offset.reset` choose the earliest offset, and reset the group";
             report
                 .about(Some(target))
-                .find_once(group, fetched.place, None, cause, remedy);
+                .find_once(group, fetched.range, None, cause, remedy);
         }
     }
 }

@@ -143,18 +143,12 @@ fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
     match streak.count > 1 || is_replaced {
         true => report.raise(
             &IDLE_CONNECTION_DROPPED_AGAIN,
-            say!(
-                "Idle connections to {server} are dropped by a middlebox",
-                server
-            ),
+            say!("Idle connections to {server} are dropped by a middlebox", server),
             KEEP,
         ),
         false => report.raise(
             &IDLE_CONNECTION_DROPPED,
-            say!(
-                "An idle connection to {server} was dropped by a middlebox",
-                server
-            ),
+            say!("An idle connection to {server} was dropped by a middlebox", server),
             KEEP,
         ),
     }

@@ -46,7 +46,7 @@ const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
 
 fn version_refused(case: &RuleContext, report: &mut Reporter) {
     report.find_once(
-        case.server, case.error_place(),
+        case.server, case.error_range(),
         None,
         "The server does not support this version of ApiVersions and responds in v0; the client has to retry with a supported version (KIP-511)", "",
     );

@@ -196,7 +196,7 @@ const LONG: TimeDelta = TimeDelta::from_secs(30);
 #[derive(Clone, Copy, Debug)]
 struct FetchOutcome {
     code: i64,
-    place: ByteRange,
+    range: ByteRange,
     /// The leader and its epoch.
     leader: Option<i64>,
     epoch: Option<i64>,
@@ -210,7 +210,7 @@ fn answer(facts: &Facts) -> Option<FetchOutcome> {
     let question = facts.request_info.quorum_request().copied().unwrap_or_default();
     Some(FetchOutcome {
         code: quorum_message.error,
-        place: quorum_message.place,
+        range: quorum_message.range,
         leader: quorum_message.leader.and_then(|claim| claim.node).map(i64::from),
         epoch: quorum_message.leader.map(|claim| claim.epoch.into()),
         question,
@@ -231,7 +231,7 @@ fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[INCONSISTENT_CLUSTER_ID]) else {
         return;
     };
-    let place = answer.place;
+    let range = answer.range;
     let PendingQuorumRequest { node, cluster, .. } = answer.question;
     let server = case.server;
     let key = (server_and_node(case, &answer), cluster);
@@ -241,7 +241,7 @@ fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
             "The client and controller {server} belong to different clusters",
             server
         );
-        return report.find_once(key, place, None, cause, compare);
+        return report.find_once(key, range, None, cause, compare);
     };
     let differ = say!(
         "Node {node} and controller {server} belong to different clusters",
@@ -251,7 +251,7 @@ fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
     match case.state.servers.get(case.server).cluster {
         Some((known, seen)) if known != cluster => {
             let remedy = say!("{compare}: the controller has {cluster}", compare, cluster = known);
-            report.find_once((key, "other"), place, Some(seen), differ, remedy);
+            report.find_once((key, "other"), range, Some(seen), differ, remedy);
         }
         Some((_, seen)) => {
             let cause = say!(
@@ -259,11 +259,11 @@ fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
                 server,
                 cluster
             );
-            report.find_once((key, "same"), place, Some(seen), cause, "Was its storage reformatted?");
+            report.find_once((key, "same"), range, Some(seen), cause, "Was its storage reformatted?");
         }
         None => report.find_once(
             key,
-            place,
+            range,
             None,
             differ,
             say!("{compare}: the node has {cluster}", compare, cluster),
@@ -275,7 +275,7 @@ fn not_authorized(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[CLUSTER_AUTHORIZATION_FAILED]) else {
         return;
     };
-    let place = answer.place;
+    let range = answer.range;
     let user = case.user;
     let key = (server_and_node(case, &answer), user.is_some());
     let lacks = "is not authorized for ClusterAction on the cluster";
@@ -284,7 +284,7 @@ fn not_authorized(case: &RuleContext, report: &mut Reporter) {
         (Some(node), Some(user)) => {
             report.find_once(
                 key,
-                place,
+                range,
                 None,
                 say!("SASL user {user} of node {node} {lacks}", user, node, lacks),
                 acls,
@@ -292,11 +292,11 @@ fn not_authorized(case: &RuleContext, report: &mut Reporter) {
         }
         (Some(node), None) => {
             let remedy = say!("{acls}, and the node's SASL or TLS identity", acls);
-            report.find_once(key, place, None, say!("Node {node} {lacks}", node, lacks), remedy);
+            report.find_once(key, range, None, say!("Node {node} {lacks}", node, lacks), remedy);
         }
         (None, _) => {
             let remedy = say!("{acls}, and the client's SASL or TLS identity", acls);
-            report.find_once(key, place, None, say!("The client {lacks}", lacks), remedy);
+            report.find_once(key, range, None, say!("The client {lacks}", lacks), remedy);
         }
     }
 }
@@ -305,7 +305,7 @@ fn wrong_listener(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION]) else {
         return;
     };
-    let place = answer.place;
+    let range = answer.range;
     let server = case.server;
     let proof = brokers_listener(case);
     let key = (server_and_node(case, &answer), proof.is_some());
@@ -317,7 +317,7 @@ fn wrong_listener(case: &RuleContext, report: &mut Reporter) {
                 node,
                 server
             );
-            report.find_once(key, place, Some(seen), cause, remedy);
+            report.find_once(key, range, Some(seen), cause, remedy);
         }
         (Some(node), None) => {
             let cause = say!(
@@ -326,7 +326,7 @@ fn wrong_listener(case: &RuleContext, report: &mut Reporter) {
                 server
             )
             .likely();
-            report.find_once(key, place, None, cause, remedy);
+            report.find_once(key, range, None, cause, remedy);
         }
         (None, _) => {
             let cause = say!(
@@ -334,7 +334,7 @@ fn wrong_listener(case: &RuleContext, report: &mut Reporter) {
                 server
             )
             .likely();
-            report.find_once(key, place, None, cause, remedy);
+            report.find_once(key, range, None, cause, remedy);
         }
     }
 }
@@ -350,14 +350,14 @@ fn voter_set(case: &RuleContext, report: &mut Reporter) {
         return;
     };
     let key = server_and_node(case, &answer);
-    let place = answer.place;
+    let range = answer.range;
     let server = case.server;
     let remedy = "controller.quorum.voters must be the same on all nodes";
     match answer.question.node {
         Some(node) => {
             report.find_once(
                 key,
-                place,
+                range,
                 None,
                 say!("Controller {server} does not know voter {node}", server, node),
                 remedy,
@@ -365,7 +365,7 @@ fn voter_set(case: &RuleContext, report: &mut Reporter) {
         }
         None => {
             let cause = say!("Controller {server} does not know the sender as a voter", server);
-            report.find_once(key, place, None, cause, remedy);
+            report.find_once(key, range, None, cause, remedy);
         }
     }
 }
@@ -378,7 +378,7 @@ fn voter_key(case: &RuleContext, report: &mut Reporter) {
     };
     report.meant_for(answer.question.voter.map(|(voter, _)| voter));
     let key = server_and_node(case, &answer);
-    let place = answer.place;
+    let range = answer.range;
     let server = case.server;
     if let Some([one, other]) = case
         .state
@@ -394,7 +394,7 @@ fn voter_key(case: &RuleContext, report: &mut Reporter) {
             other
         );
         let remedy = "Is it a load balancer or a service? Give each its own address in controller.quorum.voters";
-        return report.find_once(key, place, None, cause, remedy);
+        return report.find_once(key, range, None, cause, remedy);
     }
     let describe = "Run kafka-metadata-quorum.sh describe --replication";
     match answer.question.voter {
@@ -403,7 +403,7 @@ fn voter_key(case: &RuleContext, report: &mut Reporter) {
             let cause = say!("Controller {server} is not voter {voter}", server, voter);
             report.find_once(
                 key,
-                place,
+                range,
                 None,
                 cause,
                 "Compare node.id and controller.quorum.voters of all controllers",
@@ -418,13 +418,13 @@ fn voter_key(case: &RuleContext, report: &mut Reporter) {
             );
             report.find_once(
                 key,
-                place,
+                range,
                 None,
                 cause,
                 say!("Was its storage reformatted? {describe}", describe),
             );
         }
-        _ => report.find_once(key, place, None, "The request was meant for another voter", describe),
+        _ => report.find_once(key, range, None, "The request was meant for another voter", describe),
     }
 }
 
@@ -441,7 +441,7 @@ fn out_of_range(case: &RuleContext, report: &mut Reporter) {
         who
     );
     let remedy = "If this repeats, compare the logs of both";
-    report.find_once(server_and_node(case, &answer), answer.place, None, cause, remedy);
+    report.find_once(server_and_node(case, &answer), answer.range, None, cause, remedy);
 }
 
 fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
@@ -453,7 +453,7 @@ fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
         let error = Argument::Error(answer.code);
         let key = (server_and_node(case, &answer), answer.code, case.kind.key);
         let cause = say!("Controller {server} rejected the request with {error}", server, error);
-        report.find_once(key, answer.place, None, cause, "See its log for the reason");
+        report.find_once(key, answer.range, None, cause, "See its log for the reason");
     }
 }
 
@@ -477,7 +477,7 @@ fn authorizer_not_ready(case: &RuleContext, report: &mut Reporter) {
         .likely();
         let remedy =
             "Add the controllers to super.users on all of them: without SASL or mutual TLS, that is User:ANONYMOUS";
-        of_quorum(case, report).find_once(case.server, answer.place, None, cause, remedy);
+        of_quorum(case, report).find_once(case.server, answer.range, None, cause, remedy);
     }
 }
 
@@ -489,7 +489,7 @@ fn unknown_epoch(case: &RuleContext, report: &mut Reporter) {
         );
         report.find_once(
             server_and_node(case, &answer),
-            answer.place,
+            answer.range,
             None,
             cause,
             "That is normal for a moment",
@@ -505,7 +505,7 @@ fn snapshot_gone(case: &RuleContext, report: &mut Reporter) {
     let cause = say!("The snapshot{whose} no longer exists", whose);
     report.find_once(
         server_and_node(case, &answer),
-        answer.place,
+        answer.range,
         None,
         cause,
         "The node will fetch a newer one",
@@ -517,7 +517,7 @@ fn shutting_down(case: &RuleContext, report: &mut Reporter) {
         let cause = say!("Controller {server} is likely shutting down", server = case.server).likely();
         report.find_once(
             case.server,
-            answer.place,
+            answer.range,
             None,
             cause,
             "The node will look for the new leader",
@@ -539,7 +539,7 @@ fn not_leader(case: &RuleContext, report: &mut Reporter) {
     let cause = say!("{server} is not the leader{who}", server, who);
     report.find_once(
         (case.server, answer.leader, answer.epoch.is_some()),
-        answer.place,
+        answer.range,
         None,
         cause,
         "",
@@ -561,7 +561,7 @@ fn fenced_epoch(case: &RuleContext, report: &mut Reporter) {
             case.server,
             answer.question.epoch.and(answer.epoch).map(|_| answer.leader),
         ),
-        answer.place,
+        answer.range,
         None,
         cause,
         "",

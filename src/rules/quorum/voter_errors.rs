@@ -134,7 +134,7 @@ fn key(case: &RuleContext) -> (Endpoint, i16, Option<i32>) {
 
 /// Reports a cause whose text has no values.
 fn find(case: &RuleContext, report: &mut Reporter, cause: impl Into<Sentence>, remedy: &'static str) {
-    report.find_once(key(case), case.error_place(), None, cause, remedy);
+    report.find_once(key(case), case.error_range(), None, cause, remedy);
 }
 
 fn unsupported(case: &RuleContext, report: &mut Reporter) {
@@ -174,11 +174,11 @@ fn duplicate_voter(case: &RuleContext, report: &mut Reporter) {
     let who = voter(case).map_or(say!("The voter"), |voter| say!("Voter {voter}", voter));
     let cause = say!("{who} is already in the voter set", who);
     let remedy = "If its storage was reformatted, remove it with its old directory id first";
-    report.find_once(key(case), case.error_place(), None, cause, remedy);
+    report.find_once(key(case), case.error_range(), None, cause, remedy);
 }
 
 fn voter_not_found(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_place();
+    let place = case.error_range();
     let remedy = "Run kafka-metadata-quorum.sh describe --replication";
     match asked(case).voter {
         Some((voter, Some(directory))) => {
@@ -195,7 +195,7 @@ fn voter_not_found(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_place();
+    let place = case.error_range();
     let remedy = "Check which address the client uses";
     let sent = asked(case).cluster;
     match sent
@@ -224,7 +224,7 @@ fn not_authorized(case: &RuleContext, report: &mut Reporter) {
     let who = user.unwrap_or(say!("The principal of this connection"));
     let cause = say!("{who} is not authorized to change the voters", who);
     let remedy = "It needs Alter on the cluster, or ClusterAction for an update. Check ACLs and super.users";
-    report.find_once(key(case), case.error_place(), None, cause, remedy);
+    report.find_once(key(case), case.error_range(), None, cause, remedy);
 }
 
 /// The error message of the server.

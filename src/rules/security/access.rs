@@ -68,7 +68,7 @@ fn access_denied(case: &RuleContext, report: &mut Reporter) {
         {
             let (missing, remedy) = missing(case, refusal);
             report.say(
-                refusal.place,
+                refusal.range,
                 None,
                 say!("{who} {missing}", who = user_or_client(case), missing),
                 remedy,

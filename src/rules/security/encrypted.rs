@@ -258,11 +258,7 @@ fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
         .is_some_and(|old| old.pending_request.is_none());
     (!is_answered && case.known_server().unreachable_frame < since.frame).then_some(())?;
     report.count((), &[], |_| true);
-    let cause = say!(
-        "Idle connections to {server} are likely dropped by a middlebox",
-        server
-    )
-    .likely();
+    let cause = say!("Idle connections to {server} are likely dropped by a middlebox", server).likely();
     report.raise(&IDLE_DROPPED, cause, KEEP);
     Some(())
 }

@@ -102,7 +102,7 @@ fn mechanism_refused(case: &RuleContext, report: &mut Reporter) {
     let enabled = enabled(case);
     let key = (case.server, asked, enabled);
     let mut find =
-        |cause: Sentence, remedy: &'static str| report.find_once(key, case.error_place(), None, cause, remedy);
+        |cause: Sentence, remedy: &'static str| report.find_once(key, case.error_range(), None, cause, remedy);
     let compare = "Compare sasl.enabled.mechanisms and `sasl.mechanism`";
     match (asked, enabled) {
         (Some(asked), Some(only)) => {
@@ -136,7 +136,7 @@ fn listener_without_sasl(case: &RuleContext, report: &mut Reporter) {
     let server = case.server;
     let cause = say!("{server} does not use SASL, but a client tries to authenticate", server);
     let remedy = "Check `security.protocol` of the client: this listener needs PLAINTEXT or SSL";
-    report.find_once(case.server, case.error_place(), None, cause, remedy);
+    report.find_once(case.server, case.error_range(), None, cause, remedy);
 }
 
 /// The enabled mechanisms of the server, as one text.
@@ -187,7 +187,7 @@ fn login_refused(case: &RuleContext, report: &mut Reporter) {
 
     let user = case.session.user;
     let key = (case.server, user, said);
-    let place = case.error_place();
+    let place = case.error_range();
     if let Some(late) = case.session.token_expired_for {
         return report_expired(late, place, case, report);
     }

@@ -68,7 +68,7 @@ fn registering(state: &State) -> impl Iterator<Item = (Name, i32, RegistrationAt
 
 fn cannot_register(state: &State, journal: &Journal) -> Vec<Conclusion> {
     let found = |pdu: PduId, rule: &Rule| journal.findings_of(pdu).iter().find(|finding| finding.rule == rule);
-    let answer = |request: PduId| state.pdus.partner_id(request);
+    let answer = |request: PduId| state.pdus.counterpart_id(request);
     let conclude = |(cluster, id, last, _): (Name, i32, RegistrationAttempt, bool)| {
         // The newest news: the answer to the last attempt, or else what has become of the one before.
         let retry = found(last.request, &RETRY);

@@ -151,7 +151,7 @@ fn tell_once(case: &RuleContext, refusal: &ResponseError, report: &mut Reporter)
         error_message(key, refusal),
     )) {
         report.say(
-            refusal.place,
+            refusal.range,
             None,
             cause(case, refusal, say!("cannot")),
             remedy(refusal, false),
@@ -168,7 +168,7 @@ fn retried(case: &RuleContext, report: &mut Reporter) {
         let is_timeout = refusal.code == const { code("REQUEST_TIMED_OUT") };
         if has_lasted(&streak) || (is_timeout && streak.duration() >= LASTING) {
             let tries = say!("has tried for {lasting} to", lasting = LASTING);
-            report.raise_at(&KEEPS_FAILING, refusal.place, || {
+            report.raise_at(&KEEPS_FAILING, refusal.range, || {
                 (cause(case, refusal, tries), remedy(refusal, false))
             });
         } else if !case
@@ -178,7 +178,7 @@ fn retried(case: &RuleContext, report: &mut Reporter) {
         {
             // Brokers get such answers whenever a partition moves, and nobody complains.
             let words = || (cause(case, refusal, say!("cannot")), remedy(refusal, true));
-            report.raise_at(&RETRIED, refusal.place, words);
+            report.raise_at(&RETRIED, refusal.range, words);
         }
     });
 }
@@ -196,7 +196,7 @@ fn often_fails(case: &RuleContext, report: &mut Reporter) {
                 .is_some_and(|own| Some(own.count) < streak.map(|it| it.count))
         };
         if streak.is_some_and(|streak| streak.count >= OFTEN && streak.duration() >= LASTING) && has_succeeded() {
-            report.raise_at(&OFTEN_FAILS, refusal.place, || {
+            report.raise_at(&OFTEN_FAILS, refusal.range, || {
                 (cause(case, refusal, say!("often fails to")), remedy(refusal, false))
             });
         }

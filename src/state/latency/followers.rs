@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use crate::bytes::time::Timestamp;
 
-/// The number of acknowledgements that are kept per leader. Only those during the service time of one request matter.
+/// The number of acknowledgments that are kept per leader. Only those during the service time of one request matter.
 const MAX_ACKS: usize = 512;
 
 /// A Fetch request in which a follower has advanced in a partition.
@@ -36,7 +36,7 @@ pub(crate) struct SlowestFollower {
     pub(crate) to: Timestamp,
 }
 
-/// The most recent acknowledgements to one leader, oldest first.
+/// The most recent acknowledgments to one leader, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct FollowerAcks(VecDeque<FollowerAck>);
 

@@ -22,7 +22,7 @@ use crate::net::tcp_timing::RttEstimator;
 
 /// The maximum number of breakdowns that are stored, of clients with patterns, and of pairs of hosts.
 const MAX_BREAKDOWNS: usize = 100_000;
-/// The maximum number of leaders for which follower acknowledgements are stored.
+/// The maximum number of leaders for which follower acknowledgments are stored.
 const MAX_LEADERS: usize = 200;
 
 /// All latency measurements of a capture.
@@ -35,7 +35,7 @@ pub(crate) struct LatencyState {
     /// The round-trip time from the capture point to the first host, measured on all its connections to the second.
     /// One connection is not enough: a client that only fetches hardly ever sends an immediate ACK.
     pub(crate) delays: BoundedMap<(Name, Name), RttEstimator, MAX_BREAKDOWNS>,
-    /// The follower acknowledgements to each leader. The key is the host, because clients may use another port.
+    /// The follower acknowledgments to each leader. The key is the host, because clients may use another port.
     pub(crate) follower_acks: BoundedMap<Name, FollowerAcks, MAX_LEADERS>,
     /// The timing of each exchange.
     pub(crate) timings: Timings,

@@ -121,14 +121,14 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &m
 
         // The connection only matters for a long-standing member that does not say why it leaves.
         let is_long_standing = member.is_some_and(|member| member.has_outlasted_poll_interval(facts.now));
-        let unexplained_on = if is_long_standing && leaving.reason.is_none() {
+        let unexplained_leave = if is_long_standing && leaving.reason.is_none() {
             Some(facts.connection)
         } else {
             None
         };
         let is_poll_timeout = leaving.poll_timeout_reason().is_some();
         if let Some(membership) = state.clients.membership_mut(client) {
-            membership.on_leave(unexplained_on, is_poll_timeout, facts.now);
+            membership.on_leave(unexplained_leave, is_poll_timeout, facts.now);
         }
         if !is_poll_timeout {
             state
