@@ -6,7 +6,7 @@ use std::fs;
 use std::process::Command;
 
 use crate::support::corpus::sample;
-use crate::support::floods::FLOODS;
+use crate::support::floods::{self, FLOODS};
 use crate::support::instructions::{
     INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, NO_VALGRIND, TempFolder, instructions_in,
 };
@@ -34,19 +34,25 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
 #[test]
 fn no_hostile_capture_exceeds_the_instruction_bound() {
     for worst in sample(ALL.iter().collect(), 1) {
-        assert_within_instruction_bound(worst.description, &TrafficWriter::capture(worst.write));
+        let capture = TrafficWriter::capture(worst.write);
+        assert_within_instruction_bound(worst.description, &capture, MAX_INSTRUCTIONS_PER_BYTE);
     }
 }
 
+/// The floods need their full size: in a shorter message, the decoder rejects their counts at once.
 #[test]
+#[ignore = "reads messages of 100 MiB under valgrind; .ci/run all runs it"]
 fn no_flood_exceeds_the_instruction_bound() {
+    /// The decoder stops at its limit of events, long before the end of such a message.
+    const MAX_PER_BYTE: u64 = 200;
     for flood in sample(FLOODS.iter().collect(), 0) {
-        assert_within_instruction_bound(flood.description, &flood.capture(SIZE));
+        assert_within_instruction_bound(flood.description, &flood.capture(floods::SIZE), MAX_PER_BYTE);
     }
 }
 
-/// Runs `kraftshark --json` on a capture under valgrind, and compares its instructions with the bound.
-fn assert_within_instruction_bound(what: &str, capture: &[u8]) {
+/// Runs `kraftshark --json` on a capture under valgrind, and compares its instructions with the bound. A capture
+/// that is smaller than [`SIZE`] has the same budget as one of that size.
+fn assert_within_instruction_bound(what: &str, capture: &[u8], max_per_byte: u64) {
     let folder = TempFolder::new();
     let path = folder.0.join("hostile.pcap");
     fs::write(&path, capture).expect("the folder is writable");
@@ -61,10 +67,7 @@ fn assert_within_instruction_bound(what: &str, capture: &[u8]) {
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{what}: {stderr}");
 
-    let per_byte = instructions_in(&stderr) / SIZE as u64;
+    let per_byte = instructions_in(&stderr) / capture.len().max(SIZE) as u64;
     println!("{per_byte:6} instructions per byte: {what}");
-    assert!(
-        per_byte <= MAX_INSTRUCTIONS_PER_BYTE,
-        "{what}: {per_byte} instructions per byte"
-    );
+    assert!(per_byte <= max_per_byte, "{what}: {per_byte} instructions per byte");
 }

@@ -246,7 +246,7 @@ const REPORTED: [(&str, &str, &str); 22] = [
     (
         "new-partitions-unread",
         "partition_unassigned",
-        "has partition shipments-2",
+        "Partition shipments-2 is not assigned",
     ),
     ("streams-changelog-partitions", "rebalance_stuck", "its leader fail"),
     ("timestamps-in-seconds", "records_expired", "passes seconds"),

@@ -145,7 +145,7 @@ fn an_error_response_replaces_the_warning_that_predicted_it() {
             .filter(|sentence| sentence.contains("is reserved"))
             .collect::<Vec<_>>()
     };
-    for (error, beginning) in [(119, "3 | Broker 1 (process "), (104, "3 | Warning, broker 1: ")] {
+    for (error, beginning) in [(119, "3 | Broker 1 (incarnation "), (104, "3 | Warning, broker 1: ")] {
         let events = about_directory(error);
         assert!(
             matches!(&events[..], [only] if only.starts_with(beginning)),

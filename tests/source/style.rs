@@ -69,7 +69,9 @@ fn violations(code: &str) -> Vec<(usize, &'static str)> {
         }
         is_in_doc_comment = doc.is_some();
 
-        if line.starts_with("let (") && is_tuple_literal(line) {
+        // `let (Some(a), Some(b)) = (x, y) else` is one condition.
+        let is_let_else = line.starts_with("let (Some(");
+        if line.starts_with("let (") && !is_let_else && is_tuple_literal(line) {
             violations.push((number, "use one `let` for each binding"));
         }
         if line.contains(".filter(|_|") {

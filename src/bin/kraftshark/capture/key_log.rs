@@ -60,7 +60,8 @@ impl KeyLog {
             .filter(|line| line.first().is_some_and(u8::is_ascii_uppercase))
             .count();
         if count > 0 {
-            let (capture, new) = (path::absolute(capture)?, with_suffix(capture, ".new"));
+            let new = with_suffix(capture, ".new");
+            let capture = path::absolute(capture)?;
             let mut editcap = Command::new("editcap");
             editcap
                 .arg("--inject-secrets")
