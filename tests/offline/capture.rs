@@ -182,9 +182,10 @@ fn the_capture_is_kept_if_the_program_does_not_start() {
 
 #[test]
 fn an_early_exit_of_dumpcap_is_reported_and_its_packets_are_read() {
-    let sandbox = Sandbox::new("early")
-        .with("dumpcap", r#"cat "$CAPTURE"; echo interface is gone >&2"#)
-        .with("app", "sleep 1");
+    let dumpcap = r#"echo $$ >../pid; cat "$CAPTURE"; echo interface is gone >&2"#;
+    // The program runs until dumpcap has exited, which leaves a zombie until kraftshark waits for it.
+    let app = r#"until grep -q '^State:.Z' "/proc/$(cat ../pid)/status"; do sleep 0.05; done"#;
+    let sandbox = Sandbox::new("early").with("dumpcap", dumpcap).with("app", app);
     let Outcome { stdout, stderr, .. } = sandbox.run(&[]);
     assert!(
         stdout.contains(PROBLEM_TEXT) && stderr.contains("lacks the end") && stderr.contains("interface is gone"),

@@ -59,7 +59,7 @@ fn entry(list: EntryList, index: usize, time_format: TimeFormat, limits: PageLim
             p.faint { (entry.occurrence_text(time_format)) " Filter: " code { (limits.truncate(&entry.filter)) } }
             @if !entry.proof.is_empty() {
                 details open[index < EXPANDED_DIAGRAMS && class != "note"] {
-                    summary { "The messages that show it" }
+                    summary { "Evidence" }
                     (sequence_diagram(&entry.proof, time_format, limits))
                 }
             }
