@@ -31,8 +31,8 @@ fn main() {
         "fetched" => decode_fetched(&fetched, times),
         "log" => decode_fetched(&log, times),
         "pair" => dissect_pairs(&request, &response, times, 1),
-        "healthy" => dissect_pairs(&request, &response, times, 0),
-        "trouble" => dissect_pairs(&request, &response, times, 10),
+        "accepted" => dissect_pairs(&request, &response, times, 0),
+        "rejected" => dissect_pairs(&request, &response, times, 10),
         _ => panic!("unknown work: {work_name}"),
     }
 }

@@ -105,7 +105,7 @@ fn the_decoder_needs_no_more_instructions() {
         let instructions = valgrind.instructions_in_function("kraft_work::counted*", &command);
         (work, instructions / times)
     };
-    let [(_, accepted), (_, rejected)] = [("healthy", 1000), ("trouble", 1000)].map(count);
+    let [(_, accepted), (_, rejected)] = [("accepted", 1000), ("rejected", 1000)].map(count);
     assert!(
         rejected <= 2 * accepted,
         "a rejected registration takes {rejected} instructions, an accepted one {accepted}"

@@ -722,7 +722,7 @@ def full_disk(kafka):
     ))
 
 
-MORE_TROUBLE = {
+MORE_PROBLEMS = {
     "problem-foreign-storage-3.9": foreign("3.9.2"),
     "problem-foreign-storage-3.3": foreign("3.3.2"),
     "problem-broker-port": lost("broker 2 takes broker 1's port for the controller's", "4.4.0", AT_BROKER_DYNAMIC,
@@ -904,4 +904,4 @@ CLIENTS = {
     ),
 }
 
-SCENARIOS = REGISTRATIONS | METADATA_LOGS | TOPICS | QUORUMS | MORE_TROUBLE | CLIENTS
+SCENARIOS = REGISTRATIONS | METADATA_LOGS | TOPICS | QUORUMS | MORE_PROBLEMS | CLIENTS

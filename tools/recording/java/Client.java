@@ -44,7 +44,7 @@ public final class Client {
         config.put("linger.ms", "1000"); // one batch a flush
         config.put("acks", "all");
         config.put("request.timeout.ms", "5000");
-        config.put("delivery.timeout.ms", "8000"); // a broker in trouble is not waited for
+        config.put("delivery.timeout.ms", "8000"); // do not wait for a failing broker
         byte[] filling = new byte[longer];
         try (KafkaProducer<byte[], byte[]> producer =
                 new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer())) {
