@@ -138,9 +138,7 @@ fn gzip_is_read_even_with_several_members_or_truncated() {
 #[test]
 fn a_file_that_is_cut_anywhere_has_all_packets_before_the_cut() {
     for path in [HEALTHY, "captures/ok/pcapng-interfaces.pcapng"] {
-        let mut whole = fs::read(path).expect("the bundled capture should be readable");
-        // The work grows with the square of the length, and the first packets are enough.
-        whole.truncate(3000);
+        let whole = fs::read(path).expect("the bundled capture should be readable");
         let mut frames = 0;
         let mut clean_ends = 0;
         for report in (0..=whole.len())
