@@ -1,7 +1,7 @@
 //! Tests the bounds on hostile captures in a real tshark, with all tables open, in one pass and in two.
 //!
-//! The captures are those of `support/worst_cases.rs`. The first one needs 60 of the 64 MB, so a change that makes each
-//! problem larger fails there first.
+//! The captures are those of `support/worst_cases.rs`. The first one fills the journal with problems, which take
+//! much memory, so the default sample includes it.
 
 use serde_json::json;
 
