@@ -62,6 +62,8 @@ pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Op
     };
     let kind = match recorded_id.and_then(|id| state.pdus.kind(id)) {
         Some(kind) => kind,
+        // Nothing is known about bytes that the first pass has not recorded. They may even be a password.
+        None if pass != Pass::First => PduKind::Stray,
         None => detect_kind(pdu, direction, state.connection(pdu.connection)),
     };
     let header = read_header(pdu, direction, kind);

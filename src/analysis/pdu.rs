@@ -36,7 +36,7 @@ pub struct Pdu<'a> {
 pub enum Pass {
     /// The first pass. Each PDU is seen once, in order, and is recorded.
     First,
-    /// A later pass, in any order. Contains the id from the first pass, if it is known.
+    /// A later pass, in any order. Contains the id from the first pass. Without one, the bytes are not decoded.
     Again(Option<PduId>),
 }
 

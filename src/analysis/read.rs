@@ -89,7 +89,9 @@ fn hide_echoed_secrets(summary: &Summary, pdu: &Pdu, pass: Pass, echoes: &mut Ec
 
 /// The fault that describes bytes outside of any known message.
 fn stray_fault(summary: &Summary, pdu: &Pdu, is_reassembly_off: bool) -> Fault {
-    if summary.direction == Direction::Response && detect_foreign_protocol(pdu.captured).is_some() {
+    if summary.id.is_none() {
+        Fault::NotInFirstPass
+    } else if summary.direction == Direction::Response && detect_foreign_protocol(pdu.captured).is_some() {
         Fault::OtherProtocol
     } else if is_reassembly_off {
         Fault::NotReassembled

@@ -84,6 +84,8 @@ pub enum Fault {
     Unframed,
     /// Bytes that do not start a message, while reassembly is off.
     NotReassembled,
+    /// Bytes that Wireshark passes in a later pass, but has not passed like this in the first one.
+    NotInFirstPass,
     /// A record batch that is cut off at the end of its field. This is normal: brokers fill a response up to a number
     /// of bytes, not up to a whole batch.
     CutBatch,
@@ -249,7 +251,7 @@ impl Fault {
             Fault::TrailingBytes { .. } => 12,
             Fault::TagSize { .. } => 13,
             Fault::UnknownVersion { .. } => 14,
-            Fault::Unframed | Fault::NotReassembled => 15,
+            Fault::Unframed | Fault::NotReassembled | Fault::NotInFirstPass => 15,
             Fault::CutBatch => 16,
             Fault::WrongCrc { .. } => 17,
             Fault::BatchLength { .. } => 18,
@@ -299,6 +301,10 @@ impl fmt::Display for Fault {
             Fault::NotReassembled => f.write_str(
                 "likely continues a message from an earlier segment. Reassembly is off: turn on the preferences kraft.desegment and \
                  tcp.desegment_tcp_streams",
+            ),
+            Fault::NotInFirstPass => f.write_str(
+                "cannot be decoded: the first pass did not see these bytes as a message in this frame. A read filter may have \
+                 dropped a frame that they need: use a display filter instead",
             ),
             Fault::CutBatch => f.write_str("truncated by the broker, which is normal at the end of a response"),
             Fault::WrongCrc { computed } => write!(f, "the correct checksum is {computed:#010x}: the batch is damaged, \

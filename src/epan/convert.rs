@@ -3,6 +3,7 @@
 use std::ffi::c_int;
 use std::net::IpAddr;
 
+use super::frames::FrameNumbers;
 use super::registry::{Registry, registry};
 use super::sys;
 use crate::analysis::{Pass, Pdu};
@@ -39,13 +40,24 @@ impl sys::kraft_segment {
 }
 
 impl sys::kraft_pdu {
-    /// Whether this is the first pass, and otherwise the id that the first pass gave the PDU.
+    /// Whether this is the first pass, and otherwise the id that the first pass gave to the PDU at this position.
     pub(super) fn pass(&self) -> Pass {
         if self.first_pass != 0 {
             return Pass::First;
         }
         let first_of_frame = self.first_id.checked_sub(1);
         Pass::Again(first_of_frame.map(|first| PduId(first + self.ordinal)))
+    }
+
+    /// The value of a link to a frame of the file. Returns `None` if a read filter has dropped the frame.
+    pub(super) fn link_to(&self, frame: u32, frames: &FrameNumbers) -> Option<u32> {
+        let shown = frames.shown(frame);
+        // Under a read filter, only the filter sees the first pass. `kraft.response_to` must match a response there,
+        // although its request does not.
+        if self.first_pass != 0 {
+            return shown.or(Some(frame));
+        }
+        shown
     }
 
     /// Returns a function that says which records are needed. Records are only decoded if somebody uses them.

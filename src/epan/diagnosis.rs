@@ -64,6 +64,7 @@ impl DiagnosisWindow {
             entries,
             filter,
             frame,
+            is_renumbered: 0,
         })
     }
 
@@ -79,6 +80,7 @@ impl DiagnosisWindow {
             entries: 0,
             filter: ptr::null(),
             frame: 0,
+            is_renumbered: 0,
         }
     }
 

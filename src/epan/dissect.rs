@@ -5,6 +5,7 @@ use std::ffi::c_int;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::LazyLock;
 
+use super::frames::{Fingerprints, FrameNumbers};
 use super::plugin::{drop_plugin, plugin};
 use super::stats_tree::StatsTrees;
 use super::{paint, sys};
@@ -22,6 +23,8 @@ extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
     // SAFETY: epan calls this between dissections.
     let plugin = unsafe { plugin() };
     plugin.analysis = Analysis::new();
+    plugin.frames = FrameNumbers::default();
+    plugin.fingerprints = Fingerprints::default();
     plugin.trees = StatsTrees::default();
     plugin.taps = Taps::default();
 
@@ -35,6 +38,18 @@ extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
 extern "C" fn kraft_file_closed() {
     // SAFETY: epan calls this between dissections, so there are no references.
     unsafe { drop_plugin() };
+}
+
+/// The number in the file of the frame that Wireshark shows as `shown`. `offset` is its file offset.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_number_in_file(shown: u32, offset: i64, is_first_pass: c_int) -> u32 {
+    // SAFETY: the shim calls this while no other entry point is running.
+    let frames = unsafe { &mut plugin().frames };
+    if is_first_pass != 0 {
+        frames.visit(shown, offset)
+    } else {
+        frames.revisit(shown)
+    }
 }
 
 /// Records a frame of any protocol in the first pass. Both times are in nanoseconds: since the Unix epoch, and since
@@ -72,7 +87,7 @@ extern "C" fn kraft_paint_connection(packet: *mut sys::kraft_pdu) {
     // A panic is a bug in the plugin. It only affects what is shown of this packet.
     let _ = catch_unwind(AssertUnwindSafe(|| {
         // SAFETY: the pointers in `packet` come from epan and are valid for this packet.
-        unsafe { paint::paint_connection(packet, &plugin.analysis, &mut plugin.text) };
+        unsafe { paint::paint_connection(packet, plugin) };
     }));
 }
 
@@ -82,6 +97,7 @@ extern "C" fn kraft_begin_frame() {
     // SAFETY: the shim calls this while no other entry point is running.
     let plugin = unsafe { plugin() };
     plugin.taps.begin_packet();
+    plugin.frames.mark_kafka();
     plugin.analysis.state.pdus.begin_frame();
 }
 
@@ -154,8 +170,14 @@ extern "C" fn kraft_decode(packet: *mut sys::kraft_pdu) {
     let plugin = unsafe { plugin() };
 
     let analysis = &mut plugin.analysis;
-    let pass = packet.pass();
     let id = analysis.state.pdus.next_id();
+    let pass = match packet.pass() {
+        Pass::First => {
+            plugin.fingerprints.record(id, &pdu);
+            Pass::First
+        }
+        Pass::Again(expected) => Pass::Again(expected.filter(|id| plugin.fingerprints.matches(*id, &pdu))),
+    };
     analysis.state.assumed_timeout = Some(TimeDelta::from_millis(packet.session_timeout_ms.into()));
     analysis.is_reassembly_off = packet.is_reassembly_off != 0;
 
@@ -196,9 +218,8 @@ extern "C" fn kraft_paint(packet: *mut sys::kraft_pdu) {
     let result = catch_unwind(AssertUnwindSafe(|| {
         // SAFETY: `captured` is epan's memory for this packet.
         let pdu = unsafe { packet.as_pdu() };
-        let summary = plugin.summary.as_ref();
         // SAFETY: the pointers in `packet` come from epan and are valid for this packet.
-        unsafe { paint::paint(packet, &pdu, summary, &plugin.tape, &plugin.analysis, &mut plugin.text) };
+        unsafe { paint::paint(packet, &pdu, plugin) };
         panic_for_test(pdu.captured, b"panic in paint");
     }));
     if result.is_err() {

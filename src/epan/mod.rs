@@ -20,6 +20,7 @@ mod connections;
 mod convert;
 mod diagnosis;
 mod dissect;
+mod frames;
 mod paint;
 mod plugin;
 mod register;

@@ -3,6 +3,7 @@
 use std::cell::UnsafeCell;
 
 use super::diagnosis::DiagnosisWindow;
+use super::frames::{Fingerprints, FrameNumbers};
 use super::stats_tree::StatsTrees;
 use crate::analysis::{Analysis, Summary};
 use crate::bytes::tape::Tape;
@@ -11,6 +12,10 @@ use crate::report::taps::Taps;
 /// The state of the open capture file, and the result of the last dissection.
 pub(super) struct Plugin {
     pub(super) analysis: Analysis,
+    /// The numbers of the frames, with and without a read filter.
+    pub(super) frames: FrameNumbers,
+    /// The proof that a PDU in a later pass is the one that the first pass has recorded.
+    pub(super) fingerprints: Fingerprints,
     /// The events of the last PDU.
     pub(super) tape: Tape,
     /// The summary of the last PDU; `None` after a panic in the decoder.
@@ -42,6 +47,8 @@ pub(super) unsafe fn plugin() -> &'static mut Plugin {
     let state = unsafe { &mut *PLUGIN.0.get() };
     state.get_or_insert_with(|| Plugin {
         analysis: Analysis::new(),
+        frames: FrameNumbers::default(),
+        fingerprints: Fingerprints::default(),
         tape: Tape::new(),
         summary: None,
         text: String::new(),

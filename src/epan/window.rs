@@ -23,13 +23,13 @@ extern "C" fn kraft_window_packet(frame: u32) {
     kraft_table_packet(DIAGNOSIS_TAP as u32, frame);
 }
 
-/// Creates a new report after the window has seen all frames up to `frame`. Returns false, and keeps the old one, if
+/// Creates a new report after the window has seen all frames up to the one shown as `frame`. Returns false, and keeps the old one, if
 /// the analysis knows more frames: a report on a part of them would be wrong.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_window_update(frame: u32) -> c_int {
     // SAFETY: Wireshark draws between dissections.
     let plugin = unsafe { plugin() };
-    if frame < plugin.analysis.state.coverage.frames {
+    if frame < plugin.frames.last_shown() {
         return false.into();
     }
 
@@ -46,10 +46,14 @@ extern "C" fn kraft_window_update(frame: u32) -> c_int {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_window_view(selected: u32, is_masked: c_int) -> sys::kraft_view {
     // SAFETY: Wireshark draws, and handles clicks, between dissections.
-    let window = unsafe { &mut plugin().window };
+    let plugin = unsafe { plugin() };
+    let window = &mut plugin.window;
     let view = catch_unwind(AssertUnwindSafe(|| window.view(selected as usize, is_masked != 0)));
     match view {
-        Ok(Some(view)) => view,
+        Ok(Some(view)) => sys::kraft_view {
+            is_renumbered: plugin.frames.has_drops().into(),
+            ..view
+        },
         Ok(None) | Err(_) => window.fallback_view(),
     }
 }

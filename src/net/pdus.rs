@@ -101,9 +101,6 @@ impl PduIndex {
     }
 
     /// The first PDU of a frame, or `None` if no PDU ends in it.
-    ///
-    /// If several frames had this number, the last one counts: a frame that does not match Wireshark's read filter
-    /// passes its number on to the next frame.
     pub(crate) fn first_of_frame(&self, frame: u32) -> Option<PduId> {
         let frame_of = |id: PduId| self.get(id).map_or(u32::MAX, |record| record.frame);
         let end = self

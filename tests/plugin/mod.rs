@@ -16,6 +16,7 @@ mod leaks;
 mod messages;
 mod midstream;
 mod odd_names;
+mod options;
 mod packaging;
 mod payloads;
 mod report;

@@ -94,8 +94,9 @@ kraft_packet_of(packet_info *pinfo, conversation_t *conversation)
 {
     const struct tcp_analysis *tcp = conversation && pinfo->ptype == PT_TCP ? analysis_of(conversation) : NULL;
     gboolean is_b = kraft_source_is_b(pinfo);
-    kraft_packet packet = { .frame = pinfo->num, .sender_is_b = is_b, .server_port = tcp ? tcp->server_port : 0 };
+    kraft_packet packet = { .sender_is_b = is_b, .server_port = tcp ? tcp->server_port : 0 };
 
+    packet.frame = kraft_frame_of(pinfo);
     packet.time_ns = nanoseconds(&pinfo->abs_ts);
     packet.addresses[is_b] = (const guint8 *)pinfo->src.data;
     packet.address_lengths[is_b] = pinfo->src.len;
@@ -366,7 +367,7 @@ report_tcp_state(packet_info *pinfo)
 void
 kraft_report_frame(packet_info *pinfo)
 {
-    kraft_on_frame(pinfo->num, nanoseconds(&pinfo->abs_ts), nanoseconds(&pinfo->rel_ts));
+    kraft_on_frame(kraft_frame_of(pinfo), nanoseconds(&pinfo->abs_ts), nanoseconds(&pinfo->rel_ts));
     if (pinfo->ptype == PT_TCP)
         report_tcp_state(pinfo);
     is_header_reported = FALSE;

@@ -1,4 +1,7 @@
-/* The interface between the C shim and Rust: one struct per PDU, and the functions that each side calls. */
+/*
+ * The interface between the C shim and Rust: one struct per PDU, and the functions that each side calls. A frame is
+ * identified by kraft_frame_of(), not by pinfo->num.
+ */
 #ifndef KRAFT_FFI_H
 #define KRAFT_FFI_H
 
@@ -162,10 +165,11 @@ typedef struct {
 
 /* The content of the Diagnosis window. The texts are valid until the next call of a kraft_window_ function. */
 typedef struct {
-    const char *text;   /* NULL if there is no report */
-    guint32 entries;    /* the number of problems and notes */
-    const char *filter; /* the display filter of the selected entry; NULL if there is none */
-    guint32 frame;      /* the first frame of the selected entry */
+    const char *text;       /* NULL if there is no report */
+    guint32 entries;        /* the number of problems and notes */
+    const char *filter;     /* the display filter of the selected entry; NULL if there is none */
+    guint32 frame;          /* the first frame of the selected entry */
+    gboolean is_renumbered; /* by a read filter, so that frame numbers are not those of the packet list */
 } kraft_view;
 
 /*
@@ -181,6 +185,7 @@ gboolean kraft_is_tls_port(guint16 port);
 gboolean kraft_begins_tls_record(const kraft_segment *segment);
 gboolean kraft_on_tls_segment(const kraft_packet *packet, const kraft_segment *segment);
 void kraft_on_dns_message(const kraft_packet *packet, const kraft_segment *message);
+guint32 kraft_number_in_file(guint32 shown, gint64 offset, gboolean is_first_pass);
 void kraft_on_frame(guint32 frame, gint64 time_ns, gint64 since_start_ns);
 gboolean kraft_has_findings(guint32 frame);
 void kraft_paint_connection(kraft_pdu *frame);

@@ -15,6 +15,16 @@ typedef gboolean kraft_bool;
 #endif
 
 /*
+ * The number of the current frame in the file. Under a read filter, pinfo->num is not unique: frames.rs explains why.
+ * Use pinfo->num only to talk to epan.
+ */
+static inline guint32
+kraft_frame_of(const packet_info *pinfo)
+{
+    return kraft_number_in_file(pinfo->num, pinfo->fd->file_off, !PINFO_FD_VISITED(pinfo));
+}
+
+/*
  * One dissection of a frame. The PDUs of a frame are always dissected in the same order. Therefore, the id of the first
  * PDU and the index identify each PDU in later passes. Valid as long as the packet.
  */

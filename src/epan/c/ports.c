@@ -28,14 +28,14 @@ classify_segment(tvbuff_t *tvb, packet_info *pinfo, const struct tcpinfo *tcp, g
         .segment = kraft_segment_of(tvb, tcp),
         .connection = kraft_connection_of(pinfo),
         .sender_is_b = kraft_source_is_b(pinfo),
-        .frame = pinfo->num,
+        .frame = kraft_frame_of(pinfo),
         .first_pass = !PINFO_FD_VISITED(pinfo),
         .port = (guint16)port,
     };
     const kraft_classification result = kraft_classify_segment(&incoming);
 
     if (result.protocol == KRAFT_OTHER)
-        declined_frame = pinfo->num;
+        declined_frame = incoming.frame;
     return result;
 }
 
@@ -149,7 +149,7 @@ may_start_kafka(tvbuff_t *tvb, packet_info *pinfo)
 
     if (length == 0)
         return FALSE;
-    return pinfo->num == declined_frame || kraft_may_start_kafka(tvb_get_ptr(tvb, 0, length), length);
+    return kraft_frame_of(pinfo) == declined_frame || kraft_may_start_kafka(tvb_get_ptr(tvb, 0, length), length);
 }
 
 /* Whether a connection uses Kafka from this segment on. */
@@ -172,7 +172,7 @@ heuristic_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
      * The dissector of the conversation would be called first. It did not accept this frame, and the first pass
      * dissected it as Kafka.
      */
-    if (PINFO_FD_VISITED(pinfo) && kraft_frame_has_pdus(pinfo->num))
+    if (PINFO_FD_VISITED(pinfo) && kraft_frame_has_pdus(kraft_frame_of(pinfo)))
         return dissect_tcp(tvb, pinfo, tree, data) != 0;
     if (!may_start_kafka(tvb, pinfo) || !starts_kafka(tvb, pinfo))
         return FALSE;

@@ -108,13 +108,13 @@ static guint32 first_pass_frame;
 static kraft_frame_state first_pass_state;
 
 static kraft_frame_state *
-frame_state_of(packet_info *pinfo)
+frame_state_of(packet_info *pinfo, guint32 frame)
 {
     kraft_frame_state *frame_state;
 
     if (!PINFO_FD_VISITED(pinfo)) {
-        if (first_pass_frame != pinfo->num) {
-            first_pass_frame = pinfo->num;
+        if (first_pass_frame != frame) {
+            first_pass_frame = frame;
             first_pass_state = (kraft_frame_state){ 0 };
             kraft_begin_frame();
         }
@@ -124,7 +124,7 @@ frame_state_of(packet_info *pinfo)
     if (frame_state)
         return frame_state;
     frame_state = wmem_new0(pinfo->pool, kraft_frame_state);
-    frame_state->first_id = kraft_revisit_frame(pinfo->num);
+    frame_state->first_id = kraft_revisit_frame(frame);
     p_add_proto_data(pinfo->pool, pinfo, proto_kraft, 0, frame_state);
     return frame_state;
 }
@@ -179,11 +179,10 @@ determine_needs(kraft_pdu *pdu)
 static kraft_pdu
 pdu_of_segment(packet_info *pinfo, proto_tree *tree)
 {
-    kraft_pdu pdu = { .pinfo = pinfo, .tree = tree };
+    kraft_pdu pdu = { .pinfo = pinfo, .tree = tree, .frame = kraft_frame_of(pinfo) };
 
     determine_needs(&pdu);
     kraft_fill_connection(&pdu);
-    pdu.frame = pinfo->num;
     pdu.time_ns = (gint64)pinfo->abs_ts.secs * 1000000000 + pinfo->abs_ts.nsecs;
     pdu.session_timeout_ms = session_timeout_ms;
     pdu.is_reassembly_off = !desegment || !tcp_desegments;
@@ -268,9 +267,11 @@ dissect_loaded_pdu(kraft_pdu *pdu)
 static void
 show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
 {
-    kraft_pdu frame = { .tvb = tvb, .pinfo = pinfo, .tree = tree, .columns = pinfo->cinfo, .frame = pinfo->num };
+    kraft_pdu frame = { .tvb = tvb, .pinfo = pinfo, .tree = tree, .columns = pinfo->cinfo };
     kraft_exception caught;
 
+    frame.frame = kraft_frame_of(pinfo);
+    frame.first_pass = !PINFO_FD_VISITED(pinfo);
     /* The protocol that lists of expert items show. */
     pinfo->current_proto = "KRaft";
     caught = paint_guarded(kraft_paint_connection, &frame);
@@ -286,7 +287,7 @@ kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, voi
 
     if (!PINFO_FD_VISITED(pinfo))
         kraft_report_frame(pinfo);
-    has_findings = kraft_has_findings(pinfo->num);
+    has_findings = kraft_has_findings(kraft_frame_of(pinfo));
     if (has_findings)
         kraft_tap_frame(pinfo);
     /* The frame may have a response that a table waits for, although it does not pass the filter. */
@@ -399,7 +400,7 @@ kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const
     kraft_segment segment = kraft_segment_of(tvb, tcp);
     kraft_split split;
 
-    pdu.frame_state = frame_state_of(pinfo);
+    pdu.frame_state = frame_state_of(pinfo, pdu.frame);
     pdu.first_id = pdu.frame_state->first_id;
     pdu.ordinal = pdu.frame_state->next_ordinal;
     split = kraft_split_segment(&pdu, &segment);

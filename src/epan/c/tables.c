@@ -84,6 +84,8 @@ mark_table_printed(const char *argument, const char **filter _U_, char **error _
         if (state->is_printed || !g_str_has_prefix(argument, state->ui.cli_string))
             continue;
         state->is_printed = TRUE;
+        /* Frames that a read filter drops before the first Kafka message count for the frame numbers, too. */
+        kraft_enable_postdissector();
         for (guint column = 0; column + 1 < state->table->column_count; column++)
             set_width(state, column, (guint)strlen(state->names[column]));
     }
@@ -264,7 +266,7 @@ table_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void
 {
     const table_state *state = state_of_ui(((const stat_data_t *)data)->stat_tap_data);
 
-    kraft_table_packet((guint32)(state - tables), pinfo->num);
+    kraft_table_packet((guint32)(state - tables), kraft_frame_of(pinfo));
     if (state->is_printed) {
         refresh_before_printing();
     } else {
@@ -394,7 +396,7 @@ typedef struct {
 static tap_packet_status
 option_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_, tap_flags_t flags _U_)
 {
-    kraft_table_packet(((const printed_option *)data)->listener, pinfo->num);
+    kraft_table_packet(((const printed_option *)data)->listener, kraft_frame_of(pinfo));
     return TAP_PACKET_REDRAW;
 }
 

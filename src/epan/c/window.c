@@ -106,7 +106,7 @@ static tap_packet_status
 on_kafka_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_,
     tap_flags_t flags _U_)
 {
-    kraft_window_packet(pinfo->num);
+    kraft_window_packet(kraft_frame_of(pinfo));
     return TAP_PACKET_DONT_REDRAW;
 }
 
@@ -157,7 +157,7 @@ on_next_problem(funnel_text_window_t *text _U_, void *data _U_)
     window.selected++;
     view = current_view();
     show_report(view.entries > 1 ? NULL : "There are no other problems or notes.");
-    if (view.frame > 0)
+    if (view.frame > 0 && !view.is_renumbered)
         plugin_if_goto_frame(view.frame);
     return TRUE;
 }
@@ -166,12 +166,17 @@ static kraft_bool
 on_show_packets(funnel_text_window_t *text _U_, void *data _U_)
 {
     const kraft_view view = current_view();
-    char *filter = g_strdup(view.filter);
+    char *filter;
 
-    if (!filter) {
+    if (view.is_renumbered) {
+        show_report("A read filter has renumbered the frames. To show the packets, open the file without it.");
+        return TRUE;
+    }
+    if (!view.filter) {
         show_report("There are no problems or notes, so there are no packets to show.");
         return TRUE;
     }
+    filter = g_strdup(view.filter);
     plugin_if_apply_filter(filter, TRUE);
     plugin_if_goto_frame(view.frame);
     g_free(filter);

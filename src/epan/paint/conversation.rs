@@ -35,7 +35,7 @@ impl Painter<'_> {
                 Direction::Request => self.registry.response_in,
                 Direction::Response => self.registry.response_to,
             };
-            self.add_generated_uint(self.root, link, counterpart.frame);
+            self.add_link(self.root, link, counterpart.frame);
             if let Some(response_time) = summary.response_time {
                 self.add_response_time(response_time, summary);
             }
@@ -122,7 +122,7 @@ impl Painter<'_> {
             };
             if let Some(earlier) = finding.evidence.and_then(|id| self.analysis.state.pdus.frame_ref(id)) {
                 // SAFETY: as the caller promises.
-                unsafe { self.add_generated_uint(self.root, link, earlier.frame) };
+                unsafe { self.add_link(self.root, link, earlier.frame) };
             }
         }
     }

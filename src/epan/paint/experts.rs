@@ -9,6 +9,8 @@ use super::painter::Painter;
 use crate::analysis::Analysis;
 use crate::bytes::fault::Fault;
 use crate::bytes::tape::{ByteRange, FieldId, TapeEvent};
+use crate::epan::frames::FrameNumbers;
+use crate::epan::plugin::Plugin;
 use crate::epan::registry::{ExpertItem, Registry, registry};
 use crate::epan::sys;
 use crate::findings::problem::Finding;
@@ -24,11 +26,12 @@ const ITEMS_PER_FAULT: u32 = 5;
 ///
 /// # Safety
 /// As for [`paint`](super::paint).
-pub(crate) unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analysis, text: &mut String) {
+pub(in crate::epan) unsafe fn paint_connection(packet: &sys::kraft_pdu, plugin: &mut Plugin) {
     let Some(registry) = registry() else { return };
+    let analysis = &plugin.analysis;
     for finding in analysis.journal.findings_in(packet.frame) {
         // SAFETY: as the caller promises.
-        unsafe { paint_connection_finding(packet, registry, analysis, finding, text) };
+        unsafe { paint_connection_finding(packet, registry, analysis, &plugin.frames, finding, &mut plugin.text) };
     }
 }
 
@@ -36,6 +39,7 @@ unsafe fn paint_connection_finding(
     packet: &sys::kraft_pdu,
     registry: &Registry,
     analysis: &Analysis,
+    frames: &FrameNumbers,
     finding: &Finding,
     text: &mut String,
 ) {
@@ -53,12 +57,13 @@ unsafe fn paint_connection_finding(
     text.push('\0');
 
     let occurrences = analysis.occurrences(finding);
+    let link_to = |frame| packet.link_to(frame, frames);
     let numbers = [
-        (registry.evidence, analysis.evidence_frame(finding)),
+        (registry.evidence, analysis.evidence_frame(finding).and_then(link_to)),
         (registry.occurrences, occurrences.map(|occurrences| occurrences.count)),
         (
             registry.last_occurrence,
-            occurrences.map(|occurrences| occurrences.last.frame),
+            occurrences.and_then(|occurrences| link_to(occurrences.last.frame)),
         ),
     ];
 
@@ -132,11 +137,11 @@ impl Painter<'_> {
             }
             // `add_registration_links` shows the other kinds of evidence.
             if let (Evidence::Cause, Some(frame)) = (finding.rule.evidence, evidence_frame) {
-                self.add_generated_uint(item, self.registry.evidence, frame);
+                self.add_link(item, self.registry.evidence, frame);
             }
             if let Some(occurrences) = occurrences {
                 self.add_generated_uint(item, self.registry.occurrences, occurrences.count);
-                self.add_generated_uint(item, self.registry.last_occurrence, occurrences.last.frame);
+                self.add_link(item, self.registry.last_occurrence, occurrences.last.frame);
             }
         }
     }

@@ -8,6 +8,7 @@ use crate::analysis::Analysis;
 use crate::bytes::pdu::PduId;
 use crate::bytes::tape::{ByteRange, FieldId, FoundValue, Tape};
 use crate::bytes::text;
+use crate::epan::frames::FrameNumbers;
 use crate::epan::registry::{ExpertItem, HeaderField, Registry};
 use crate::epan::sys;
 use crate::findings::problem::Finding;
@@ -33,6 +34,7 @@ pub(super) struct Painter<'p> {
     pub(super) registry: &'static Registry,
     pub(super) tape: &'p Tape,
     pub(super) analysis: &'p Analysis,
+    pub(super) frames: &'p FrameNumbers,
     /// The findings about this PDU.
     pub(super) findings: &'p [Finding],
     pub(super) pdu_id: Option<PduId>,
@@ -173,7 +175,15 @@ impl<'p> Painter<'p> {
         self.text.truncate(value_len);
     }
 
-    /// Adds a number that is not in the message, such as a link to another frame, if its field is needed.
+    /// Adds a link to a frame of the file, if its field is needed and no read filter has dropped the frame.
+    pub(super) unsafe fn add_link(&self, tree: *mut sys::proto_tree, hf: HeaderField, frame: u32) {
+        if let Some(number) = self.packet.link_to(frame, self.frames) {
+            // SAFETY: as the caller promises.
+            unsafe { self.add_generated_uint(tree, hf, number) };
+        }
+    }
+
+    /// Adds a number that is not in the message, if its field is needed.
     pub(super) unsafe fn add_generated_uint(&self, tree: *mut sys::proto_tree, hf: HeaderField, number: u32) {
         if self.needs(hf) {
             // SAFETY: as the caller promises.

@@ -7,35 +7,30 @@ use std::ptr;
 use super::item::{PROTOCOL_LABEL, len_without_nul, set_label};
 use super::painter::{MAX_DEPTH, Painter, TreeLevel};
 use super::payloads::needs_schema_ids;
-use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::tape::Tape;
+use crate::analysis::{Pdu, Summary};
+use crate::epan::plugin::Plugin;
 use crate::epan::registry::{INTERNAL_ERROR, Registry, registry};
 use crate::epan::sys;
 
-/// Shows a PDU: columns, tree and expert items. `summary` is `None` if the decoder has panicked.
+/// Shows the PDU that was dissected last: columns, tree and expert items.
 ///
 /// # Safety
 /// The pointers in `packet` must come from epan and belong to the current packet. Call this only inside the exception
 /// guard of `shim.c`.
-pub(crate) unsafe fn paint(
-    packet: &sys::kraft_pdu,
-    pdu: &Pdu,
-    summary: Option<&Summary>,
-    tape: &Tape,
-    analysis: &Analysis,
-    text: &mut String,
-) {
+pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: &mut Plugin) {
     let Some(registry) = registry() else { return };
-    let Some(summary) = summary else {
+    let Some(summary) = &plugin.summary else {
         // SAFETY: as the caller promises.
         unsafe { paint_failure(packet) };
         return;
     };
 
+    let analysis = &plugin.analysis;
+    let text = &mut plugin.text;
     text.clear();
     if packet.needs_label != 0 || !packet.columns.is_null() {
         text.push_str(PROTOCOL_LABEL);
-        summary.write_line(pdu.captured, tape, analysis, text);
+        summary.write_line(pdu.captured, &plugin.tape, analysis, text);
         text.push('\0');
     }
     // SAFETY: as the caller promises. `text` ends with NUL if it is needed.
@@ -51,8 +46,9 @@ pub(crate) unsafe fn paint(
         packet,
         pinfo: packet.pinfo,
         registry,
-        tape,
+        tape: &plugin.tape,
         analysis,
+        frames: &plugin.frames,
         findings: summary.id.map_or(&[][..], |id| analysis.journal.findings_of(id)),
         pdu_id: summary.id,
         sasl_token: summary.sasl_token_field(),

@@ -234,8 +234,9 @@ impl Painter<'_> {
             self.add_builtin_number(builtin.if_requested(BuiltinField::ApiKey), key.into());
             self.add_builtin_number(builtin.if_requested(BuiltinField::ResponseKey), key.into());
             self.add_builtin_number(builtin.if_requested(BuiltinField::ResponseVersion), version.into());
-            if let Some(request) = summary.counterpart {
-                self.add_builtin_number(builtin.if_requested(BuiltinField::RequestFrame), request.frame.into());
+            let request = summary.counterpart;
+            if let Some(number) = request.and_then(|request| self.packet.link_to(request.frame, self.frames)) {
+                self.add_builtin_number(builtin.if_requested(BuiltinField::RequestFrame), number.into());
             }
         }
     }

@@ -298,7 +298,7 @@ impl Painter<'_> {
         unsafe {
             self.add_generated_text(GENERATED_TOPIC_NAME, subtree, self.registry.subtree(field), at);
             if let Some(frame) = self.analysis.frame_of_topic_name(topic_id) {
-                self.add_generated_uint(subtree, self.registry.evidence, frame);
+                self.add_link(subtree, self.registry.evidence, frame);
             }
         }
     }
