@@ -97,7 +97,6 @@ extern "C" fn kraft_begin_frame() {
     // SAFETY: the shim calls this while no other entry point is running.
     let plugin = unsafe { plugin() };
     plugin.taps.begin_packet();
-    plugin.frames.mark_kafka();
     plugin.analysis.state.pdus.begin_frame();
 }
 
@@ -173,6 +172,7 @@ extern "C" fn kraft_decode(packet: *mut sys::kraft_pdu) {
     let id = analysis.state.pdus.next_id();
     let pass = match packet.pass() {
         Pass::First => {
+            plugin.frames.mark_kafka();
             plugin.fingerprints.record(id, &pdu);
             Pass::First
         }

@@ -23,9 +23,9 @@ pub(super) struct FrameNumbers {
     newest_offset: i64,
     /// Whether a later pass has seen that frame. Otherwise, nothing tells whether it was dropped.
     is_newest_revisited: bool,
-    /// Whether that frame has Kafka data.
+    /// Whether a PDU ends in that frame.
     has_newest_kafka: bool,
-    /// Whether any frame with Kafka data was dropped.
+    /// Whether any frame with a PDU was dropped.
     has_dropped_kafka: bool,
     /// Each frame that follows a dropped one and is not known to be dropped itself. Empty without a read filter.
     after_drops: Vec<Numbers>,
@@ -64,7 +64,7 @@ impl FrameNumbers {
         self.newest.in_file
     }
 
-    /// Records that the newest frame of the first pass has Kafka data.
+    /// Records that a PDU ends in the newest frame of the first pass.
     pub(super) fn mark_kafka(&mut self) {
         self.has_newest_kafka = true;
     }
@@ -97,7 +97,7 @@ impl FrameNumbers {
         self.newest.shown - u32::from(may_be_dropped)
     }
 
-    /// Whether the newest frame has passed the read filter. A filter that has kept all Kafka so far is assumed to keep
+    /// Whether the newest frame has passed the read filter. A filter that has kept all PDUs so far is assumed to keep
     /// this frame, too. If it does not, a link has a number after the last frame, but never that of another frame.
     fn is_newest_kept(&self) -> bool {
         self.is_newest_revisited || (self.has_newest_kafka && !self.has_dropped_kafka)
