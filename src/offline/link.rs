@@ -1,25 +1,25 @@
-//! Finds the TCP segment or the DNS message in a packet, also inside the tunnels that clouds use to mirror traffic.
+//! Finds the TCP segment or the DNS message in a packet, also inside tunnels and fragments, and counts the packets that
+//! cannot be read although they may be Kafka's.
 
 use std::net::{IpAddr, SocketAddr};
 
-use etherparse::{EtherType, IpNumber, LaxNetSlice, LaxSlicedPacket, TcpSlice, TransportSlice, UdpSlice};
+use etherparse::{IpNumber, TcpSlice};
 use pcap_file::DataLink;
 
+use super::fragments::{Datagram, FragmentTable};
+use super::layers::{Innermost, IpFragment, IpPayload, Layer};
 use super::packet::Packet;
+use crate::bytes::tape::Tape;
+use crate::net::framing::{MAX_SIZE, may_start_request};
+use crate::net::ports::{Ports, resembles_default_port};
+use crate::net::recognize::{SenderRole, is_kafka_connection};
 
-const DNS_PORT: u16 = 53;
-/// The VXLAN port of RFC 7348, and that of Linux, which Flannel and Cilium use.
-const VXLAN_PORTS: [u16; 2] = [4789, 8472];
-/// The Geneve port (RFC 8926).
-const GENEVE_PORT: u16 = 6081;
-/// The length in bytes of a VXLAN header, and of a Geneve header without options.
-const TUNNEL_HEADER_LENGTH: usize = 8;
-/// The `EtherType` of a tunnel that carries whole Ethernet frames.
-const TRANSPARENT_ETHERNET_BRIDGING: u16 = 0x6558;
-/// The maximum depth of nested tunnels. A mirror behind a load balancer in an overlay network has three.
-const MAX_TUNNELS: usize = 4;
 /// A TCP payload of this many bytes or more is implausible, even with segmentation offload.
 const PAYLOAD_LIMIT: usize = 1 << 24;
+/// How often a packet may have been fragmented: once by its sender, and once by each tunnel.
+const MAX_FRAGMENTATIONS: usize = 4;
+/// The maximum length in bytes of all headers before the packet inside an unknown tunnel.
+const MAX_TUNNEL_OVERHEAD: usize = 192;
 
 /// The innermost payload of a packet.
 #[derive(Debug)]
@@ -33,10 +33,8 @@ pub(crate) enum PacketPayload<'a> {
         /// The host that the message is sent to.
         receiver: Option<IpAddr>,
     },
-    /// Any other protocol, or a malformed packet.
+    /// Any other protocol, a fragment that completes no datagram, or a packet that cannot be read.
     Other,
-    /// The packet has a link type that this module cannot parse.
-    UnknownLinkType,
 }
 
 /// A TCP segment with its addresses.
@@ -52,117 +50,185 @@ pub(crate) struct TcpSegment<'a> {
     pub(crate) length: u32,
 }
 
-/// Parses the link, network and transport layers of a packet.
-pub(crate) fn parse_packet<'a>(packet: &Packet<'a>) -> PacketPayload<'a> {
-    let bytes = packet.captured;
-    let layers = match packet.link {
-        DataLink::ETHERNET => LaxSlicedPacket::from_ethernet(bytes).ok(),
-        // etherparse does not support SLL2, and rejects SLL headers of loopback and tunnel devices.
-        DataLink::LINUX_SLL => parse_after_header(bytes, 14, 16),
-        DataLink::LINUX_SLL2 => parse_after_header(bytes, 0, 20),
-        // The address family differs between operating systems, but the version in the IP header does not.
-        DataLink::NULL | DataLink::LOOP => bytes.get(4..).and_then(|ip| LaxSlicedPacket::from_ip(ip).ok()),
-        DataLink::RAW | DataLink::IPV4 | DataLink::IPV6 | DataLink::Unknown(12 | 14) => {
-            LaxSlicedPacket::from_ip(bytes).ok()
+/// Counts of the packets that could not be read, and may have been Kafka's.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct SkippedPackets {
+    /// The number of frames with an unknown link type, and the link type of the first one.
+    pub(crate) unknown_links: Option<(u64, DataLink)>,
+    /// The number of packets in an unknown tunnel, and the frame of the first one.
+    pub(crate) unknown_tunnels: Option<(u64, u32)>,
+    /// The number of packets that are truncated before the end of their TCP header.
+    pub(crate) cut_headers: u64,
+    /// The number of IP datagrams that could not be reassembled.
+    pub(crate) incomplete_datagrams: u64,
+}
+
+/// Parses the link, network and transport layers of the packets of a capture.
+#[derive(Debug, Default)]
+pub(crate) struct PacketParser {
+    fragments: FragmentTable,
+    /// The datagram that was reassembled last.
+    reassembled: Option<Datagram>,
+    /// Whether a reassembled UDP datagram has contained TCP.
+    has_fragmented_udp_tunnel: bool,
+    /// The packets that could not be read so far.
+    pub(crate) skipped: SkippedPackets,
+}
+
+impl PacketParser {
+    /// Parses the packet of a frame. `ports` only decide whether a packet that cannot be read is counted.
+    pub(crate) fn parse<'a>(&'a mut self, packet: &Packet<'a>, frame: u32, ports: &Ports) -> PacketPayload<'a> {
+        let mut bytes = packet.captured;
+        let mut truncated_bytes = (packet.length as usize).saturating_sub(bytes.len());
+        let mut innermost = Layer::Link(packet.link, bytes).innermost(truncated_bytes);
+        if let Innermost::Fragment(fragment) = innermost {
+            let datagram = self.reassemble(&fragment, frame);
+            self.count_incomplete_datagrams(ports);
+            let Some(datagram) = datagram else {
+                return PacketPayload::Other;
+            };
+            let datagram = self.reassembled.insert(datagram);
+            bytes = datagram.payload().captured;
+            truncated_bytes = datagram.truncated_bytes();
+            innermost = innermost_of(datagram);
         }
-        _ => return PacketPayload::UnknownLinkType,
-    };
-    let Some(layers) = layers else {
-        return PacketPayload::Other;
-    };
-    let truncated_bytes = (packet.length as usize).saturating_sub(bytes.len());
-    innermost_payload(layers, truncated_bytes).unwrap_or(PacketPayload::Other)
-}
 
-/// Parses the layers after a header that contains their `EtherType`.
-fn parse_after_header(bytes: &[u8], ether_type_offset: usize, header_length: usize) -> Option<LaxSlicedPacket<'_>> {
-    let payload = bytes.get(header_length..)?;
-    let ether_type = u16::from_be_bytes(*bytes.get(ether_type_offset..)?.first_chunk()?);
-    if ether_type == TRANSPARENT_ETHERNET_BRIDGING {
-        return LaxSlicedPacket::from_ethernet(payload).ok();
-    }
-    Some(LaxSlicedPacket::from_ether_type(EtherType(ether_type), payload))
-}
-
-/// The payload inside all tunnels. `truncated_bytes` at the end of the packet were not captured.
-fn innermost_payload(mut layers: LaxSlicedPacket<'_>, truncated_bytes: usize) -> Option<PacketPayload<'_>> {
-    for _ in 0..=MAX_TUNNELS {
-        let net = layers.net.as_ref()?;
-        layers = match layers.transport {
-            Some(TransportSlice::Tcp(tcp)) => return tcp_segment(net, tcp, truncated_bytes).map(PacketPayload::Tcp),
-            Some(TransportSlice::Udp(udp)) if udp.source_port() == DNS_PORT => {
-                return Some(PacketPayload::Dns {
-                    message: udp.payload(),
-                    receiver: destination_address(net),
-                });
+        let skipped = &mut self.skipped;
+        match innermost {
+            Innermost::Tcp(payload) => match tcp_segment(payload) {
+                Some(segment) => return PacketPayload::Tcp(segment),
+                None if payload.captured.len() < payload.length && may_be_kafka(payload, ports) => {
+                    skipped.cut_headers += 1;
+                }
+                None => {}
+            },
+            Innermost::Dns(payload) => {
+                return PacketPayload::Dns {
+                    message: payload.captured,
+                    receiver: Some(payload.destination),
+                };
             }
-            Some(TransportSlice::Udp(udp)) => parse_udp_tunnel(&udp)?,
-            _ => parse_ip_in_ip(net)?,
-        };
-    }
-    None
-}
-
-/// Parses the packet inside a VXLAN or Geneve datagram.
-fn parse_udp_tunnel<'a>(udp: &UdpSlice<'a>) -> Option<LaxSlicedPacket<'a>> {
-    let payload = udp.payload();
-    let port = udp.destination_port();
-    if VXLAN_PORTS.contains(&port) {
-        return LaxSlicedPacket::from_ethernet(payload.get(TUNNEL_HEADER_LENGTH..)?).ok();
-    }
-    if port == GENEVE_PORT {
-        let option_words = usize::from(payload.first()? & 0x3f);
-        return parse_after_header(payload, 2, TUNNEL_HEADER_LENGTH + 4 * option_words);
-    }
-    None
-}
-
-fn parse_ip_in_ip<'a>(net: &LaxNetSlice<'a>) -> Option<LaxSlicedPacket<'a>> {
-    let payload = net.ip_payload_ref()?;
-    if payload.fragmented || !matches!(payload.ip_number, IpNumber::IPV4 | IpNumber::IPV6) {
-        return None;
-    }
-    LaxSlicedPacket::from_ip(payload.payload).ok()
-}
-
-fn destination_address(net: &LaxNetSlice) -> Option<IpAddr> {
-    match net {
-        LaxNetSlice::Ipv4(ip) => Some(ip.header().destination_addr().into()),
-        LaxNetSlice::Ipv6(ip) => Some(ip.header().destination_addr().into()),
-        LaxNetSlice::Arp(_) => None,
-    }
-}
-
-fn tcp_segment<'a>(net: &LaxNetSlice, tcp: TcpSlice<'a>, truncated_bytes: usize) -> Option<TcpSegment<'a>> {
-    let (source, declared_length): (IpAddr, usize) = match net {
-        LaxNetSlice::Ipv4(ip) => {
-            let header = ip.header();
-            let auth_length = ip.extensions().auth.map_or(0, |auth| auth.slice().len());
-            let length = usize::from(header.total_len()).saturating_sub(header.slice().len() + auth_length);
-            (header.source_addr().into(), length)
+            Innermost::EndOfBytes if truncated_bytes > 0 => skipped.cut_headers += 1,
+            Innermost::UnknownLinkType(link) => skipped.unknown_links.get_or_insert((0, link)).0 += 1,
+            Innermost::UnknownProtocol if contains_kafka_packet(bytes, truncated_bytes, ports) => {
+                skipped.unknown_tunnels.get_or_insert((0, frame)).0 += 1;
+            }
+            Innermost::EndOfBytes | Innermost::UnknownProtocol | Innermost::Fragment(_) | Innermost::Icmp => {}
         }
-        LaxNetSlice::Ipv6(ip) => {
-            let header = ip.header();
-            let length = usize::from(header.payload_length()).saturating_sub(ip.extensions().slice().len());
-            (header.source_addr().into(), length)
-        }
-        LaxNetSlice::Arp(_) => return None,
-    };
+        PacketPayload::Other
+    }
 
-    // The IP header is preferred, because a mirror truncates packets without a trace in the capture file. But with TCP
-    // segmentation offload, that header has no length.
-    let segment_length = match declared_length {
-        0 => tcp.slice().len().saturating_add(truncated_bytes),
-        length => length,
-    };
-    let payload_length = segment_length.checked_sub(tcp.header_len())?;
-    if payload_length >= PAYLOAD_LIMIT {
+    /// Counts the datagrams that are still incomplete. Call this after the last frame.
+    pub(crate) fn finish(&mut self, last_frame: u32, ports: &Ports) {
+        self.fragments.finish(last_frame);
+        self.count_incomplete_datagrams(ports);
+    }
+
+    /// Returns the datagram that a fragment completes. If that is a tunnel with another fragment, that one is added.
+    fn reassemble(&mut self, fragment: &IpFragment, frame: u32) -> Option<Datagram> {
+        let mut datagram = self.fragments.add(fragment, frame)?;
+        for _ in 0..MAX_FRAGMENTATIONS {
+            let innermost = innermost_of(&datagram);
+            let is_udp = datagram.payload().protocol == IpNumber::UDP;
+            self.has_fragmented_udp_tunnel |= is_udp && matches!(innermost, Innermost::Tcp(_));
+            let Innermost::Fragment(inner) = innermost else {
+                return Some(datagram);
+            };
+            datagram = self.fragments.add(&inner, frame)?;
+        }
+        self.fragments.incomplete.push(datagram);
+        None
+    }
+
+    fn count_incomplete_datagrams(&mut self, ports: &Ports) {
+        for datagram in std::mem::take(&mut self.fragments.incomplete) {
+            if self.may_have_been_kafka(&datagram, ports) {
+                self.skipped.incomplete_datagrams += 1;
+            }
+        }
+    }
+
+    /// Judges an incomplete datagram by its beginning, or without that by its protocol.
+    fn may_have_been_kafka(&self, datagram: &Datagram, ports: &Ports) -> bool {
+        let payload = datagram.payload();
+        if payload.captured.is_empty() && payload.protocol == IpNumber::UDP {
+            return self.has_fragmented_udp_tunnel;
+        }
+        match innermost_of(datagram) {
+            Innermost::Tcp(segment) => may_be_kafka(segment, ports),
+            Innermost::Fragment(inner) => inner.payload.protocol == IpNumber::TCP,
+            Innermost::EndOfBytes => true,
+            Innermost::Dns(_) | Innermost::Icmp | Innermost::UnknownLinkType(_) | Innermost::UnknownProtocol => false,
+        }
+    }
+}
+
+fn innermost_of(datagram: &Datagram) -> Innermost<'_> {
+    Layer::IpPayload(datagram.payload()).innermost(datagram.truncated_bytes())
+}
+
+/// Returns `None` if the TCP header is truncated or invalid.
+fn tcp_segment(payload: IpPayload<'_>) -> Option<TcpSegment<'_>> {
+    let tcp = TcpSlice::from_slice(payload.captured).ok()?;
+    let length = payload.length - tcp.header_len();
+    if length >= PAYLOAD_LIMIT {
         return None;
     }
     Some(TcpSegment {
-        source: SocketAddr::new(source, tcp.source_port()),
-        destination: SocketAddr::new(destination_address(net)?, tcp.destination_port()),
-        length: payload_length as u32,
+        source: SocketAddr::new(payload.source, tcp.source_port()),
+        destination: SocketAddr::new(payload.destination, tcp.destination_port()),
+        length: length as u32,
         tcp,
     })
+}
+
+/// Whether a TCP segment may be Kafka's: it has one of Kafka's ports, begins with a request, or is too short to tell.
+fn may_be_kafka(segment: IpPayload, ports: &Ports) -> bool {
+    let [source_high, source_low, destination_high, destination_low, ..] = *segment.captured else {
+        return true;
+    };
+    let source = u16::from_be_bytes([source_high, source_low]);
+    let destination = u16::from_be_bytes([destination_high, destination_low]);
+    let is_configured = |port| ports.is_server_port(port) || ports.is_tls_only_port(port);
+    // The higher port is likely that of the client, which may resemble Kafka's by chance.
+    if is_configured(source) || is_configured(destination) || resembles_default_port(source.min(destination)) {
+        return true;
+    }
+    let Some(TcpSegment { tcp, length, .. }) = tcp_segment(segment) else {
+        return false;
+    };
+    may_start_request(tcp.payload())
+        && is_kafka_connection(tcp.payload(), length, MAX_SIZE, SenderRole::Client, &mut Tape::new())
+}
+
+/// Whether a packet of an unknown protocol ends with an IP packet that may be Kafka's, so that it is likely a tunnel.
+///
+/// The inner packet is not read, because it may also be a sample or a quotation. The checks are strict enough for the
+/// random bytes of billions of encrypted packets.
+fn contains_kafka_packet(bytes: &[u8], truncated_bytes: usize, ports: &Ports) -> bool {
+    /// The padding of a short Ethernet frame, and its checksum.
+    const MAX_TRAILER_LENGTH: usize = 10;
+
+    for start in 0..bytes.len().min(MAX_TUNNEL_OVERHEAD) {
+        let inner = &bytes[start..];
+        let (header_length, protocol) = match *inner {
+            [0x45, _, _, _, _, _, _, _, _, protocol, ..] => (20, protocol),
+            [0x60..=0x6f, _, _, _, _, _, protocol, ..] => (40, protocol),
+            _ => continue,
+        };
+        if IpNumber(protocol) != IpNumber::TCP {
+            continue;
+        }
+        let Innermost::Tcp(segment) = Layer::Ip(inner).innermost(truncated_bytes) else {
+            continue;
+        };
+        let length_on_wire = (inner.len() - header_length).saturating_add(truncated_bytes);
+        let trailer_length = length_on_wire.checked_sub(segment.length);
+        let ends_with_packet = trailer_length.is_some_and(|length| length <= MAX_TRAILER_LENGTH);
+        let has_usual_header = TcpSlice::from_slice(segment.captured).is_ok_and(|tcp| tcp.urgent_pointer() == 0);
+        if ends_with_packet && has_usual_header {
+            return may_be_kafka(segment, ports);
+        }
+    }
+    false
 }

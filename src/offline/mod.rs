@@ -5,12 +5,16 @@
 //! files ────► packets ──► segments ────► connections ──► ordered bytes ──► PDUs ──► Analysis
 //! file.rs     packet.rs   processor.rs   streams.rs      reorder.rs        reassembly.rs
 //! pcapng.rs   merge.rs    link.rs        tcp.rs                            dissect.rs
+//!                         layers.rs
+//!                         fragments.rs
 //! ```
 //!
 //! The public API is in `reader.rs`.
 
 pub mod dissect;
 mod file;
+mod fragments;
+mod layers;
 mod link;
 mod merge;
 mod packet;

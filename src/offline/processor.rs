@@ -1,9 +1,7 @@
 //! Numbers the frames of a capture, dispatches them by protocol, and evicts old state at intervals.
 
-use pcap_file::DataLink;
-
 use super::dissect::{PduObserver, PduSink};
-use super::link::{PacketPayload, parse_packet};
+use super::link::{PacketParser, PacketPayload};
 use super::packet::Packet;
 use super::streams::StreamTable;
 use crate::analysis::Analysis;
@@ -18,15 +16,6 @@ const EXTRA_INTERVAL_PER_CONNECTION: u64 = 1000;
 /// Estimates of the memory that a PDU and a connection take.
 const BYTES_PER_PDU: u64 = 128;
 const BYTES_PER_CONNECTION: u64 = 3000;
-
-/// The frames whose link type cannot be parsed without Wireshark.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct UnknownLinkFrames {
-    /// The link type of the first such frame.
-    pub(crate) first_link: DataLink,
-    /// The number of such frames, of any link type.
-    pub(crate) count: u64,
-}
 
 /// The frames that were processed so far.
 #[derive(Clone, Copy, Debug)]
@@ -44,8 +33,8 @@ pub struct FrameProcessor<O> {
     /// `None` before the first frame.
     frames: Option<ProcessedFrames>,
     bytes_since_eviction: u64,
-    /// `None` if all frames had a known link type.
-    pub(crate) unknown_links: Option<UnknownLinkFrames>,
+    /// The parser of the packets, which counts those that it cannot read.
+    pub(crate) parser: PacketParser,
 }
 
 impl<O: PduObserver> FrameProcessor<O> {
@@ -60,7 +49,7 @@ impl<O: PduObserver> FrameProcessor<O> {
             streams: StreamTable::default(),
             frames: None,
             bytes_since_eviction: 0,
-            unknown_links: None,
+            parser: PacketParser::default(),
         }
     }
 
@@ -78,17 +67,10 @@ impl<O: PduObserver> FrameProcessor<O> {
         });
 
         let memory_before = self.estimated_memory();
-        match parse_packet(packet) {
+        match self.parser.parse(packet, number, &self.sink.analysis.state.ports) {
             PacketPayload::Tcp(segment) => self.streams.on_segment(&segment, frame, &mut self.sink),
             PacketPayload::Dns { message, receiver } => self.sink.analysis.on_dns_message(message, receiver, frame),
             PacketPayload::Other => {}
-            PacketPayload::UnknownLinkType => {
-                let unknown = self.unknown_links.get_or_insert(UnknownLinkFrames {
-                    first_link: packet.link,
-                    count: 0,
-                });
-                unknown.count += 1;
-            }
         }
         self.bytes_since_eviction += packet.captured.len() as u64 + self.estimated_memory() - memory_before;
         self.sink.analysis.on_frame(frame, first_time);
@@ -127,6 +109,7 @@ impl<O: PduObserver> FrameProcessor<O> {
     pub(crate) fn finish(&mut self) {
         self.streams.flush(&mut self.sink);
         if let Some(frames) = self.frames {
+            self.parser.finish(frames.last.frame, &self.sink.analysis.state.ports);
             self.sink.analysis.on_frame(frames.last, frames.first_time);
         }
     }

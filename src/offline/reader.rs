@@ -1,4 +1,4 @@
-//! The public entry points for reader capture files.
+//! The public entry points for reading capture files.
 
 use std::collections::VecDeque;
 use std::io::{self, Read};
@@ -7,8 +7,9 @@ use std::task::Poll;
 use std::time::Duration;
 
 use super::dissect::PduObserver;
+use super::link::SkippedPackets;
 use super::merge::{CaptureSource, DamagedFile, MergedCaptures};
-use super::processor::{FrameProcessor, UnknownLinkFrames};
+use super::processor::FrameProcessor;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::name::{NameKind, RedactableText, TextSink};
 use crate::bytes::tape::Tape;
@@ -189,14 +190,12 @@ impl<O: PduObserver> Pipeline<'_, O> {
         }
     }
 
-    /// Adds the damaged files and the frames with an unknown link type to a report.
+    /// Adds the damaged files and the packets that were skipped to a report.
     fn add_not_read(&self, report: &mut Report) {
         for file in &self.captures.damaged_files {
             report.add_not_read(describe_damaged_file(file));
         }
-        if let Some(frames) = self.processor.unknown_links {
-            report.add_not_read(describe_unknown_links(frames));
-        }
+        add_skipped_packets(self.processor.parser.skipped, report);
     }
 }
 
@@ -217,14 +216,40 @@ fn describe_damaged_file(file: &DamagedFile) -> NotRead {
     }
 }
 
-fn describe_unknown_links(frames: UnknownLinkFrames) -> NotRead {
-    let count = frames.count;
-    let link_type = u32::from(frames.first_link);
-    NotRead {
-        reason: NotReadReason::Undecoded,
-        text: format!("{count} of the frames have a link type that only Wireshark reads ({link_type})").into(),
-        remedy: "Use the plugin: tshark -q -r FILE -z kraft,report".into(),
-        count,
+fn add_skipped_packets(skipped: SkippedPackets, report: &mut Report) {
+    let mut add = |reason, count, text: String, remedy: &str| {
+        report.add_not_read(NotRead {
+            reason,
+            text: text.into(),
+            remedy: remedy.to_owned(),
+            count,
+        });
+    };
+
+    if let Some((count, link)) = skipped.unknown_links {
+        let link = u32::from(link);
+        let text = format!("{count} of the frames have a link type that only Wireshark reads ({link})");
+        let remedy = "Use the plugin: tshark -q -r FILE -z kraft,report";
+        add(NotReadReason::Undecoded, count, text, remedy);
+    }
+    if let Some((count, frame)) = skipped.unknown_tunnels {
+        let text = format!(
+            "Kafka may be inside a tunnel that kraftshark does not read, in {count} of the frames, first in frame {frame}"
+        );
+        let remedy = "Use the plugin: tshark -q -r FILE -z kraft,report. A tunnel on an unusual port needs Decode As, \
+                      such as -d udp.port==4000,vxlan";
+        add(NotReadReason::Undecoded, count, text, remedy);
+    }
+    if let count @ 1.. = skipped.cut_headers {
+        let text = format!("The headers are cut in {count} of the frames, so they were skipped");
+        let remedy =
+            "Capture without a snap length: tcpdump -s 0. If a switch mirrors the traffic, turn off its truncation";
+        add(NotReadReason::PacketsCut, count, text, remedy);
+    }
+    if let count @ 1.. = skipped.incomplete_datagrams {
+        let text = format!("{count} of the fragmented IP packets could not be reassembled, and may have been Kafka's");
+        let remedy = "Capture with a filter for hosts, not for ports: only the first fragment of a packet has a port";
+        add(NotReadReason::PacketsMissing, count, text, remedy);
     }
 }
 

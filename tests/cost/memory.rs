@@ -6,6 +6,8 @@ use std::time::Duration;
 use kraft::{NotReadReason, Report, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
+use crate::support::encapsulation::{fragments, gre};
+use crate::support::frames::pcap;
 use crate::support::produce_v3::{request, response};
 
 /// A capture that is generated round by round while it is read.
@@ -145,4 +147,23 @@ fn incomplete_large_messages_are_evicted_and_the_report_says_so() {
         (40, NotReadReason::Limit)
     );
     assert!(megabytes < 128, "{megabytes} MB for 360 MB of messages");
+}
+
+#[test]
+fn fragments_that_never_complete_take_little_memory_and_are_reported() {
+    const DATAGRAMS: u16 = 5000;
+    let large = fragments(&gre(&[&[0; 65_000]]), 64_992, 0);
+    let mut frames = Vec::new();
+    for id in 0..DATAGRAMS {
+        let mut last_fragment = large[1].clone();
+        last_fragment[18..20].copy_from_slice(&id.to_be_bytes());
+        frames.push((Duration::ZERO, last_fragment));
+    }
+    let (report, megabytes) = measure(&pcap(&frames)[..]);
+    // The first four may have begun before the capture.
+    assert_eq!(
+        (report.not_read[0].reason, report.not_read[0].count),
+        (NotReadReason::PacketsMissing, u64::from(DATAGRAMS) - 4)
+    );
+    assert!(megabytes < 24, "{megabytes} MB");
 }

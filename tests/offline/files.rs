@@ -5,7 +5,6 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
-use etherparse::{IpNumber, PacketBuilder};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use kraft::{NotReadReason, Reader, Report, Verdict, report, report_from};
@@ -50,51 +49,6 @@ fn each_link_type_gives_the_same_report() {
     ] {
         let capture = pcap_with_link_type(link, &frames, |frame| [header, &frame[ETHERNET_HEADER_LEN..]].concat());
         assert_eq!(report_of(&capture), expected, "{link:?}");
-    }
-}
-
-type Tunnel<'a> = dyn Fn(&[u8]) -> Vec<u8> + 'a;
-
-/// An Ethernet frame with a UDP datagram to `port`, which contains `header` and `payload`.
-fn udp_frame(port: u16, header: &[u8], payload: &[u8]) -> Vec<u8> {
-    let mut frame = Vec::new();
-    let outer = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv6([1; 16], [2; 16], 64);
-    outer
-        .udp(50_000, port)
-        .write(&mut frame, &[header, payload].concat())
-        .expect("the payload should fit in a packet");
-    frame
-}
-
-#[test]
-fn mirrored_traffic_is_read_inside_its_tunnel() {
-    let frames = frames(WITH_PROBLEM);
-    let expected = expected_report();
-    let vxlan = |frame: &[u8]| udp_frame(4789, &[8, 0, 0, 0, 0, 0, 7, 0], frame);
-    let geneve = |frame: &[u8]| udp_frame(6081, &[0, 0, 0x65, 0x58, 0, 0, 7, 0], frame);
-    // A gateway load balancer of AWS sends IP packets, with options.
-    let gateway = |frame: &[u8]| {
-        udp_frame(
-            6081,
-            &[2, 0, 8, 0, 0, 0, 7, 0, 1, 8, 3, 1, 9, 9, 9, 9],
-            &frame[ETHERNET_HEADER_LEN..],
-        )
-    };
-    let ip_in_ip = |frame: &[u8]| {
-        let mut outer = Vec::new();
-        let header = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4([1; 4], [2; 4], 64);
-        header
-            .write(&mut outer, IpNumber::IPV4, &frame[ETHERNET_HEADER_LEN..])
-            .expect("the payload should fit in a packet");
-        outer
-    };
-    let tunnels: [&Tunnel; 5] = [&vxlan, &geneve, &gateway, &ip_in_ip, &|frame| gateway(&vxlan(frame))];
-    for (index, tunnel) in tunnels.into_iter().enumerate() {
-        assert_eq!(
-            report_of(&pcap_with_link_type(DataLink::ETHERNET, &frames, tunnel)),
-            expected,
-            "tunnel {index}"
-        );
     }
 }
 
@@ -186,6 +140,7 @@ fn a_file_that_is_not_a_capture_is_an_error_that_names_it() {
     assert!(error(report_from(&[][..])).ends_with("it is empty"));
     assert!(error(report_from(&gzip(b"Some text that is longer than a header")[..])).contains("not a capture"));
     assert!(error(report_from(&[0x28, 0xb5, 0x2f, 0xfd, 0][..])).contains("zstdcat"));
+    assert!(error(report_from(&[0x04, 0x22, 0x4d, 0x18, 0][..])).contains("lz4cat"));
     assert!(error(Reader::new().file(HEALTHY).file("LICENSE").report()).starts_with("LICENSE cannot be read"));
 }
 

@@ -3,6 +3,7 @@
 #[cfg(target_os = "linux")]
 mod capture;
 mod command;
+mod encapsulation;
 mod encrypted;
 mod files;
 mod html;

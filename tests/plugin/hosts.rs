@@ -9,6 +9,8 @@ use kraft::{NotReadReason, Report};
 use super::report::read;
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::corpus::{all_captures, in_parallel, name, regression_captures};
+use crate::support::encapsulation::{ENCAPSULATIONS, fragments, vxlan};
+use crate::support::frames::{frames, pcap, replace_frames};
 use crate::support::registration::{request, response};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::json_of;
@@ -116,6 +118,24 @@ fn both_hosts_agree_on_failing_connections() {
             "{name}"
         );
     }
+}
+
+/// The frame numbers in the report show that both hosts put a message into the same fragment.
+#[test]
+fn both_hosts_read_the_same_tunnels_and_fragments() {
+    let plain = Path::new("captures/ok/problem-duplicate-id.pcap");
+    let frames = replace_frames(&frames(plain), |frame, index| {
+        let (_, encapsulation) = ENCAPSULATIONS[usize::from(index) % ENCAPSULATIONS.len()];
+        match index % 5 {
+            0 => fragments(frame, 64, index),
+            1 => fragments(&vxlan(frame), 64, index).into_iter().rev().collect(),
+            _ => vec![encapsulation(frame)],
+        }
+    });
+    let file = tshark().write("encapsulated.pcap", &pcap(&frames));
+    let offline = kraft::report(&file).expect("the capture should be readable");
+    assert_eq!(offline.capture.messages, report_of_tshark(plain).capture.messages);
+    assert_eq!(json(&offline), json(&read(&["-r", &file, "-z", "kraft,json"])));
 }
 
 /// Runs the command with the plugin installed, and returns its report.

@@ -1,6 +1,6 @@
 //! Splits bundled captures into frames, and writes frames to new files.
 
-use std::fs::File;
+use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,10 +15,13 @@ pub const ETHERNET_HEADER_LEN: usize = 14;
 
 /// The frames of a pcap file with the Ethernet link type.
 pub fn frames(path: impl AsRef<Path>) -> Vec<Frame> {
-    let path = path.as_ref();
-    let file = File::open(path).expect("the capture should exist");
-    let mut file = PcapReader::new(file).expect("the capture should be a pcap file");
-    assert_eq!(file.header().datalink, DataLink::ETHERNET, "{}", path.display());
+    frames_in(&fs::read(path).expect("the capture should exist"))
+}
+
+/// The frames of a pcap file in memory, with the Ethernet link type.
+pub fn frames_in(capture: &[u8]) -> Vec<Frame> {
+    let mut file = PcapReader::new(capture).expect("the capture should be a pcap file");
+    assert_eq!(file.header().datalink, DataLink::ETHERNET);
 
     let mut frames = Vec::new();
     while let Some(packet) = file.next_packet() {
@@ -26,6 +29,15 @@ pub fn frames(path: impl AsRef<Path>) -> Vec<Frame> {
         frames.push((packet.timestamp, packet.data.into_owned()));
     }
     frames
+}
+
+/// Replaces each frame with any number of frames at the same time. `replace` also gets the index of the frame.
+pub fn replace_frames(frames: &[Frame], replace: impl Fn(&[u8], u16) -> Vec<Vec<u8>>) -> Vec<Frame> {
+    let mut replaced = Vec::new();
+    for (index, (time, bytes)) in (0..).zip(frames) {
+        replaced.extend(replace(bytes, index).into_iter().map(|part| (*time, part)));
+    }
+    replaced
 }
 
 /// Writes frames to a pcap file with the Ethernet link type.

@@ -13,6 +13,7 @@ pub mod corpus;
 pub mod damage;
 pub mod dissection;
 pub mod dump;
+pub mod encapsulation;
 pub mod encoder;
 pub mod encrypted;
 pub mod expert_items;

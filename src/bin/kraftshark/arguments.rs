@@ -76,7 +76,7 @@ pub struct ReportArguments {
     /// Captures: pcap or pcapng, with or without gzip, or - for standard input
     ///
     /// Several files give one report: they are merged by time, and frames are numbered as by mergecap. Traffic inside
-    /// VXLAN and Geneve is read, too.
+    /// ERSPAN, GRE, VXLAN and Geneve is read, too.
     #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
 
