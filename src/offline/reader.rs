@@ -1,6 +1,6 @@
 //! The public entry points for reading capture files.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::io::{self, Read};
 use std::path::Path;
 use std::task::Poll;
@@ -274,6 +274,19 @@ impl IncrementalReader<'_> {
     /// Whether a capture has contained TLS keys so far. Only Wireshark can use them.
     pub fn has_secrets(&self) -> bool {
         self.pipeline.captures.has_secrets
+    }
+
+    /// The ports on which servers have responded to unencrypted requests so far, except for the default and the
+    /// configured ones, in ascending order. Wireshark needs *Decode As* if such a port belongs to another protocol.
+    pub fn detected_ports(&self) -> Vec<u16> {
+        let state = &self.pipeline.processor.sink.analysis.state;
+        let mut ports = BTreeSet::new();
+        for (address, server) in state.servers.all.iter() {
+            if server.is_plaintext && !state.ports.is_server_port(address.port) {
+                ports.insert(address.port);
+            }
+        }
+        ports.into_iter().collect()
     }
 
     /// The problems that have started or were resolved since the last call. This takes about as long as a report.

@@ -102,6 +102,9 @@ pub struct CaptureSummary {
     pub frames: u32,
     /// The number of requests and responses.
     pub messages: u64,
+    /// The number of those messages that Wireshark has decrypted from TLS.
+    #[serde(default)]
+    pub messages_decrypted: u64,
     /// The number of records that producers have sent, excluding those that were rejected.
     pub records_produced: u64,
     /// The number of records that consumers have fetched. Replication does not count.
@@ -252,6 +255,7 @@ impl CaptureSummary {
             end: if frames > 0 { Some(state.now) } else { None },
             frames,
             messages: selection.messages,
+            messages_decrypted: selection.messages_decrypted,
             records_produced: selection.records_produced,
             records_consumed: selection.records_consumed,
             controllers: state

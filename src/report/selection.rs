@@ -56,6 +56,8 @@ pub struct TappedPdu {
     pub(crate) traffic: MessageTraffic,
     /// Whether the PDU consists of bytes that belong to no known message.
     pub(crate) is_stray: bool,
+    /// Whether the PDU was decrypted from TLS.
+    pub(crate) is_decrypted: bool,
 }
 
 /// The quorum nodes at the two ends of a connection. An end is `None` if it is not known to be a quorum node.
@@ -102,6 +104,7 @@ impl TappedPdu {
             bytes: pdu.length,
             traffic,
             is_stray: summary.kind == PduKind::Stray,
+            is_decrypted: connection.inside_tls,
         })
     }
 
@@ -260,6 +263,8 @@ pub(crate) struct Selection {
     recent_produces: RecentProduces,
     /// The number of PDUs, excluding stray bytes.
     pub(crate) messages: u64,
+    /// The number of those PDUs that were decrypted from TLS.
+    pub(crate) messages_decrypted: u64,
     /// The number of records that producers have sent, excluding those that were rejected.
     pub(crate) records_produced: u64,
     /// The number of records that consumers have fetched.
@@ -290,6 +295,7 @@ impl Selection {
 
         if !pdu.is_stray {
             self.messages += 1;
+            self.messages_decrypted += u64::from(pdu.is_decrypted);
         }
         for traffic in &pdu.traffic.topics {
             match traffic.usage {

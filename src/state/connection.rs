@@ -175,7 +175,7 @@ pub struct Connection {
     /// The reader of the connection's TLS records.
     pub(crate) tls: TlsReader,
     /// Whether the messages were decrypted from TLS.
-    inside_tls: bool,
+    pub(crate) inside_tls: bool,
     /// Whether decryption still works, indexed by sender.
     pub(crate) decryption: [DecryptionStatus; 2],
     /// The frame from which the connection belongs to another protocol.

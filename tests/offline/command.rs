@@ -243,3 +243,45 @@ fn unusable_tls_secrets_are_reported_with_a_remedy() {
         assert!(report.not_read[0].remedy.contains(expected_text), "{report}");
     }
 }
+
+#[test]
+#[cfg(unix)]
+fn a_tshark_that_fails_or_stops_early_does_not_replace_the_report() {
+    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("failing-tshark");
+    fs::create_dir_all(&folder).expect("the target directory should be writable");
+    let whole = fs::read(WITH_PROBLEM).expect("the bundled capture should be readable");
+    let mut json = Vec::new();
+    kraft::report_from(&whole[..2000])
+        .and_then(|start| start.write_json(&mut json))
+        .expect("the start of the capture should be readable");
+    fs::write(folder.join("start.json"), json).expect("the target directory should be writable");
+
+    for (script, expected_text) in [
+        (r#"/bin/cat "$PATH/start.json"; exit 2"#, "of the 242 frames"),
+        ("kill -KILL $$", "whose report cannot be read"),
+        (
+            "echo 'tshark: Invalid -z argument kraft,json' >&2",
+            "does not load the plugin",
+        ),
+    ] {
+        // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
+        let write = r#"printf '#!/bin/sh\n%s\n' "$0" >tshark && chmod +x tshark"#;
+        let written = Command::new("sh")
+            .args(["-c", write, script])
+            .current_dir(&folder)
+            .status();
+        assert!(written.is_ok_and(|status| status.success()));
+
+        let output = Command::new(env!("CARGO_BIN_EXE_kraftshark"))
+            .args(["--json", "--keys", "LICENSE", WITH_PROBLEM])
+            .env("PATH", &folder)
+            .output()
+            .expect("cargo should have built kraftshark");
+        let printed = Report::from_json(&output.stdout).expect("the output should be a JSON report");
+        assert_eq!(
+            (printed.verdict, printed.capture),
+            (Verdict::Problems, report(WITH_PROBLEM).capture)
+        );
+        assert!(printed.not_read[0].remedy.contains(expected_text), "{printed}");
+    }
+}

@@ -3,6 +3,7 @@
 mod connect;
 mod cut_packets;
 mod damaged_batches;
+mod decryption;
 mod detection;
 mod docs;
 mod encrypted;

@@ -91,6 +91,7 @@ fn build_report(arguments: &ReportArguments) -> io::Result<Report> {
     let mut reader = configure_reader(arguments)?.start()?;
     progress::read_all(&mut reader, arguments);
     let has_secrets = reader.has_secrets() || arguments.keys.is_some();
+    let detected_ports = reader.detected_ports();
     let was_interrupted = pipe::has_unread_input();
     let mut report = reader.report();
 
@@ -104,7 +105,7 @@ fn build_report(arguments: &ReportArguments) -> io::Result<Report> {
             count: 1,
         });
     } else if has_secrets {
-        report = tshark::decrypt(report, arguments);
+        report = tshark::decrypt(report, &detected_ports, arguments);
     }
     Ok(report)
 }

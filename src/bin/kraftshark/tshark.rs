@@ -1,4 +1,6 @@
 //! Gets the report of an encrypted capture from tshark, because this command cannot decrypt TLS itself.
+//!
+//! Two reports cannot be merged, so one of them is printed. That of tshark is only taken if it loses nothing.
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind};
@@ -24,41 +26,149 @@ const NEEDS_ONE_FILE: &str =
     "Decryption needs tshark, which reads one file. Merge them: mergecap -w all.pcapng FILE...";
 const WRONG_SECRETS: &str =
     "The secrets do not match. They must be from the same run, and the capture must contain the handshakes";
+const NO_KAFKA_INSIDE: &str = "With the given secrets, tshark has found no Kafka messages in the encrypted traffic";
 
-/// Returns the report of the decrypted capture. If tshark cannot provide one, returns `undecrypted` with the reason.
-pub fn decrypt(undecrypted: Report, arguments: &ReportArguments) -> Report {
+/// Returns the report of the decrypted capture. If tshark cannot provide one, or if it misses something that this command
+/// has read, returns `undecrypted` with the reason. `detected_ports` are those on which this command has found Kafka.
+pub fn decrypt(undecrypted: Report, detected_ports: &[u16], arguments: &ReportArguments) -> Report {
     let result = match &arguments.files[..] {
-        [file] if file.is_file() => report_from_tshark(file, arguments),
+        [file] if file.is_file() => most_complete_report(file, &undecrypted, detected_ports, arguments),
         [_] => Err(NEEDS_FILE.to_owned()),
         _ => Err(NEEDS_ONE_FILE.to_owned()),
     };
-    match result {
-        Ok(decrypted) => complete(decrypted, undecrypted),
-        Err(remedy) => explain_failure(undecrypted, remedy, arguments),
+    let decrypted = match result {
+        Ok(decrypted) => decrypted,
+        Err(remedy) => return explain_failure(undecrypted, remedy, arguments),
+    };
+
+    match describe_loss(&decrypted, &undecrypted) {
+        None if adds_something(&decrypted, &undecrypted) => complete(decrypted, undecrypted),
+        Some(loss) if decrypted.capture.messages_decrypted > 0 => explain_rejection(undecrypted, &decrypted, &loss),
+        Some(loss) if decrypted.capture.frames < undecrypted.capture.frames => {
+            explain_failure(undecrypted, format!("Decryption needs tshark, which {loss}"), arguments)
+        }
+        _ if decrypted.not_read.iter().any(is_encrypted) => with_remedy(undecrypted, WRONG_SECRETS),
+        _ => with_remedy(undecrypted, NO_KAFKA_INSIDE),
     }
 }
 
-/// Adds to tshark's report what the plugin cannot know: that there were secrets, and that the file is damaged.
-fn complete(mut decrypted: Report, undecrypted: Report) -> Report {
-    for entry in &mut decrypted.not_read {
-        if entry.reason == NotReadReason::Encrypted {
-            WRONG_SECRETS.clone_into(&mut entry.remedy);
-        }
+/// Runs tshark. If it misses unencrypted messages, runs it again with Decode As for `detected_ports`: Wireshark gives a
+/// port such as 8080 to another dissector. Decode As is not the first choice, because it also takes all other traffic.
+fn most_complete_report(
+    file: &Path,
+    undecrypted: &Report,
+    detected_ports: &[u16],
+    arguments: &ReportArguments,
+) -> Result<Report, String> {
+    let first = report_from_tshark(file, &[], arguments)?;
+    let misses_messages = unencrypted_messages(&first) < undecrypted.capture.messages;
+    if !misses_messages || first.capture.messages_decrypted == 0 || detected_ports.is_empty() {
+        return Ok(first);
     }
+    let Ok(second) = report_from_tshark(file, detected_ports, arguments) else {
+        return Ok(first);
+    };
+    // More messages than expected are those of another protocol on the same port.
+    let has_expected_messages = unencrypted_messages(&second) == undecrypted.capture.messages;
+    let decrypts_as_much = second.capture.messages_decrypted >= first.capture.messages_decrypted;
+    Ok(if has_expected_messages && decrypts_as_much {
+        second
+    } else {
+        first
+    })
+}
+
+fn unencrypted_messages(report: &Report) -> u64 {
+    report
+        .capture
+        .messages
+        .saturating_sub(report.capture.messages_decrypted)
+}
+
+fn is_encrypted(entry: &NotRead) -> bool {
+    entry.reason == NotReadReason::Encrypted
+}
+
+/// Says what tshark has missed, in words that follow its name. Returns `None` if it has read as much as this command.
+fn describe_loss(decrypted: &Report, undecrypted: &Report) -> Option<String> {
+    let frames = decrypted.capture.frames;
+    let all_frames = undecrypted.capture.frames;
+    if frames < all_frames {
+        return Some(format!("reads only {frames} of the {all_frames} frames"));
+    }
+    let messages = unencrypted_messages(decrypted);
+    let all_messages = undecrypted.capture.messages;
+    if messages < all_messages {
+        return Some(format!(
+            "reads only {messages} of the {all_messages} unencrypted messages"
+        ));
+    }
+    None
+}
+
+/// Whether tshark's report has more messages, or a problem that it may know better: TLS 1.3 encrypts its alerts.
+fn adds_something(decrypted: &Report, undecrypted: &Report) -> bool {
+    let has_more_messages = decrypted.capture.messages > undecrypted.capture.messages;
+    let has_all_problems = decrypted.problems.len() >= undecrypted.problems.len();
+    has_more_messages || (has_all_problems && !decrypted.problems.is_empty())
+}
+
+/// Adds to tshark's report what the plugin cannot know: that there were secrets, and the defects of files and packets.
+fn complete(decrypted: Report, undecrypted: Report) -> Report {
+    // tshark may know a link type or a tunnel that this command does not. Then it has found traffic that is new here.
+    let saw_nothing = undecrypted.capture.messages == 0 && !undecrypted.not_read.iter().any(is_encrypted);
+    let has_new_traffic = saw_nothing || unencrypted_messages(&decrypted) > undecrypted.capture.messages;
+    let known_reasons: Vec<NotReadReason> = decrypted.not_read.iter().map(|entry| entry.reason).collect();
+
+    let mut report = with_remedy(decrypted, WRONG_SECRETS);
     for entry in undecrypted.not_read {
-        if entry.reason == NotReadReason::FileDamaged {
-            decrypted.add_not_read(entry);
+        let applies_to_tshark = match entry.reason {
+            NotReadReason::Encrypted | NotReadReason::Limit => false,
+            NotReadReason::Undecoded => !has_new_traffic,
+            _ => true,
+        };
+        if applies_to_tshark && !known_reasons.contains(&entry.reason) {
+            report.add_not_read(entry);
         }
     }
-    decrypted
+    report
+}
+
+/// Replaces the remedy for the encrypted connections of a report, if it has any.
+fn with_remedy(mut report: Report, remedy: &str) -> Report {
+    for entry in &mut report.not_read {
+        if is_encrypted(entry) {
+            remedy.clone_into(&mut entry.remedy);
+        }
+    }
+    report
+}
+
+/// Adds to a report that it lacks the messages that tshark has decrypted, and how to see them.
+fn explain_rejection(mut report: Report, decrypted: &Report, loss: &str) -> Report {
+    let remedy = format!(
+        "tshark decrypts Kafka messages, but {loss}, so its report was not used. \
+         To see it: tshark -q -r FILE -z kraft,report, with -o tls.keylog_file:KEYLOG if the keys are not in the file"
+    );
+    if report.not_read.iter().any(is_encrypted) {
+        return with_remedy(report, &remedy);
+    }
+    let count = decrypted.capture.messages_decrypted;
+    report.add_not_read(NotRead {
+        reason: NotReadReason::Encrypted,
+        text: format!("This report lacks {count} of the messages, which are encrypted").into(),
+        remedy,
+        count,
+    });
+    report
 }
 
 /// Adds to a report why its encrypted traffic was not decrypted.
 fn explain_failure(mut report: Report, remedy: String, arguments: &ReportArguments) -> Report {
-    let is_encrypted = |entry: &&mut NotRead| entry.reason == NotReadReason::Encrypted;
-    if let Some(entry) = report.not_read.iter_mut().find(is_encrypted) {
-        entry.remedy = remedy;
-    } else if report.verdict == Verdict::NoKafka || arguments.keys.is_some() {
+    if report.not_read.iter().any(is_encrypted) {
+        return with_remedy(report, &remedy);
+    }
+    if report.verdict == Verdict::NoKafka || arguments.keys.is_some() {
         // TLS on another port may be Kafka's, or that of a browser on the same machine.
         report.add_not_read(NotRead {
             reason: NotReadReason::Encrypted,
@@ -71,8 +181,8 @@ fn explain_failure(mut report: Report, remedy: String, arguments: &ReportArgumen
 }
 
 /// Runs tshark and parses its report. The error tells the user how to get one.
-fn report_from_tshark(file: &Path, arguments: &ReportArguments) -> Result<Report, String> {
-    let output = run_tshark(file, arguments).map_err(|error| match error.kind() {
+fn report_from_tshark(file: &Path, more_ports: &[u16], arguments: &ReportArguments) -> Result<Report, String> {
+    let output = run_tshark(file, more_ports, arguments).map_err(|error| match error.kind() {
         ErrorKind::NotFound => NOT_INSTALLED.to_owned(),
         _ => format!("Decryption needs tshark, which cannot be started: {error}"),
     })?;
@@ -97,7 +207,7 @@ fn report_from_tshark(file: &Path, arguments: &ReportArguments) -> Result<Report
 }
 
 /// Runs the first of [`TSHARK_PATHS`] that exists.
-fn run_tshark(file: &Path, arguments: &ReportArguments) -> io::Result<Output> {
+fn run_tshark(file: &Path, more_ports: &[u16], arguments: &ReportArguments) -> io::Result<Output> {
     // JSON does not mark the names in its texts, so the plugin has to mask them.
     let statistic = if arguments.options.mask {
         "kraft,json,mask"
@@ -108,7 +218,7 @@ fn run_tshark(file: &Path, arguments: &ReportArguments) -> io::Result<Output> {
         let result = Command::new(path)
             .args(["-n", "-q", "-z", statistic, "-r"])
             .arg(file)
-            .args(tshark_options(arguments))
+            .args(tshark_options(more_ports, arguments))
             .stdin(Stdio::null())
             .output();
         match result {
@@ -119,13 +229,13 @@ fn run_tshark(file: &Path, arguments: &ReportArguments) -> io::Result<Output> {
     Err(ErrorKind::NotFound.into())
 }
 
-/// Translates the user's options into those of tshark.
-fn tshark_options(arguments: &ReportArguments) -> Vec<OsString> {
+/// Translates the user's options into those of tshark. `more_ports` are decoded as Kafka, like those of `--port`.
+fn tshark_options(more_ports: &[u16], arguments: &ReportArguments) -> Vec<OsString> {
     let options = &arguments.options;
     let mut words = Vec::new();
     let mut add = |option: &str, value: OsString| words.extend([option.into(), value]);
 
-    for port in &options.port {
+    for port in options.port.iter().chain(more_ports) {
         add("-d", format!("tcp.port=={port},kraft").into());
     }
     if !options.controller_port.is_empty() {
