@@ -6,11 +6,17 @@
 //! cargo run --release --manifest-path fuzz/Cargo.toml --example seeds # fuzz/corpus/<target>, from captures/
 //! cargo +nightly fuzz run --sanitizer none --no-trace-compares pdu -- -max_len=512 -entropic=0 -reduce_inputs=0
 //! cargo +nightly fuzz run connection -- -max_total_time=600 # with AddressSanitizer: leaks
+//! cargo +nightly fuzz run codecs -- -max_total_time=600 -max_len=8192 -malloc_limit_mb=64
 //! ```
 //!
-//! The target `capture` takes whole files (`-max_len=20000`). The others are `opening`, `batches` and `codecs`. The
-//! decoder has no unsafe code, so a sanitizer can only find memory leaks. Without it, fuzzing is ten times faster. The
-//! other options reduce the work of libFuzzer itself. Debug assertions and overflow checks are always active. The
+//! The target `capture` takes whole files (`-max_len=20000`). The others are `opening` and `batches`. The decoder has
+//! no unsafe code, so outside of the codecs a sanitizer can only find memory leaks. Without it, fuzzing is ten times
+//! faster. The other options reduce the work of libFuzzer itself.
+//!
+//! `codecs` needs the sanitizer, without which `-malloc_limit_mb` has no effect. The limit finds a library that expands
+//! its input before the limits of this crate apply: libFuzzer's default of 2 GB would not.
+//!
+//! Debug assertions and overflow checks are always active. The
 //! corpora are not in the repository, but inputs that revealed bugs are: as captures `captures/bad/fuzz-*` or as cases
 //! in `tests/decoder/hostile.rs`.
 

@@ -46,6 +46,10 @@ pub(crate) fn diagnose(
     state: &mut State,
     journal: &mut Journal,
 ) {
+    state
+        .coverage
+        .count_oversized_batches(tape.oversized_batches(), pdu.frame.frame);
+
     let is_request = summary.direction == Direction::Request;
     let connection = state.connection_mut(pdu.connection);
     let is_plaintext = connection.is_plaintext();

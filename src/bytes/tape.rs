@@ -146,6 +146,10 @@ pub struct Tape {
     /// Buffers with decompressed bytes. Those from index `buffers_in_use` on are empty and can be reused.
     buffers: Vec<Vec<u8>>,
     buffers_in_use: usize,
+    /// The total length of the buffers in use.
+    buffered_bytes: usize,
+    /// The number of batches that exceed the limits of decompression.
+    oversized_batches: u32,
     /// The number of compressed parts that were read, see [`Tape::compressed_parts`].
     compressed_parts: usize,
     /// The number of events at which the tape is full, see [`Tape::raise_event_limit`].
@@ -190,6 +194,8 @@ impl Tape {
             stop: None,
             buffers: Vec::new(),
             buffers_in_use: 0,
+            buffered_bytes: 0,
+            oversized_batches: 0,
             compressed_parts: 0,
             event_limit: BASE_EVENT_LIMIT,
         }
@@ -208,6 +214,8 @@ impl Tape {
             buffer.shrink_to(MAX_BUFFER_CAPACITY_KEPT);
         }
         self.buffers_in_use = 0;
+        self.buffered_bytes = 0;
+        self.oversized_batches = 0;
         self.compressed_parts = 0;
         self.event_limit = BASE_EVENT_LIMIT;
     }
@@ -221,7 +229,12 @@ impl Tape {
     }
 
     /// Stores a buffer and returns its number.
-    pub(crate) fn store_buffer(&mut self, buffer: Vec<u8>) -> u32 {
+    pub(crate) fn store_buffer(&mut self, mut buffer: Vec<u8>) -> u32 {
+        // A codec makes room for the largest possible output, but only the actual output counts toward the limits.
+        let is_kept = self.buffers_in_use < MAX_BUFFERS_KEPT;
+        buffer.shrink_to(if is_kept { MAX_BUFFER_CAPACITY_KEPT } else { 0 });
+        self.buffered_bytes += buffer.len();
+
         match self.buffers.get_mut(self.buffers_in_use) {
             Some(slot) => *slot = buffer,
             None => self.buffers.push(buffer),
@@ -232,7 +245,17 @@ impl Tape {
 
     /// The total size of all buffers in bytes.
     pub fn buffered_bytes(&self) -> usize {
-        self.buffers[..self.buffers_in_use].iter().map(Vec::len).sum()
+        self.buffered_bytes
+    }
+
+    /// The number of batches whose records are needed, but exceed the limits of decompression.
+    pub(crate) fn oversized_batches(&self) -> u32 {
+        self.oversized_batches
+    }
+
+    /// Increments [`oversized_batches`](Tape::oversized_batches).
+    pub(crate) fn count_oversized_batch(&mut self) {
+        self.oversized_batches += 1;
     }
 
     /// The number of gzip members, frames and blocks that were decompressed. It is limited, because even empty ones

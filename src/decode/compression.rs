@@ -10,6 +10,8 @@ use std::hash::Hasher;
 use std::io::{ErrorKind, Read};
 
 use twox_hash::XxHash32;
+use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode;
+use zstd::zstd_safe::{self, DCtx, DParameter, InBuffer, OutBuffer};
 
 /// A compression codec. The attributes of a batch contain its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,8 +111,6 @@ pub enum LimitKind {
     Ratio,
     /// [`DecompressLimits::parts`]
     Parts,
-    /// A zstd frame needs more memory than [`MAX_ZSTD_WINDOW`].
-    Window,
 }
 
 /// The result of decompression.
@@ -125,9 +125,6 @@ pub enum DecompressOutcome {
     /// The input ends too early.
     Truncated,
 }
-
-/// The maximum window of a zstd frame. RFC 8878 recommends that all decoders support this size.
-pub const MAX_ZSTD_WINDOW: u64 = 8 << 20;
 
 /// Decompresses `input` into `out`, and subtracts the parts that were read from `limits`.
 ///
@@ -424,64 +421,31 @@ fn decompress_lz4_block(
     }
 }
 
-/// The `Frame_Header_Descriptor` of a zstd frame, which gives the sizes of the other header fields (RFC 8878).
-#[derive(Clone, Copy)]
-struct ZstdDescriptor(u8);
+/// The size of the header of a zstd frame, from its `Frame_Header_Descriptor` (RFC 8878, section 3.1.1.1).
+fn zstd_header_len(descriptor: u8) -> usize {
+    const MAGIC_AND_DESCRIPTOR_LEN: usize = 5;
 
-impl ZstdDescriptor {
-    /// The offset of the descriptor in its frame, after the magic number.
-    const AT: usize = 4;
-
-    /// Whether the frame has no window descriptor. Its window is then the whole content.
-    fn is_single_segment(self) -> bool {
-        self.0 & (1 << 5) != 0
-    }
-
-    /// The offset of the content size, which is the last field of the header.
-    fn content_size_at(self) -> usize {
-        let window_descriptor_len = if self.is_single_segment() { 0 } else { 1 };
-        let dictionary_id_len = [0, 1, 2, 4][usize::from(self.0 & 3)];
-        Self::AT + 1 + window_descriptor_len + dictionary_id_len
-    }
-
-    fn content_size_len(self) -> usize {
-        match self.0 >> 6 {
-            0 if !self.is_single_segment() => 0,
-            flag => 1 << flag,
-        }
-    }
-}
-
-/// The window size in the header of a zstd frame; `None` if the header is incomplete.
-fn zstd_window_size(frame: &[u8]) -> Option<u64> {
-    let descriptor = ZstdDescriptor(*frame.get(ZstdDescriptor::AT)?);
-    if !descriptor.is_single_segment() {
-        let &window_descriptor = frame.get(ZstdDescriptor::AT + 1)?;
-        let exponent = window_descriptor >> 3;
-        let mantissa = window_descriptor & 7;
-        let base = 1_u64 << (10 + exponent);
-        return Some(base + base / 8 * u64::from(mantissa));
-    }
-
-    let len = descriptor.content_size_len();
-    let field = frame.get(descriptor.content_size_at()..)?.get(..len)?;
-    let mut bytes = [0; 8];
-    bytes[..len].copy_from_slice(field);
-    let content_size = u64::from_le_bytes(bytes);
-    // A field of two bytes counts from 256.
-    Some(if len == 2 { content_size + 256 } else { content_size })
+    let is_single_segment = descriptor & (1 << 5) != 0;
+    let window_descriptor_len = if is_single_segment { 0 } else { 1 };
+    let dictionary_id_len = [0, 1, 2, 4][usize::from(descriptor & 3)];
+    let content_size_len = match descriptor >> 6 {
+        0 if !is_single_segment => 0,
+        flag => 1 << flag,
+    };
+    MAGIC_AND_DESCRIPTOR_LEN + window_descriptor_len + dictionary_id_len + content_size_len
 }
 
 /// The number of blocks in a zstd frame, as far as their headers are present.
 fn count_zstd_blocks(frame: &[u8]) -> usize {
+    /// The offset of the descriptor in its frame, after the magic number.
+    const DESCRIPTOR_AT: usize = 4;
     /// The type of a block that repeats one byte, and contains only that byte.
     const RLE_BLOCK: u32 = 1;
 
-    let Some(&descriptor) = frame.get(ZstdDescriptor::AT) else {
+    let Some(&descriptor) = frame.get(DESCRIPTOR_AT) else {
         return 0;
     };
-    let descriptor = ZstdDescriptor(descriptor);
-    let mut at = descriptor.content_size_at() + descriptor.content_size_len();
+    let mut at = zstd_header_len(descriptor);
     let mut count = 0;
     while let Some(&[low, middle, high]) = frame.get(at..).and_then(|rest| rest.first_chunk()) {
         count += 1;
@@ -505,35 +469,88 @@ fn decompress_zstd(input: &[u8], output: &mut BoundedOutput) -> Result<(), Decom
     if input.is_empty() {
         return Err(DecompressOutcome::Truncated);
     }
-    let mut rest = input;
-    while !rest.is_empty() {
-        let at = input.len() - rest.len();
-        let magic = u32_le(rest, 0)?;
+    let mut at = 0;
+    while at < input.len() {
+        let magic = u32_le(input, at)?;
         if magic & !0xF == SKIPPABLE_MAGIC {
-            let length = u32_le(rest, 4)? as usize;
-            rest = rest[8..].get(length..).ok_or(DecompressOutcome::Truncated)?;
-            continue;
-        }
-        if magic != MAGIC {
+            let length = u32_le(input, at + 4)? as usize;
+            let content = input[at + 8..].get(..length).ok_or(DecompressOutcome::Truncated)?;
+            at += 8 + content.len();
+        } else if magic == MAGIC {
+            at = decompress_zstd_frame(input, at, output)?;
+        } else {
             return Err(DecompressOutcome::Corrupt(at));
-        }
-        let window_size = zstd_window_size(rest).ok_or(DecompressOutcome::Truncated)?;
-        if window_size > MAX_ZSTD_WINDOW {
-            return Err(DecompressOutcome::LimitReached(LimitKind::Window));
-        }
-        output.spend_parts(1 + count_zstd_blocks(rest))?;
-
-        let mut decoder =
-            ruzstd::decoding::StreamingDecoder::new(&mut rest).map_err(|_| DecompressOutcome::Corrupt(at))?;
-        let frame = output.copy_from(&mut decoder)?;
-        drop(decoder);
-        match frame {
-            Ok(()) => {}
-            Err(_) if rest.is_empty() => return Err(DecompressOutcome::Truncated),
-            Err(_) => return Err(DecompressOutcome::Corrupt(input.len() - rest.len())),
         }
     }
     Ok(())
+}
+
+/// Decompresses the zstd frame at offset `at`, and returns the offset after it.
+fn decompress_zstd_frame(input: &[u8], at: usize, output: &mut BoundedOutput) -> Result<usize, DecompressOutcome> {
+    /// The maximum output of a block (RFC 8878, section 3.1.1.2.4).
+    const MAX_BLOCK_SIZE: usize = 128 << 10;
+
+    let frame = &input[at..];
+    let blocks = count_zstd_blocks(frame);
+    output.spend_parts(1 + blocks)?;
+    let max_frame_size = blocks.saturating_mul(MAX_BLOCK_SIZE);
+    let capacity = max_frame_size.min(output.remaining());
+
+    let start = output.bytes.len();
+    output.bytes.resize(start + capacity, 0);
+    let mut target = OutBuffer::around(&mut output.bytes[start..]);
+    let result = read_zstd_frame(frame, &mut target);
+    let end = start + target.pos();
+    output.bytes.truncate(end);
+
+    match result {
+        Ok(frame_len) => Ok(at + frame_len),
+        Err(ZstdFailure::Truncated) => Err(DecompressOutcome::Truncated),
+        Err(ZstdFailure::Invalid(block_at)) => Err(DecompressOutcome::Corrupt(at + block_at)),
+        Err(ZstdFailure::TargetFull) if capacity < max_frame_size => Err(output.limit_reached()),
+        // The header declares the size of blocks that are missing.
+        Err(ZstdFailure::TargetFull) if zstd_safe::find_frame_compressed_size(frame).is_err() => {
+            Err(DecompressOutcome::Truncated)
+        }
+        Err(ZstdFailure::TargetFull) => Err(DecompressOutcome::Corrupt(at)),
+    }
+}
+
+/// The reason why the library has not reached the end of a zstd frame.
+enum ZstdFailure {
+    /// The input ends too early.
+    Truncated,
+    /// The header or block at about this offset in the frame is invalid.
+    Invalid(usize),
+    /// A block, or the content size in the header, does not fit into the target.
+    TargetFull,
+}
+
+/// Decompresses the frame at the start of `bytes` into `target`, and returns the compressed size of the frame.
+fn read_zstd_frame(bytes: &[u8], target: &mut OutBuffer<[u8]>) -> Result<usize, ZstdFailure> {
+    /// The library's functions return the negative of an error code.
+    const TARGET_FULL: usize = (ZSTD_ErrorCode::ZSTD_error_dstSize_tooSmall as usize).wrapping_neg();
+
+    let mut decoder = DCtx::create();
+    // Otherwise, the library allocates the window that the frame asks for, and fills it regardless of the size of `target`.
+    decoder
+        .set_parameter(DParameter::StableOutBuffer(true))
+        .expect("a new decoder accepts the parameter");
+
+    // A call that fails does not say what it has written. So each call gets only what the library asks for: one block.
+    let mut at = 0;
+    let mut wanted = 1;
+    while wanted > 0 {
+        let part = bytes[at..].get(..wanted).ok_or(ZstdFailure::Truncated)?;
+        let mut source = InBuffer::around(part);
+        wanted = match decoder.decompress_stream(target, &mut source) {
+            Ok(wanted) => wanted,
+            Err(TARGET_FULL) => return Err(ZstdFailure::TargetFull),
+            Err(_) => return Err(ZstdFailure::Invalid(at)),
+        };
+        at += source.pos();
+    }
+    Ok(at)
 }
 
 #[cfg(test)]
@@ -576,7 +593,7 @@ mod tests {
             }
             Codec::Snappy => xerial(plain),
             Codec::Lz4 => lz4_frame(plain, &[]),
-            Codec::Zstd => ruzstd::encoding::compress_to_vec(plain, ruzstd::encoding::CompressionLevel::Fastest),
+            Codec::Zstd => zstd::encode_all(plain, 1).unwrap(),
         }
     }
 

@@ -17,6 +17,7 @@ pub(super) fn collect(analysis: &Analysis, evicted_events: u64, evicted_rows: u6
     list.add_decryption_stopped();
     list.add_capture_defects();
     list.add_unknown_apis();
+    list.add_oversized_batches();
 
     for (what, count) in analysis.state.evictions() {
         list.add_evictions(what, count);
@@ -157,6 +158,27 @@ impl NotReadList<'_> {
         );
         let remedy = "Use a newer wireshark-kraft, or update its message definitions (docs/newer-kafka.md)";
         self.push(NotReadReason::Undecoded, count, text, remedy);
+    }
+
+    /// Adds the batches whose records were needed, but exceed the limits of decompression.
+    fn add_oversized_batches(&mut self) {
+        let Some((count, frame)) = self.state.coverage.oversized_batches else {
+            return;
+        };
+        let batches = match count {
+            1 => say!("A record batch in frame {frame} exceeds", frame),
+            _ => say!(
+                "{count} record batches, the first one in frame {frame}, exceed",
+                count = count as i64,
+                frame
+            ),
+        };
+        let text = say!(
+            "{batches} the limits of decompression, so not all records were read",
+            batches
+        );
+        let remedy = "Read the records on the broker, with kafka-dump-log.sh. For the limits, see docs/performance.md";
+        self.push(NotReadReason::Limit, count, text, remedy);
     }
 
     /// Adds evictions of one kind, unless there were none. `what` is a plural noun.

@@ -15,6 +15,8 @@ pub(crate) struct Coverage {
     pub(crate) encrypted: Option<(u64, Endpoint)>,
     /// The number of requests with an unknown API key or version, and the key and version of the first one.
     pub(crate) unknown_apis: Option<(u64, (i16, i16))>,
+    /// The number of batches that exceed the limits of decompression, and the frame of the first one.
+    pub(crate) oversized_batches: Option<(u64, u32)>,
     /// The capture defects of the connections that were evicted.
     pub(crate) evicted_defects: CaptureDefects,
     /// The number of connections that were evicted while they were in use, or while a request was in flight.
@@ -77,6 +79,13 @@ impl Coverage {
     /// Counts a request whose API key or version is unknown.
     pub(crate) fn count_unknown(&mut self, api: (i16, i16)) {
         count_with_example(&mut self.unknown_apis, api);
+    }
+
+    /// Counts the batches of a message that exceed the limits of decompression.
+    pub(crate) fn count_oversized_batches(&mut self, count: u32, frame: u32) {
+        for _ in 0..count {
+            count_with_example(&mut self.oversized_batches, frame);
+        }
     }
 
     /// Counts a TLS connection that was not decrypted.

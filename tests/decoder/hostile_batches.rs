@@ -6,9 +6,7 @@ use kraft::internals::bytes::expert::Severity;
 use kraft::internals::bytes::fault::Fault;
 use kraft::internals::bytes::tape::BASE_EVENT_LIMIT;
 use kraft::internals::bytes::tape::{FieldId, Tape, TapeEvent};
-use kraft::internals::decode::compression::{
-    Codec, DecompressLimits, DecompressOutcome, LimitKind, MAX_ZSTD_WINDOW, decompress,
-};
+use kraft::internals::decode::compression::{Codec, DecompressLimits, DecompressOutcome, LimitKind, decompress};
 use kraft::internals::decode::records::RECORD_BATCH;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::Direction;
@@ -88,33 +86,42 @@ fn the_compression_ratio_is_limited_to_256_above_one_mib() {
     );
     assert_eq!(
         decompressed(Framing::Zstd, &padded_to(2 * EXEMPT / 256 - 1)),
-        (DecompressOutcome::LimitReached(LimitKind::Ratio), 2 * EXEMPT - 256)
+        (
+            DecompressOutcome::LimitReached(LimitKind::Ratio),
+            2 * EXEMPT - bombs::ZSTD_BLOCK
+        )
     );
 }
 
+/// At its highest level, Kafka's producer asks for a window of 128 MiB, however small the batch is.
 #[test]
-fn zstd_windows_are_limited_to_8_mib() {
-    let with_window = |window: u8| {
-        let mut frame = bombs::zstd_zeros(1000);
-        frame[5] = window;
-        decompressed(Framing::Zstd, &frame)
-    };
-    assert_eq!(MAX_ZSTD_WINDOW, 8 << 20);
-    assert_eq!(with_window(13 << 3), (DecompressOutcome::Complete, 1000));
-    for larger in [13 << 3 | 1, 14 << 3, 0xff] {
-        assert_eq!(
-            with_window(larger),
-            (DecompressOutcome::LimitReached(LimitKind::Window), 0)
-        );
-    }
-    // A single-segment frame has no window descriptor. Its content size, here in eight bytes, is the window.
-    for (size, outcome) in [
-        (1000, DecompressOutcome::Complete),
-        (MAX_ZSTD_WINDOW + 1, DecompressOutcome::LimitReached(LimitKind::Window)),
-    ] {
-        let blocks = &bombs::zstd_zeros(1000)[6..];
-        let frame = [&[0x28, 0xb5, 0x2f, 0xfd, 0xe0][..], &size.to_le_bytes(), blocks].concat();
-        assert_eq!(decompressed(Framing::Zstd, &frame).0, outcome, "{size}");
+fn a_zstd_frame_may_have_a_large_window() {
+    const WINDOW_AT: usize = 5;
+    let mut frame = bombs::zstd_zeros(1000);
+    frame[WINDOW_AT] = (27 - 10) << 3;
+    assert_eq!(decompressed(Framing::Zstd, &frame), (DecompressOutcome::Complete, 1000));
+}
+
+#[test]
+fn an_overlong_zstd_block_is_corrupt_and_is_not_expanded() {
+    let frame = bombs::zstd_overlong_block(2000);
+    let mut result = None;
+    let cost = allocation_counter::measure(|| result = Some(decompressed(Framing::Zstd, &frame)));
+    assert!(matches!(result, Some((DecompressOutcome::Corrupt(_), 0))), "{result:?}");
+    assert!(cost.bytes_max < 1 << 20, "{} bytes", cost.bytes_max);
+}
+
+#[test]
+fn a_zstd_frame_that_declares_its_size_can_be_truncated() {
+    let plain: Vec<u8> = (0..100_000_u32).flat_map(u32::to_be_bytes).collect();
+    let frame = zstd::bulk::compress(&plain, 1).expect("writing to a Vec should not fail");
+    assert_eq!(
+        decompressed(Framing::Zstd, &frame),
+        (DecompressOutcome::Complete, plain.len())
+    );
+    for end in [9, 100, frame.len() - 1] {
+        let (outcome, _) = decompressed(Framing::Zstd, &frame[..end]);
+        assert_eq!(outcome, DecompressOutcome::Truncated, "{end}");
     }
 }
 
@@ -357,6 +364,19 @@ fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
         let max_bytes =
             (2 * 4 * SIZE + 3 * BASE_EVENT_LIMIT * size_of::<TapeEvent>()) as u64 + 2 * records.len() as u64;
         assert!(cost.bytes_max < max_bytes, "{framing:?}: {} bytes", cost.bytes_max);
+    }
+}
+
+/// The codecs make room for the largest possible output of a block, which may be far more than the actual one.
+#[test]
+fn a_batch_keeps_only_the_memory_that_its_records_need() {
+    let mut random = Random::new();
+    let incompressible: Vec<u8> = (0..300).map(|_| random.below(256) as u8).collect();
+    for framing in [Framing::Lz4, Framing::Zstd] {
+        let payload = framing.compress(&record(0, &incompressible));
+        let records = batch_with_payload(0, framing.codec_id().into(), 1, &payload).repeat(1000);
+        let cost = allocation_counter::measure(|| drop(fetched(batches::FETCHED, &records)));
+        assert!(cost.bytes_max < 16 << 20, "{framing:?}: {} bytes", cost.bytes_max);
     }
 }
 

@@ -34,7 +34,7 @@ pub const FRAMINGS: [Framing; 6] = [
 /// The uncompressed size of a block in bytes, for the framings that have blocks.
 pub const BLOCK_SIZE: usize = 64 << 10;
 /// The maximum size of a zstd block.
-const ZSTD_BLOCK: usize = 128 << 10;
+pub const ZSTD_BLOCK: usize = 128 << 10;
 /// A zstd frame header: magic, no checksum, a window of 8 MiB.
 pub const ZSTD_HEADER: [u8; 6] = [0x28, 0xb5, 0x2f, 0xfd, 0, 0x68];
 /// The header of the snappy-java framing.
@@ -83,7 +83,7 @@ impl Framing {
             }
             Framing::Lz4 => lz4(plain, 4),
             Framing::OldLz4 => lz4(plain, 0),
-            Framing::Zstd => ruzstd::encoding::compress_to_vec(plain, ruzstd::encoding::CompressionLevel::Fastest),
+            Framing::Zstd => zstd::encode_all(plain, 1).expect("writing to a Vec should not fail"),
         }
     }
 }
@@ -126,6 +126,32 @@ pub fn zstd_zeros(zeros: usize) -> Vec<u8> {
     // An empty block is the last one.
     frame.extend([1, 0, 0]);
     frame
+}
+
+/// An invalid zstd frame. Its only block has `count` sequences of 128 KiB each, though that is the limit for the whole
+/// block. `count` is from 128 to 32,000.
+pub fn zstd_overlong_block(count: u16) -> Vec<u8> {
+    let run_length_literals = (u32::from(count) << 4 | 0b1101).to_le_bytes();
+    // All sequences have the same codes: one literal, the previous offset, and the longest kind of match.
+    let codes = [0x54, 1, 0, 52];
+    let block = [
+        &run_length_literals[..3],
+        b"x",
+        &(0x8000 + count).to_be_bytes(),
+        &codes,
+        &[0xff; 2].repeat(count.into()),
+        &[1],
+    ]
+    .concat();
+    let last_compressed_block = ((block.len() as u32) << 3 | 5).to_le_bytes();
+    [&ZSTD_HEADER[..], &last_compressed_block[..3], &block].concat()
+}
+
+/// The start of a gzip member with `count` empty deflate blocks of ten bits each, which use the fixed Huffman codes.
+pub fn gzip_empty_blocks(count: usize) -> Vec<u8> {
+    const HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
+    const FOUR_BLOCKS: [u8; 5] = [0x02, 0x08, 0x20, 0x80, 0];
+    [&HEADER[..], &FOUR_BLOCKS.repeat(count / 4)].concat()
 }
 
 /// A zstd skippable frame with `len` bytes of content.

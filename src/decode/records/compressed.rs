@@ -82,6 +82,9 @@ impl BatchDecoder<'_, '_> {
         self.tape.add_compressed_parts(parts_allowed - limits.parts);
         let is_empty = output.is_empty();
         let buffer = self.tape.store_buffer(output);
+        if matches!(outcome, DecompressOutcome::LimitReached(_)) && !self.is_only_scanning() {
+            self.tape.count_oversized_batch();
+        }
 
         match outcome {
             DecompressOutcome::LimitReached(_) if is_empty || self.is_only_scanning() => {
