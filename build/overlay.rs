@@ -186,8 +186,8 @@ pub const HARMLESS: &[&str] = &[
 /// Records that may belong to the metadata log, which contains passwords and keys.
 pub const LOGS: &[&str] = &["FetchResponse.Records", "FetchSnapshotResponse.UnalignedRecords"];
 
-/// Values of configs. They are not shown if the name of the config is that of a password, or if the message marks it as
-/// sensitive (`decode::secrets`).
+/// Values of configs. They are not shown if the name of the config is sensitive (`schema::configs`), or if the message
+/// marks it as sensitive (`decode::secrets`).
 pub const CONFIG_VALUES: &[&str] = &[
     "CreateTopicsRequest.Value",
     "CreateTopicsResponse.Value",

@@ -2,21 +2,24 @@
 //! all other secrets.
 
 use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
-use crate::schema::{self, FieldStyle, MessageSpec, values};
+use crate::schema::{self, FieldStyle, MessageSpec, configs, values};
 
 /// The field of a config that marks it as secret, unless it is false.
 const IS_SENSITIVE: &str = "IsSensitive";
 /// The field of a config that marks it as secret if it is PASSWORD.
 const CONFIG_TYPE: &str = "ConfigType";
+/// The field that says whether the configs after it are those of a broker, a topic or something else.
+const RESOURCE_TYPE: &str = "ResourceType";
 
-/// Hides the values of secret configs: those with the name of a password, and those that the message marks as
-/// sensitive. The events of the message start at `first_event` and refer to `pdu`.
+/// Hides the values of secret configs: those with a [sensitive](configs::is_sensitive) name, and those that the message
+/// marks as sensitive. The events of the message start at `first_event` and refer to `pdu`.
 ///
 /// The mark comes after the value. A value whose mark could not be decoded is hidden, too.
 #[inline(never)]
 pub(super) fn hide_sensitive_configs(tape: &mut Tape, first_event: usize, version: i16, pdu: &[u8]) {
     // The position after the last struct that is marked as sensitive.
     let mut sensitive_end = first_event;
+    let mut resource_type = None;
     for position in first_event..tape.len() {
         let events = tape.events();
         match events[position] {
@@ -32,12 +35,17 @@ pub(super) fn hide_sensitive_configs(tape: &mut Tape, first_event: usize, versio
             }
             TapeEvent::Leaf {
                 field,
+                value: FieldValue::Int(number),
+                ..
+            } if has_name(field, RESOURCE_TYPE) => resource_type = Some(number),
+            TapeEvent::Leaf {
+                field,
                 value: FieldValue::Text { .. },
                 ..
             } if is_config_value(field) => {
-                let is_secret = position < sensitive_end
-                    || preceding_name(&events[first_event..position], pdu).is_none_or(values::is_password);
-                if is_secret {
+                let name = preceding_name(&events[first_event..position], pdu);
+                let has_sensitive_name = name.is_none_or(|name| configs::is_sensitive(resource_type, name));
+                if has_sensitive_name || position < sensitive_end {
                     tape.hide(position);
                 }
             }

@@ -5,6 +5,7 @@
 //! times. From these, `build.rs` generates const tables, which drive the decoder, Wireshark's fields and the filter
 //! reference.
 
+pub(crate) mod configs;
 pub mod error_codes;
 pub mod errors;
 pub(crate) mod feature;

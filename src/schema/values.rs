@@ -284,28 +284,6 @@ static METADATA_VERSIONS: [&str; 34] = [
     "4.4-IV0", "4.4-IV1", "4.4-IV2", "4.5-IV0",
 ];
 
-/// Whether a config contains a password (Kafka's `ConfigDef.Type.PASSWORD`). The name may have a prefix such as
-/// `listener.name.internal.`. Also recognizes common names of secrets in the configs of other software.
-pub(crate) fn is_password(name: &[u8]) -> bool {
-    const SECRET_PARTS: [&[u8]; 6] = [
-        b"password",
-        b"passphrase",
-        b"secret",
-        b"jaas.config",
-        b"keystore.certificate.chain",
-        b"truststore.certificates",
-    ];
-    /// The end of `ssl.keystore.key` and `delegation.token.master.key`.
-    const KEY_SUFFIX: &[u8] = b".key";
-
-    let suffix: Option<&[u8; KEY_SUFFIX.len()]> = name.last_chunk();
-    if suffix.is_some_and(|suffix| suffix.eq_ignore_ascii_case(KEY_SUFFIX)) {
-        return true;
-    }
-    let contains = |part: &[u8]| name.windows(part.len()).any(|window| window.eq_ignore_ascii_case(part));
-    SECRET_PARTS.into_iter().any(contains)
-}
-
 /// The operations in a set (`authorizedOperations`). Bit n stands for the operation with number n.
 pub(crate) fn acl_operations(set: i64) -> impl Iterator<Item = &'static str> {
     ACL_OPERATIONS
@@ -482,36 +460,6 @@ mod tests {
                 "TransactionStartTimeMs",
             ]
         );
-    }
-
-    #[test]
-    fn passwords_are_recognized_by_their_names() {
-        for name in [
-            "ssl.keystore.password",
-            "listener.name.internal.ssl.key.password",
-            "listener.name.external.plain.sasl.jaas.config",
-            "ssl.keystore.key",
-            "ssl.keystore.certificate.chain",
-            "ssl.truststore.certificates",
-            "sasl.oauthbearer.client.credentials.client.secret",
-            "sasl.oauthbearer.assertion.private.key.passphrase",
-            "delegation.token.secret.key",
-            "delegation.token.master.key",
-            "remote.storage.account.KEY",
-            "My.Own.PASSWORD",
-        ] {
-            assert!(is_password(name.as_bytes()), "{name}");
-        }
-        for name in [
-            "segment.bytes",
-            "ssl.keystore.location",
-            "sasl.enabled.mechanisms",
-            "ssl.keystore.type",
-            "key",
-            "",
-        ] {
-            assert!(!is_password(name.as_bytes()), "{name}");
-        }
     }
 
     #[test]

@@ -16,7 +16,7 @@ use kraft::internals::bytes::tape::{FieldValue, StructView, Tape, TapeEvent, con
 use kraft::internals::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID, RecordsWanted};
 use kraft::internals::net::recognize::Side;
 use kraft::internals::report::message::Message;
-use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
+use kraft::internals::schema::messages::{CONFIG_RECORD, REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::internals::schema::{
     self, APIS, Api, Direction, FieldContent, FieldSpec, FieldStyle, FieldType, METADATA_RECORDS, header,
 };
@@ -25,8 +25,12 @@ use kraft::internals::summary;
 const SECRET: &str = "hunter2qz";
 /// The name of a config that is secret by its name.
 const PASSWORD: &str = "listener.name.internal.ssl.key.password";
+/// The name of a config that is only secret because it belongs to a broker, and Kafka does not define it.
+const OF_PLUGIN: &str = "rsm.config.storage.login";
 /// The name of a config that is only secret if the message says so.
 const ORDINARY: &str = "my.own.setting";
+/// The resource type of a broker's configs.
+const BROKER: u8 = 4;
 
 /// The messages that can have a secret, by API.
 const WITH_SECRETS: [&str; 16] = [
@@ -74,6 +78,7 @@ impl Filling<'_> {
             (_, FieldContent::Request) => Some(self.inner(Direction::Request)),
             (_, FieldContent::Response) => Some(self.inner(Direction::Response)),
             ("Name", _) => text(self.config),
+            ("ResourceType", _) if self.config == OF_PLUGIN => Some(vec![BROKER]),
             ("IsSensitive", _) => Some(vec![u8::from(self.config == ORDINARY)]),
             _ => None,
         }
@@ -227,6 +232,31 @@ fn add_all_cases(filling: &Filling, out: &mut Vec<SecretCase>) {
     }
 }
 
+/// Adds the cases of a broker config whose name does not suggest a secret, and that no message marks as sensitive.
+fn add_plugin_cases(filling: &Filling, out: &mut Vec<SecretCase>) {
+    let of_plugin = Filling {
+        config: OF_PLUGIN,
+        envelope_api: 44,
+        ..*filling
+    };
+    let fields = encode_message(&CONFIG_RECORD, 0, &|field| of_plugin.choose(field), b"");
+    let value = [&[1, CONFIG_RECORD.key as u8, 0], &fields[..]].concat();
+    let batch = batches::batch(0, 0, &[batches::record(0, &value)]);
+    let of_plugin = Filling {
+        records: &batch,
+        ..of_plugin
+    };
+    for (key, direction, version) in [
+        (1, Direction::Response, 17),
+        (32, Direction::Response, 4),
+        (33, Direction::Request, 2),
+        (44, Direction::Request, 1),
+        (58, Direction::Request, 0),
+    ] {
+        add_cases(&of_plugin, &APIS[key], direction, version, out);
+    }
+}
+
 /// Metadata record values with secrets: as Kafka writes them, with unknown versions or types, and damaged.
 fn values() -> Vec<Vec<u8>> {
     let filling = Filling {
@@ -367,6 +397,7 @@ pub fn all_cases() -> Vec<SecretCase> {
             add_cases(&envelope, &APIS[58], direction, 0, &mut out);
         }
     }
+    add_plugin_cases(&filling, &mut out);
     let names: BTreeSet<&str> = out
         .iter()
         .filter_map(|case| case.description.split(' ').next())

@@ -46,7 +46,7 @@ pub fn alter_configs(version: i16) -> Vec<u8> {
             .with_value(Some(text(value)))
     };
     let configs = vec![
-        config("segment.bytes", SIZE),
+        config("log.segment.bytes", SIZE),
         config("listener.name.in.ssl.key.password", PASSWORD),
     ];
     let broker = AlterConfigsResource::default()

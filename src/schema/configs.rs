@@ -1,0 +1,164 @@
+//! Tells from the name of a config whether its value may be shown.
+
+use std::sync::LazyLock;
+
+use foldhash::HashSet;
+
+/// The type of a config resource that is a broker (Kafka's `ConfigResource.Type`).
+const BROKER: i64 = 4;
+/// The type of a config resource whose configs are the log levels of Java classes.
+const BROKER_LOGGER: i64 = 8;
+
+/// The broker configs that Kafka defines with another type than PASSWORD. `tools/schema/broker_configs.py` writes the file.
+static PLAIN_BROKER_CONFIGS: LazyLock<HashSet<&[u8]>> =
+    LazyLock::new(|| include_str!("broker_configs.txt").lines().map(str::as_bytes).collect());
+
+/// Whether the value of a config may be secret. `resource_type` is `None` if the message has none, as for a new topic.
+///
+/// For a broker, this is Kafka's own rule (`KafkaConfig.loggableValue`): an unknown name is sensitive, because plugins
+/// keep their credentials among the configs of the broker.
+pub(crate) fn is_sensitive(resource_type: Option<i64>, name: &[u8]) -> bool {
+    match resource_type {
+        Some(BROKER) => !PLAIN_BROKER_CONFIGS.contains(without_listener_prefix(name)),
+        Some(BROKER_LOGGER) => false,
+        _ => suggests_secret(name),
+    }
+}
+
+/// The broker config that `listener.name.LISTENER.CONFIG` overrides for one listener; any other name is returned as it
+/// is. See `DynamicBrokerConfig.brokerConfigSynonyms` in Kafka.
+fn without_listener_prefix(name: &[u8]) -> &[u8] {
+    /// The configs that can also have a SASL mechanism after the listener, apart from the secret `sasl.jaas.config`.
+    const PER_MECHANISM: [&[u8]; 4] = [
+        b"sasl.login.callback.handler.class",
+        b"sasl.login.class",
+        b"sasl.server.callback.handler.class",
+        b"connections.max.reauth.ms",
+    ];
+
+    let Some(config) = name.strip_prefix(b"listener.name.").and_then(after_first_dot) else {
+        return name;
+    };
+    match after_first_dot(config) {
+        Some(without_mechanism) if PER_MECHANISM.contains(&without_mechanism) => without_mechanism,
+        _ => config,
+    }
+}
+
+fn after_first_dot(name: &[u8]) -> Option<&[u8]> {
+    let dot = name.iter().position(|byte| *byte == b'.')?;
+    Some(&name[dot + 1..])
+}
+
+/// Whether a name looks like that of a secret. Case does not matter, nor which character separates the words.
+fn suggests_secret(name: &[u8]) -> bool {
+    /// Parts that count anywhere in a name. Their words may also be joined, as in `connectionString`.
+    const PARTS: [&[u8]; 17] = [
+        b"password",
+        b"passwd",
+        b"passphrase",
+        b"secret",
+        b"credential",
+        b"token",
+        b"authorization",
+        b"jaas",
+        b"certificate",
+        b"connectionstring",
+        b"connectionurl",
+        b"connectionuri",
+        b"userinfo",
+        b"privatekey",
+        b"accesskey",
+        b"accountkey",
+        b"apikey",
+    ];
+    /// Words that only count at the end. `key.schema.validation` is about the keys of records.
+    const LAST_WORDS: [&[u8]; 8] = [b"key", b"keys", b"pass", b"pwd", b"auth", b"sas", b"pem", b"jwt"];
+
+    let last_word = name.rsplit(|byte| !byte.is_ascii_alphanumeric()).next().unwrap_or(name);
+    if LAST_WORDS.iter().any(|word| last_word.eq_ignore_ascii_case(word)) {
+        return true;
+    }
+
+    let mut letters = name
+        .iter()
+        .filter(|byte| byte.is_ascii_alphanumeric())
+        .map(u8::to_ascii_lowercase);
+    while let Some(first) = letters.next() {
+        for part in PARTS {
+            if part[0] == first && letters.clone().take(part.len() - 1).eq(part[1..].iter().copied()) {
+                return true;
+            }
+        }
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TOPIC: i64 = 2;
+
+    #[test]
+    fn a_broker_config_is_only_shown_if_kafka_defines_it_and_it_is_no_password() {
+        for name in [
+            "log.retention.ms",
+            "zookeeper.connect",
+            "leader.replication.throttled.rate",
+            "delegation.token.expiry.time.ms",
+            "listener.name.internal.ssl.keystore.location",
+            "listener.name.internal.connections.max.reauth.ms",
+            "listener.name.internal.oauthbearer.sasl.login.class",
+        ] {
+            assert!(!is_sensitive(Some(BROKER), name.as_bytes()), "{name}");
+        }
+        for name in [
+            "ssl.keystore.password",
+            "ssl.keystore.key",
+            "delegation.token.master.key",
+            "listener.name.internal.ssl.key.password",
+            "listener.name.internal.plain.sasl.jaas.config",
+            "listener.name.internal.plugin.log.dirs",
+            "listener.name.internal",
+            "rsm.config.log.dirs",
+            "plugin.setting",
+            "LOG.DIRS",
+            "",
+        ] {
+            assert!(is_sensitive(Some(BROKER), name.as_bytes()), "{name}");
+        }
+    }
+
+    #[test]
+    fn another_config_is_shown_unless_its_name_suggests_a_secret() {
+        for name in [
+            "My.Own.PASSWORD",
+            "plain.sasl.jaas.config",
+            "ssl.keystore.certificate.chain",
+            "ssl.truststore.certificates",
+            "remote.storage.account.KEY",
+            "storage.azure.sas.token",
+            "storage.azure.connection.string",
+            "storage.connectionString",
+            "storage.gcs.credentials.json",
+            "basic.auth.user.info",
+            "AWS_ACCESS_KEY_ID",
+            "db-pwd",
+        ] {
+            assert!(is_sensitive(Some(TOPIC), name.as_bytes()), "{name}");
+            assert!(is_sensitive(None, name.as_bytes()), "{name}");
+        }
+        for name in ["segment.bytes", "confluent.key.schema.validation", "plugin.bypass", ""] {
+            assert!(!is_sensitive(Some(TOPIC), name.as_bytes()), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_log_level_is_shown() {
+        assert!(!is_sensitive(
+            Some(BROKER_LOGGER),
+            b"kafka.server.DelegationTokenManager"
+        ));
+    }
+}
