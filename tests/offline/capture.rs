@@ -46,15 +46,21 @@ impl Sandbox {
 
     /// Starts `kraftshark capture`, which runs `app` and writes the file `out`.
     fn start(&self, options: &[&str]) -> Child {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_kraftshark"));
+        self.start_with_signals("--default-signal", options)
+    }
+
+    /// Like [`start`](Self::start), with an option of `env` that says which signals are ignored.
+    fn start_with_signals(&self, signals: &str, options: &[&str]) -> Child {
+        let mut command = Command::new("/usr/bin/env");
         command
-            .arg("capture")
+            .args([signals, env!("CARGO_BIN_EXE_kraftshark"), "capture"])
             .args(options)
             .args(["out", "--", "app", "--json"])
             .current_dir(&self.dir)
             .env_clear();
         command
             .env("PATH", self.dir.join(".."))
+            .env("TMPDIR", self.dir.join(".."))
             .env("CAPTURE", CAPTURE)
             .env("NODE_OPTIONS", "--mine");
         command
@@ -76,11 +82,7 @@ impl Sandbox {
             .map(|file| file.expect("the directory should be readable"));
         let mut names = Vec::new();
         for file in files {
-            assert_eq!(
-                file.metadata().expect("the file should exist").permissions().mode() & 0o777,
-                0o600,
-                "{file:?}"
-            );
+            assert_eq!(mode_of(&file.path()), 0o600, "{file:?}");
             names.push(file.file_name().to_string_lossy().into_owned());
         }
         names.sort();
@@ -96,18 +98,24 @@ impl Sandbox {
     }
 }
 
+fn send_signal(child: &Child, signal: &str) {
+    let sent = Command::new("sh")
+        .args(["-c", &format!("kill -{signal} {}", child.id())])
+        .status();
+    assert!(sent.is_ok_and(|status| status.success()));
+}
+
+fn mode_of(path: &Path) -> u32 {
+    path.metadata().expect("the file should exist").permissions().mode() & 0o777
+}
+
 #[test]
 fn the_program_gets_the_key_log_settings_of_each_runtime_and_the_report_follows() {
     let app = r#"printf '%s\n' "$1" "$SSLKEYLOGFILE" "$NODE_OPTIONS" "$JAVA_TOOL_OPTIONS"; exit 7"#;
     let sandbox = Sandbox::new("settings").with("dumpcap", DUMPCAP).with("app", app);
     let Outcome { status, stdout, stderr } = sandbox.run(&["--java-agent", CAPTURE]);
-    let keys = sandbox
-        .dir
-        .canonicalize()
-        .expect("the directory should exist")
-        .join("out.keys")
-        .display()
-        .to_string();
+    let keys = stdout.lines().nth(1).unwrap_or_default().to_owned();
+    assert!(keys.starts_with('/') && keys.ends_with(".keys"), "{stdout}");
     let settings = format!("--json\n{keys}\n--mine \"--tls-keylog={keys}\"\n\"-javaagent:{CAPTURE}={keys}\"\n");
     assert_eq!(
         (status, stdout),
@@ -205,15 +213,54 @@ fn the_first_interrupt_goes_to_the_program_and_the_second_kills_it() {
         for expected in ["ready", signal] {
             assert_eq!(lines.next().as_deref(), Some(expected));
             std::thread::sleep(Duration::from_millis(400));
-            let sent = Command::new("sh")
-                .args(["-c", &format!("kill -{signal} {}", child.id())])
-                .status();
-            assert!(sent.is_ok_and(|status| status.success()));
+            send_signal(&child, signal);
         }
         let rest: String = lines.collect();
         assert!(rest.contains(PROBLEM_TEXT) && !rest.contains("survived"), "{rest}");
         assert!(wait_for(child).status == 0 && sandbox.has_the_whole_capture());
     }
+}
+
+#[test]
+fn a_hangup_stops_dumpcap_even_if_the_program_goes_on() {
+    // The program only exits after dumpcap has written its last packets.
+    let app = r#"trap 'echo hung up' HUP; echo ready; for i in $(seq 100); do cmp -s out "$CAPTURE" && exit; sleep 0.1; done"#;
+    let sandbox = Sandbox::new("hangup").with("dumpcap", DUMPCAP).with("app", app);
+    let mut child = sandbox.start(&[]);
+    let stdout = child.stdout.take().expect("the stream should be piped");
+    let mut lines = BufReader::new(stdout).lines().map_while(Result::ok);
+    assert_eq!(lines.next().as_deref(), Some("ready"));
+
+    send_signal(&child, "HUP");
+    let rest: String = lines.collect();
+    assert!(rest.contains("hung up") && rest.contains(PROBLEM_TEXT), "{rest}");
+    assert!(wait_for(child).status == 0 && sandbox.has_the_whole_capture());
+}
+
+#[test]
+fn under_nohup_a_hangup_is_ignored() {
+    let app = "kill -HUP $PPID $$; echo survived";
+    let sandbox = Sandbox::new("nohup").with("dumpcap", DUMPCAP).with("app", app);
+    let Outcome { status, stdout, stderr } = wait_for(sandbox.start_with_signals("--ignore-signal=HUP", &[]));
+    assert!(status == 0 && stdout.contains("survived"), "{stdout}{stderr}");
+}
+
+#[test]
+fn others_cannot_read_a_key_log_that_a_surviving_child_creates_again() {
+    let app = r#"echo "$SSLKEYLOGFILE"; umask 022
+        (while [ -e "$SSLKEYLOGFILE" ]; do sleep 0.05; done; echo CLIENT_RANDOM 1 2 >>"$SSLKEYLOGFILE") &"#;
+    let sandbox = Sandbox::new("survivor").with("dumpcap", DUMPCAP).with("app", app);
+    // The output only ends when the child has exited.
+    let Outcome { stdout, .. } = sandbox.run(&[]);
+
+    let keys = Path::new(stdout.lines().next().unwrap_or_default());
+    let directory = keys.parent().expect("the path should be absolute");
+    assert_eq!((mode_of(keys), mode_of(directory)), (0o644, 0o700));
+    assert_eq!(sandbox.files(), ["out"]);
+
+    fs::set_permissions(directory, fs::Permissions::from_mode(0o755)).expect("the directory should be ours");
+    let Outcome { status, stderr, .. } = sandbox.run(&[]);
+    assert!(status == 2 && stderr.contains("not a private directory"), "{stderr}");
 }
 
 #[test]
@@ -256,17 +303,18 @@ fn missing_prerequisites_are_reported_before_a_file_is_created_or_the_program_ru
 
 #[test]
 fn no_file_is_overwritten() {
-    for name in ["out", "out.keys", "out.new"] {
+    for (name, message) in [
+        ("out", "out exists"),
+        ("out.keys", "They remain in /"),
+        ("out.new", "out.new exists"),
+    ] {
         let sandbox = Sandbox::new(name)
             .with("dumpcap", DUMPCAP)
-            .with("editcap", "echo new")
+            .with("editcap", "exit 2")
             .with("app", LOGS_A_KEY);
         fs::write(sandbox.dir.join(name), "mine").expect("the test directory should be writable");
         let Outcome { stderr, .. } = sandbox.run(&[]);
-        assert!(
-            stderr.contains(&format!("{name} exists")) && sandbox.read(name) == b"mine",
-            "{stderr}"
-        );
+        assert!(stderr.contains(message) && sandbox.read(name) == b"mine", "{stderr}");
     }
     let sandbox = Sandbox::new("link").with("dumpcap", DUMPCAP).with("app", "");
     symlink("elsewhere", sandbox.dir.join("out")).expect("the test directory should be writable");

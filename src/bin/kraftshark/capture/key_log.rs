@@ -3,22 +3,30 @@
 use std::ffi::OsString;
 use std::io::{self, ErrorKind};
 use std::path::{self, Path, PathBuf};
-use std::process::Command;
+use std::process::{self, Command};
+use std::time::SystemTime;
 use std::{env, fs};
 
-use super::system::{create_private, failure, one_line, remove};
+use super::system::{create_private, failure, one_line, private_directory, remove};
 use crate::messages::open;
 
-/// The key log `FILE.keys`. The path is absolute, because the program may change its working directory.
+/// The file to which the program logs its keys.
+///
+/// It is in a [`private_directory`], and not beside the capture. A child that outlives the program may create the file
+/// again after it was removed, and would make it readable by all. The path is absolute, because the program may change
+/// its working directory.
 pub struct KeyLog(PathBuf);
 
 impl KeyLog {
-    /// Names the key log of a capture, without creating the file.
+    /// Names a new key log, without creating the file.
     ///
     /// # Errors
-    /// If the working directory is unknown.
-    pub fn for_capture(capture: &Path) -> io::Result<KeyLog> {
-        Ok(KeyLog(with_suffix(&path::absolute(capture)?, ".keys")))
+    /// If there is no private directory.
+    pub fn new() -> io::Result<KeyLog> {
+        // In a container, each run may have the same process id.
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let name = format!("{}-{}.keys", now.as_millis(), process::id());
+        Ok(KeyLog(private_directory()?.join(name)))
     }
 
     /// The absolute path of the key log.
@@ -72,6 +80,20 @@ impl KeyLog {
                 .inspect_err(|_| remove(&new))?;
         }
         Ok(count)
+    }
+
+    /// Moves the keys to the file `CAPTURE.keys`, and returns its path.
+    ///
+    /// # Errors
+    /// If that file exists or cannot be written. The key log is then unchanged.
+    pub fn move_beside(&self, capture: &Path) -> io::Result<PathBuf> {
+        let path = with_suffix(capture, ".keys");
+        // The two files may be on different file systems.
+        let mut log = open(&self.0)?;
+        let mut copy = create_private(&path)?;
+        io::copy(&mut log, &mut copy).inspect_err(|_| remove(&path))?;
+        remove(&self.0);
+        Ok(path)
     }
 }
 

@@ -10,7 +10,6 @@ mod system;
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::ExitStatus;
 
 use self::dumpcap::Dumpcap;
 use self::key_log::KeyLog;
@@ -30,7 +29,7 @@ const NO_KEYS: &str = "The program logged no TLS keys. If it used TLS: Java need
 pub fn run(arguments: &CaptureArguments) -> io::Result<Option<PathBuf>> {
     let file = &arguments.file;
     let name = file.display();
-    let keys = KeyLog::for_capture(file)?;
+    let keys = KeyLog::new()?;
     let redirects_stdout = arguments.options.reserves_stdout() || arguments.options.mask;
     let mut command = program::command(&arguments.program, redirects_stdout);
     command.envs(keys.environment(arguments.java_agent.as_deref())?);
@@ -49,8 +48,10 @@ pub fn run(arguments: &CaptureArguments) -> io::Result<Option<PathBuf>> {
     if let Err(error) = saved {
         print_message(format_args!("{name} lacks the end of the capture: {error}"));
     }
-    if let Ok(Some(code @ 1..)) = status.as_ref().map(ExitStatus::code) {
-        print_message(format_args!("The program exited with status {code}"));
+    if let Ok(Some(status)) = &status {
+        if let Some(code @ 1..) = status.code() {
+            print_message(format_args!("The program exited with status {code}"));
+        }
     }
     let separate_keys = add_keys(file, &keys, status.is_ok());
     print_message(format_args!(
@@ -68,13 +69,14 @@ fn add_keys(file: &Path, keys: &KeyLog, has_program_run: bool) -> Option<PathBuf
         Ok(0) if has_program_run => print_message(NO_KEYS),
         Ok(_) => {}
         Err(error) => {
-            let keys_name = keys.path().display();
+            let path = keys.move_beside(file).unwrap_or_else(|_| keys.path().to_owned());
+            let keys_name = path.display();
             let name = file.display();
             print_message(format_args!("The keys are not in {name}, because {error}"));
             print_message(format_args!(
                 "They remain in {keys_name}. To read the capture again: kraftshark --keys {keys_name} {name}"
             ));
-            return Some(keys.path().to_owned());
+            return Some(path);
         }
     }
     remove(keys.path());

@@ -1,4 +1,4 @@
-//! Runs the user's program. Meanwhile, Ctrl+C and SIGTERM end that program, and not this one.
+//! Runs the user's program. Meanwhile, signals end that program, and not this one, which still has to stop dumpcap.
 
 use std::ffi::OsString;
 use std::io;
@@ -10,13 +10,16 @@ use std::time::{Duration, Instant};
 
 use nix::libc::SI_KERNEL;
 use nix::sys::signal::Signal;
-use signal_hook::consts::{SIGCHLD, SIGINT, SIGTERM};
+use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;
 
-use super::system::{failure, send_signal};
+use super::system::{failure, is_ignored, send_signal};
 
+/// The signals after which the capture goes on until the program has exited.
 const INTERRUPTS: [i32; 2] = [SIGINT, SIGTERM];
+/// The signals that end the capture at once. Many programs survive them: they reload their config or dump their threads.
+const ABORTS: [i32; 2] = [SIGHUP, SIGQUIT];
 /// An interrupt so soon after the first is the same one: `timeout` sends its signal to the process, and again to the group.
 const DUPLICATE_WINDOW: Duration = Duration::from_millis(300);
 
@@ -32,22 +35,31 @@ pub fn command(words: &[OsString], redirects_stdout: bool) -> Command {
 }
 
 /// The signals that this process gets. Unlike the handler in `pipe`, this knows the signal and its sender.
-pub struct Interrupts(SignalsInfo<WithRawSiginfo>);
+pub struct Interrupts {
+    signals: SignalsInfo<WithRawSiginfo>,
+    /// The signals that are caught, and would otherwise end this process.
+    caught: Vec<i32>,
+}
 
 impl Interrupts {
-    /// Starts to catch SIGINT and SIGTERM, so that they no longer end this process.
+    /// Starts to catch the [`INTERRUPTS`] and [`ABORTS`], so that they no longer end this process.
     ///
     /// # Errors
     /// If the signal handlers cannot be installed.
     pub fn catch() -> io::Result<Interrupts> {
-        SignalsInfo::new(INTERRUPTS.into_iter().chain([SIGCHLD])).map(Interrupts)
+        let mut caught = INTERRUPTS.to_vec();
+        // A handler would undo `nohup`, also for the program.
+        caught.extend(ABORTS.into_iter().filter(|signal| !is_ignored(*signal)));
+        let signals = SignalsInfo::new(caught.iter().chain(&[SIGCHLD]))?;
+        Ok(Interrupts { signals, caught })
     }
 
     /// Runs a program until it exits. The first interrupt is forwarded for a clean shutdown, and the next one kills it.
+    /// One of the [`ABORTS`] is forwarded, too, and then this returns `None` without waiting for the program.
     ///
     /// # Errors
     /// If the program cannot be started or signaled.
-    pub fn run(&mut self, command: &mut Command) -> io::Result<ExitStatus> {
+    pub fn run(&mut self, command: &mut Command) -> io::Result<Option<ExitStatus>> {
         let mut child = command.spawn().map_err(|error| {
             failure(format_args!(
                 "{} cannot be started: {error}",
@@ -57,9 +69,13 @@ impl Interrupts {
         let mut first_interrupt_at: Option<Instant> = None;
         loop {
             if let Some(status) = child.try_wait()? {
-                return Ok(status);
+                return Ok(Some(status));
             }
-            for signal in self.0.wait().filter(|signal| signal.si_signo != SIGCHLD) {
+            for signal in self.signals.wait().filter(|signal| signal.si_signo != SIGCHLD) {
+                if ABORTS.contains(&signal.si_signo) {
+                    send_signal(&child, Signal::try_from(signal.si_signo)?)?;
+                    return Ok(None);
+                }
                 let sent = match first_interrupt_at.map(|time| time.elapsed()) {
                     Some(since) if since < DUPLICATE_WINDOW => Ok(()),
                     Some(_) => child.kill(),
@@ -73,13 +89,13 @@ impl Interrupts {
         }
     }
 
-    /// Lets SIGINT and SIGTERM end this process again.
+    /// Lets the signals end this process again.
     ///
     /// # Errors
     /// If the signal handlers cannot be installed.
     pub fn release(self) -> io::Result<()> {
         let always = Arc::new(AtomicBool::new(true));
-        for signal in INTERRUPTS {
+        for signal in self.caught {
             signal_hook::flag::register_conditional_default(signal, Arc::clone(&always))?;
         }
         Ok(())

@@ -1,14 +1,15 @@
 //! File and process helpers for `kraftshark capture`.
 
+use std::env;
 use std::fmt::Display;
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::path::{self, Path, PathBuf};
 use std::process::Child;
 
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, geteuid};
 
 use crate::messages::print_message;
 
@@ -25,6 +26,34 @@ pub fn create_private(path: &Path) -> io::Result<File> {
     })
 }
 
+/// Returns the absolute path of `$TMPDIR/kraftshark-UID`, which only the user can enter. It is created if necessary, and
+/// never removed: somebody else could then create it, and read what a program that is still running writes there.
+///
+/// # Errors
+/// If the directory cannot be created, or others have access to it.
+pub fn private_directory() -> io::Result<PathBuf> {
+    let user = geteuid().as_raw();
+    let path = path::absolute(env::temp_dir().join(format!("kraftshark-{user}")))?;
+    let reject = |why: &dyn Display| {
+        failure(format_args!(
+            "{} cannot hold the TLS keys: {why}. Set TMPDIR to another directory",
+            path.display()
+        ))
+    };
+
+    if let Err(error) = DirBuilder::new().mode(0o700).create(&path) {
+        if error.kind() != ErrorKind::AlreadyExists {
+            return Err(reject(&error));
+        }
+    }
+    let metadata = fs::symlink_metadata(&path).map_err(|error| reject(&error))?;
+    let is_private = metadata.is_dir() && metadata.uid() == user && metadata.mode() & 0o077 == 0;
+    if !is_private {
+        return Err(reject(&"it is not a private directory of this user"));
+    }
+    Ok(path)
+}
+
 /// Removes a file that this command has created. The file may contain secrets, so a failure is printed.
 pub fn remove(path: &Path) {
     if let Err(error) = fs::remove_file(path) {
@@ -39,6 +68,16 @@ pub fn remove(path: &Path) {
 pub fn send_signal(child: &Child, signal: Signal) -> io::Result<()> {
     let id = child.id().try_into().map_err(io::Error::other)?;
     Ok(kill(Pid::from_raw(id), signal)?)
+}
+
+/// Whether this process ignores a signal, as it does with SIGHUP under `nohup`.
+pub fn is_ignored(signal: i32) -> bool {
+    // `sigaction(2)` would need unsafe code.
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let Some(hex) = status.lines().find_map(|line| line.strip_prefix("SigIgn:")) else {
+        return false;
+    };
+    u128::from_str_radix(hex.trim(), 16).is_ok_and(|mask| mask & (1 << (signal - 1)) != 0)
 }
 
 /// Creates an error with a message for the user.
