@@ -13,10 +13,27 @@ use crate::pipe::should_stop;
 const PROGRESS_BAR_DELAY: Duration = Duration::from_millis(300);
 /// The capture time between two checks for problem updates, in nanoseconds.
 const UPDATE_INTERVAL_NANOS: u64 = 1_000_000_000;
-/// A check for problem updates that is faster than this needs no backoff.
-const CHEAP_CHECK: Duration = Duration::from_millis(5);
-/// The backoff after a slower check, as a multiple of its duration. So checks take at most a tenth of the time.
-const BACKOFF_FACTOR: u32 = 10;
+/// Checks for problem updates may take one part in this many of the time.
+const CHECK_SHARE: u32 = 10;
+/// The time that checks may take beyond their share. A small capture is so checked after each of its seconds.
+const CHECK_BURST: Duration = Duration::from_millis(500);
+
+/// Limits the time that checks for problem updates take, like a token bucket. A check looks at all that is known, and a
+/// file can have a hundred thousand seconds of capture time in each second that it takes to read.
+struct CheckBudget {
+    /// The time at which the past checks will have taken no more than their share.
+    repaid_at: Instant,
+}
+
+impl CheckBudget {
+    fn allows_check(&self, now: Instant) -> bool {
+        self.repaid_at <= now + CHECK_BURST * CHECK_SHARE
+    }
+
+    fn record_check(&mut self, started_at: Instant, duration: Duration) {
+        self.repaid_at = self.repaid_at.max(started_at) + duration * CHECK_SHARE;
+    }
+}
 
 /// Reads to the end of the input, or until the user presses Ctrl+C.
 pub fn read_all(reader: &mut IncrementalReader, arguments: &ReportArguments) {
@@ -70,7 +87,9 @@ fn progress_bar(size: Option<u64>) -> ProgressBar {
 /// Reads the input, and prints the problem updates after each second of capture time and when the traffic pauses.
 fn follow(reader: &mut IncrementalReader, style: Style, out: &mut impl Write) -> io::Result<()> {
     let mut last_checked_frame_time = Timestamp(0);
-    let mut backoff_ends_at = Instant::now();
+    let mut budget = CheckBudget {
+        repaid_at: Instant::now(),
+    };
     let mut has_unchecked_frames = false;
     let mut has_printed = false;
 
@@ -82,13 +101,13 @@ fn follow(reader: &mut IncrementalReader, style: Style, out: &mut impl Write) ->
         if step != ReadStep::WouldBlock {
             has_unchecked_frames = true;
         }
-        if !is_due || Instant::now() < backoff_ends_at {
+        if !is_due || !budget.allows_check(Instant::now()) {
             continue;
         }
 
         let started_at = Instant::now();
         let updates = reader.problem_updates();
-        backoff_ends_at = started_at + started_at.elapsed().saturating_sub(CHEAP_CHECK) * BACKOFF_FACTOR;
+        budget.record_check(started_at, started_at.elapsed());
         has_unchecked_frames = false;
         if let ReadStep::Frame(time) = step {
             last_checked_frame_time = time;
@@ -116,4 +135,37 @@ fn next_step(reader: &mut IncrementalReader) -> Option<ReadStep> {
         return None;
     }
     Some(step)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The simulated time that all checks take, if one is due after each frame. `frame` and `check` are their durations.
+    fn time_in_checks(frames: u32, frame: Duration, check: Duration) -> Duration {
+        let mut now = Instant::now();
+        let mut budget = CheckBudget { repaid_at: now };
+        let mut total = Duration::ZERO;
+        for _ in 0..frames {
+            now += frame;
+            if budget.allows_check(now) {
+                budget.record_check(now, check);
+                now += check;
+                total += check;
+            }
+        }
+        total
+    }
+
+    #[test]
+    fn many_fast_checks_take_no_more_than_their_share() {
+        let total = time_in_checks(50_000, Duration::from_micros(1), Duration::from_micros(300));
+        assert!((CHECK_BURST..2 * CHECK_BURST).contains(&total), "{total:?}");
+    }
+
+    #[test]
+    fn a_live_capture_is_checked_after_each_second() {
+        let check = Duration::from_millis(50);
+        assert_eq!(time_in_checks(1000, Duration::from_secs(1), check), check * 1000);
+    }
 }
