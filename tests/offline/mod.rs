@@ -5,6 +5,7 @@ mod capture;
 mod command;
 mod encapsulation;
 mod encrypted;
+mod extreme_values;
 mod files;
 mod html;
 mod latency;

@@ -323,7 +323,7 @@ fn stuck(case: &RuleContext, beat: &HeartbeatRequest) -> (&'static str, &'static
     let is_stuck = ": it is stuck in the metadata log";
     // A Fetch request contains the offset after the last record.
     match node.and_then(|node| node.log_end_offset) {
-        Some(next) if next - 1 > beat.offset => {
+        Some(next) if next > beat.offset.saturating_add(1) => {
             (": it fetches the metadata log, but does not process it", "See its log")
         }
         _ if is_log_longer(case, beat) => (is_stuck, "Can it reach the controllers? Is its node.id a controller's?"),

@@ -88,7 +88,7 @@ fn only_small(case: &EventContext, report: &mut Reporter) -> Option<()> {
                 && !case.may_lack_answer()
                 && has_waited
                 && received < LARGE_SEGMENT
-                && size - received >= LARGE_SEGMENT,
+                && size.saturating_sub(received) >= LARGE_SEGMENT,
         )
     };
     (tcp.lost_segment_size.iter().any(|size| *size >= LARGE_SEGMENT) || is_cut()?).then_some(())?;
