@@ -65,7 +65,7 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
     }
 
     /// Evicts and returns the least recently modified entry if inserting `key` would exceed the capacity.
-    fn evict_if_full(&mut self, key: &K) -> Option<(K, V)> {
+    pub(crate) fn evict_if_full(&mut self, key: &K) -> Option<(K, V)> {
         if self.entries.len() < CAPACITY || self.entries.contains_key(key) {
             return None;
         }

@@ -123,6 +123,14 @@ pub(crate) fn is_loopback(host: &[u8]) -> bool {
     matches!(host, b"localhost" | b"::1") || host.starts_with(b"127.")
 }
 
+/// The start of a name that the [`NameTable`] keeps, unless it is a client id or a server message.
+pub(crate) fn truncate_name(bytes: &[u8]) -> &[u8] {
+    if bytes.len() <= MAX_LENGTH {
+        return bytes;
+    }
+    truncate_utf8(bytes, MAX_LENGTH)
+}
+
 /// All names of a capture. Interning needs only a shared reference, because rules have read-only access to the state.
 #[derive(Debug, Default)]
 pub struct NameTable {
@@ -182,11 +190,7 @@ impl NameTable {
     /// is full, the handle is not [known](Name::is_known).
     pub fn intern(&self, kind: NameKind, bytes: &[u8]) -> Name {
         let keep_whole = matches!(kind, NameKind::Client | NameKind::ServerMessage);
-        let bytes = if keep_whole || bytes.len() <= MAX_LENGTH {
-            bytes
-        } else {
-            truncate_utf8(bytes, MAX_LENGTH)
-        };
+        let bytes = if keep_whole { bytes } else { truncate_name(bytes) };
         let number = self.interners.borrow_mut()[kind as usize].intern(bytes);
         Name::new(kind, number)
     }

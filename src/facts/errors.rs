@@ -1,8 +1,9 @@
 //! Reads the errors of a response at any depth, each with its topic, partition or group, and the throttle time.
 
 use foldhash::HashSet;
+use smallvec::SmallVec;
 
-use crate::bytes::name::{Name, NameKind, NameTable};
+use crate::bytes::name::{Name, NameKind, NameTable, truncate_name};
 use crate::bytes::tape::{ByteRange, FieldId, FieldValue, StructView, TapeEvent};
 use crate::bytes::text::kafka_uuid;
 use crate::schema::errors::is_routine;
@@ -50,7 +51,7 @@ pub(crate) struct ResponseError<'a> {
     pub(crate) name: Option<&'a [u8]>,
     /// The type of a config resource, such as `TOPIC`.
     pub(crate) resource: Option<&'static str>,
-    /// The error message of the server.
+    /// The error message of the server, from the struct of the error code. A message further out belongs to another code.
     pub(crate) message: Option<&'a [u8]>,
 }
 
@@ -66,14 +67,13 @@ impl<'a> ResponseError<'a> {
         message: None,
     };
 
-    /// Fills in the fields that are still missing from the context of an enclosing struct.
+    /// Fills in the fields that are still missing from the context of an enclosing struct, except for the message.
     fn fill_from(&mut self, outer: &ResponseError<'a>) {
         self.topic = self.topic.or(outer.topic);
         self.partition = self.partition.or(outer.partition);
         self.group = self.group.or(outer.group);
         self.name = self.name.or(outer.name);
         self.resource = self.resource.or(outer.resource);
-        self.message = self.message.or(outer.message);
     }
 
     /// The partition that the error is about, or else the topic. Returns `None` if it is about neither.
@@ -188,6 +188,7 @@ fn collect_errors<'a>(
     errors: &mut Vec<ResponseError<'a>>,
 ) {
     let first_new = errors.len();
+    let mut own_errors = SmallVec::<[usize; 2]>::new();
     for (index, event) in children(events) {
         match *event {
             TapeEvent::Open { field, .. } if field.message == message.id => {
@@ -199,6 +200,7 @@ fn collect_errors<'a>(
                 len,
                 value: FieldValue::Int(code),
             } if is_error(message, field, code) => {
+                own_errors.push(errors.len());
                 errors.push(ResponseError {
                     code,
                     range: ByteRange { at, len },
@@ -215,6 +217,9 @@ fn collect_errors<'a>(
         let context = read_context(message, events, pdu, names);
         for error in &mut errors[first_new..] {
             error.fill_from(&context);
+        }
+        for index in own_errors {
+            errors[index].message = context.message;
         }
     }
 }
@@ -246,6 +251,8 @@ fn read_context<'a>(
             continue;
         }
 
+        // Thousands of errors may inherit a name, and rules hash it for each of them.
+        let text = text.map(truncate_name);
         context.name = context.name.or(text);
         match (subject_of(leaf.field), leaf.value) {
             (Some(FieldSubject::Topic), _) => context.topic = context.topic.or_else(|| leaf.topic_name(names)),

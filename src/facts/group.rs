@@ -65,7 +65,7 @@ pub(crate) fn is_member_api(key: i16) -> bool {
 }
 
 /// A hash of a member id. The ids are long and random, and are never shown.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct MemberId(u64);
 
 impl MemberId {

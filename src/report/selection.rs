@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use foldhash::HashSet;
+use foldhash::{HashMap, HashSet};
 
 use crate::analysis::{Pdu, Summary};
 use crate::bytes::name::{Endpoint, Name};
@@ -209,6 +209,10 @@ struct ProducedRecords {
 pub(crate) struct RecentProduces {
     /// In capture order.
     partitions: VecDeque<ProducedRecords>,
+    /// The last request whose response had errors.
+    indexed_request: Option<PduId>,
+    /// The record counts of that request by topic and partition, so that it is not searched again for each topic.
+    index: HashMap<(Option<Name>, i32), i64>,
 }
 
 impl RecentProduces {
@@ -239,15 +243,31 @@ impl RecentProduces {
         self.partitions.drain(..surplus);
     }
 
-    fn rejected_records(&self, request: PduId, response: &TopicTraffic) -> i64 {
-        let failed: HashSet<i32> = response.failed_partitions.iter().copied().collect();
+    /// The number of records in the partitions that a response rejects for one topic.
+    fn rejected_records(&mut self, request: PduId, response: &TopicTraffic) -> i64 {
+        if response.failed_partitions.is_empty() {
+            return 0;
+        }
+        if self.indexed_request != Some(request) {
+            self.index_request(request);
+        }
+        let mut rejected = 0;
+        for &partition in &response.failed_partitions {
+            rejected += self.index.remove(&(response.topic, partition)).unwrap_or(0);
+        }
+        rejected
+    }
+
+    fn index_request(&mut self, request: PduId) {
+        self.indexed_request = Some(request);
+        self.index = HashMap::default();
         let first = self.partitions.partition_point(|records| records.request < request);
-        self.partitions
-            .range(first..)
-            .take_while(|records| records.request == request)
-            .filter(|records| records.topic == response.topic && failed.contains(&records.partition))
-            .map(|records| i64::from(records.count))
-            .sum()
+        for records in self.partitions.range(first..) {
+            if records.request != request {
+                break;
+            }
+            *self.index.entry((records.topic, records.partition)).or_default() += i64::from(records.count);
+        }
     }
 }
 

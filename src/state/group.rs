@@ -1,5 +1,7 @@
 //! The state of consumer groups: their members, their rebalances, and their consumer lag.
 
+use std::collections::BTreeSet;
+
 use foldhash::HashSet;
 
 use super::occurrences::{Occurrences, RepeatedOffset};
@@ -51,12 +53,76 @@ pub(crate) struct GroupMember {
 impl GroupMember {
     /// Whether the member has been silent for its session timeout, so that the coordinator removes it.
     pub(crate) fn is_session_expired(&self, now: Timestamp) -> bool {
-        now - self.last_request.time >= self.timeouts.session()
+        now >= self.session_end()
+    }
+
+    /// The time at which the session expires, unless the member sends another request.
+    fn session_end(&self) -> Timestamp {
+        self.last_request.time + self.timeouts.session()
     }
 
     /// Whether the member has been in the group for at least `max.poll.interval.ms`.
     pub(crate) fn has_outlasted_poll_interval(&self, now: Timestamp) -> bool {
         now - self.began >= self.timeouts.max_poll_interval()
+    }
+}
+
+/// The members of a group, by member id.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupMembers {
+    by_id: BoundedMap<MemberId, GroupMember, MAX_MEMBERS>,
+    /// The end of each member's session. The state of the group is needed after each message, and must not take a
+    /// search among members that have fallen silent.
+    session_ends: BTreeSet<(Timestamp, MemberId)>,
+}
+
+impl GroupMembers {
+    /// All members, from the least to the most recently active.
+    pub(crate) fn all(&self) -> &BoundedMap<MemberId, GroupMember, MAX_MEMBERS> {
+        &self.by_id
+    }
+
+    /// Adds a member, or updates the last request of a known one. Returns whether the member is new.
+    pub(crate) fn record(&mut self, id: MemberId, member: GroupMember) -> bool {
+        if let Some(known) = self.by_id.get_mut(&id) {
+            self.session_ends.remove(&(known.session_end(), id));
+            known.last_request = member.last_request;
+            known.connection = member.connection;
+            self.session_ends.insert((known.session_end(), id));
+            return false;
+        }
+
+        if let Some((evicted_id, evicted)) = self.by_id.insert(id, member) {
+            self.session_ends.remove(&(evicted.session_end(), evicted_id));
+        }
+        self.session_ends.insert((member.session_end(), id));
+        true
+    }
+
+    /// Records the response that assigns `count` partitions to a member, if the member is known.
+    pub(crate) fn record_assignment(&mut self, id: MemberId, count: u32, response: PduRef) {
+        if let Some(member) = self.by_id.get_mut(&id) {
+            member.assigned = Some((count, response));
+        }
+    }
+
+    /// Records the response to a commit that advances an offset, if the member is known.
+    pub(crate) fn record_advance(&mut self, id: MemberId, response: PduRef) {
+        if let Some(member) = self.by_id.get_mut(&id) {
+            member.last_advance = Some(response);
+        }
+    }
+
+    /// Removes a member and returns it.
+    pub(crate) fn remove(&mut self, id: MemberId) -> Option<GroupMember> {
+        let member = self.by_id.remove(&id)?;
+        self.session_ends.remove(&(member.session_end(), id));
+        Some(member)
+    }
+
+    /// Whether the session of any member has not expired.
+    fn is_any_live(&self, now: Timestamp) -> bool {
+        self.session_ends.last().is_some_and(|(end, _)| now < *end)
     }
 }
 
@@ -331,6 +397,47 @@ impl GroupProgress {
     }
 }
 
+/// The progress of a group in each partition that it consumes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupPartitions {
+    by_partition: BoundedMap<TopicPartition, GroupProgress, MAX_PARTITIONS>,
+    /// The sum of the lags that are known. It is needed after each fetch or commit, so it is kept up to date.
+    total_lag: i128,
+    /// The number of partitions whose lag is known.
+    known_lags: usize,
+}
+
+impl GroupPartitions {
+    /// All partitions, from the least to the most recently active.
+    pub(crate) fn all(&self) -> &BoundedMap<TopicPartition, GroupProgress, MAX_PARTITIONS> {
+        &self.by_partition
+    }
+
+    /// Changes the progress in a partition, which is added if it is new. Returns the result of `change`.
+    pub(crate) fn update<T>(&mut self, target: TopicPartition, change: impl FnOnce(&mut GroupProgress) -> T) -> T {
+        if let Some((_, evicted)) = self.by_partition.evict_if_full(&target) {
+            self.replace_lag(evicted.lag(), None);
+        }
+        let progress = self.by_partition.entry(target);
+        let old_lag = progress.lag();
+        let result = change(progress);
+        let new_lag = progress.lag();
+        self.replace_lag(old_lag, new_lag);
+        result
+    }
+
+    fn replace_lag(&mut self, old: Option<i64>, new: Option<i64>) {
+        if let Some(lag) = old {
+            self.total_lag -= i128::from(lag);
+            self.known_lags -= 1;
+        }
+        if let Some(lag) = new {
+            self.total_lag += i128::from(lag);
+            self.known_lags += 1;
+        }
+    }
+}
+
 /// The partitions that the leader of a group has assigned to the members.
 #[derive(Clone, Debug)]
 pub(crate) struct Assignment {
@@ -405,10 +512,10 @@ pub(crate) struct ConsumerGroup {
     pub(crate) advanced_at: Option<Timestamp>,
     /// Whether the group is a streams application whose source topics are missing.
     pub(crate) lacks_topics: bool,
-    /// The members, by member id.
-    pub(crate) members: BoundedMap<MemberId, GroupMember, MAX_MEMBERS>,
+    /// The members.
+    pub(crate) members: GroupMembers,
     /// The progress in each partition that the group consumes.
-    pub(crate) partitions: BoundedMap<TopicPartition, GroupProgress, MAX_PARTITIONS>,
+    pub(crate) partitions: GroupPartitions,
     /// The state and lag over time; `None` if there were already too many groups when this one appeared.
     pub(crate) history: Option<Box<GroupHistory>>,
 }
@@ -436,23 +543,12 @@ impl ConsumerGroup {
         self.rebalances = Some(ClientOccurrences::after(recent, client, response));
     }
 
-    /// Adds a member, or updates the last request of a known one. Returns whether the member is new.
-    pub(crate) fn record_member(&mut self, id: MemberId, member: GroupMember) -> bool {
-        if let Some(known) = self.members.get_mut(&id) {
-            known.last_request = member.last_request;
-            known.connection = member.connection;
-            return false;
-        }
-        self.members.insert(id, member);
-        true
-    }
-
     /// The members that are missing from the coordinator's member list. An empty `listed` means that it sent no list.
     pub(crate) fn unlisted_members(&self, listed: HashSet<MemberId>) -> impl Iterator<Item = (MemberId, &GroupMember)> {
         let members = if listed.is_empty() {
             None
         } else {
-            Some(self.members.iter())
+            Some(self.members.all().iter())
         };
         members
             .into_iter()
@@ -463,19 +559,14 @@ impl ConsumerGroup {
     /// The members whose session has not expired.
     pub(crate) fn live_members(&self, now: Timestamp) -> impl Iterator<Item = &GroupMember> {
         self.members
+            .all()
             .values()
             .filter(move |member| !member.is_session_expired(now))
     }
 
     /// The state of the group at `now`.
     pub(crate) fn state(&self, now: Timestamp) -> GroupState {
-        // The most recently active members are at the end.
-        let has_live_member = self
-            .members
-            .values()
-            .rev()
-            .any(|member| !member.is_session_expired(now));
-        if !has_live_member {
+        if !self.members.is_any_live(now) {
             GroupState::Empty
         } else if self.lacks_topics {
             GroupState::WaitingForTopics
@@ -488,10 +579,10 @@ impl ConsumerGroup {
 
     /// The consumer lag of all partitions together, in records; `None` if no fetch of the group was captured.
     pub(crate) fn lag(&self) -> Option<i64> {
-        self.partitions
-            .values()
-            .filter_map(GroupProgress::lag)
-            .reduce(i64::saturating_add)
+        if self.partitions.known_lags == 0 {
+            return None;
+        }
+        Some(self.partitions.total_lag.try_into().unwrap_or(i64::MAX))
     }
 }
 
@@ -518,16 +609,12 @@ pub(crate) fn record_lag(groups: &mut Groups, name: Name, now: Timestamp) {
     let Some(group) = group_with_history(groups, name) else {
         return;
     };
-    // The lag is a sum over all partitions, so it is only computed once per interval.
-    let needs_sample = group
-        .history
-        .as_ref()
-        .is_some_and(|history| !history.lags.has_value_at(now));
-    let lag = if needs_sample { group.lag() } else { None };
-
+    let lag = group.lag();
     let Some(history) = &mut group.history else { return };
     if let Some(lag) = lag {
-        history.lags.add(now, LagValue(lag));
+        if !history.lags.has_value_at(now) {
+            history.lags.add(now, LagValue(lag));
+        }
     }
     history.last_consumed_at = Some(now);
 }

@@ -295,7 +295,7 @@ impl State {
     fn group_evictions(&self) -> u64 {
         let mut count = self.groups.evictions();
         for group in self.groups.values() {
-            count += group.members.evictions() + group.partitions.evictions();
+            count += group.members.all().evictions() + group.partitions.all().evictions();
         }
         count
     }

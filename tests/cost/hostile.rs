@@ -10,7 +10,7 @@ use crate::support::floods::{self, FLOODS};
 use crate::support::instructions::{
     INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, NO_VALGRIND, TempFolder, instructions_in,
 };
-use crate::support::worst_cases::{ALL, SIZE, TrafficWriter};
+use crate::support::worst_cases::{ALL, EMPTY_DEFLATE_BLOCKS, GROWING, OVERLONG_ZSTD_BLOCKS, SIZE, TrafficWriter};
 
 /// The memory that the library may need for a capture of [`SIZE`], in bytes.
 const MAX_MEMORY: u64 = 64 << 20;
@@ -50,9 +50,39 @@ fn no_flood_exceeds_the_instruction_bound() {
     }
 }
 
-/// Runs `kraftshark --json` on a capture under valgrind, and compares its instructions with the bound. A capture
-/// that is smaller than [`SIZE`] has the same budget as one of that size.
+#[test]
+fn the_codecs_do_little_work_for_blocks_without_output() {
+    const MAX_PER_BYTE: u64 = 1000;
+    for worst in [OVERLONG_ZSTD_BLOCKS, EMPTY_DEFLATE_BLOCKS] {
+        assert_within_instruction_bound(worst.description, &TrafficWriter::capture(worst.write), MAX_PER_BYTE);
+    }
+}
+
+#[test]
+fn four_times_the_traffic_takes_at_most_four_times_the_instructions() {
+    /// Sorting and search trees add a little.
+    const MAX_FACTOR: f64 = 4.4;
+    for case in GROWING {
+        let [small, large] = [750, 3000].map(|count| {
+            let capture = TrafficWriter::capture(|traffic| (case.write)(traffic, count));
+            count_instructions(case.description, &capture)
+        });
+        let factor = large as f64 / small as f64;
+        println!("{factor:4.1} times the instructions: {}", case.description);
+        assert!(factor <= MAX_FACTOR, "{}: {small} and {large}", case.description);
+    }
+}
+
+/// Compares the instructions for a capture with the bound. A capture that is smaller than [`SIZE`] has the same budget
+/// as one of that size.
 fn assert_within_instruction_bound(what: &str, capture: &[u8], max_per_byte: u64) {
+    let per_byte = count_instructions(what, capture) / capture.len().max(SIZE) as u64;
+    println!("{per_byte:6} instructions per byte: {what}");
+    assert!(per_byte <= max_per_byte, "{what}: {per_byte} instructions per byte");
+}
+
+/// Runs `kraftshark --json` on a capture under valgrind.
+fn count_instructions(what: &str, capture: &[u8]) -> u64 {
     let folder = TempFolder::new();
     let path = folder.0.join("hostile.pcap");
     fs::write(&path, capture).expect("the folder is writable");
@@ -66,8 +96,5 @@ fn assert_within_instruction_bound(what: &str, capture: &[u8], max_per_byte: u64
         .expect(NO_VALGRIND);
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{what}: {stderr}");
-
-    let per_byte = instructions_in(&stderr) / capture.len().max(SIZE) as u64;
-    println!("{per_byte:6} instructions per byte: {what}");
-    assert!(per_byte <= max_per_byte, "{what}: {per_byte} instructions per byte");
+    instructions_in(&stderr)
 }

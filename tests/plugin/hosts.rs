@@ -7,6 +7,8 @@ use std::time::Duration;
 use kraft::{NotReadReason, Report};
 
 use super::report::read;
+use crate::support::batches::{METADATA_TOPIC, batch_with_payload};
+use crate::support::bombs;
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::corpus::{all_captures, in_parallel, name, regression_captures};
 use crate::support::encapsulation::{ENCAPSULATIONS, fragments, vxlan};
@@ -14,6 +16,7 @@ use crate::support::frames::{frames, pcap, replace_frames};
 use crate::support::registration::{request, response};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::json_of;
+use crate::support::worst_cases::TrafficWriter;
 
 /// Captures in which the offline reader finds more messages, because tshark drops those with gaps, overlaps or reordered
 /// segments. The verdict and the problems are the same.
@@ -64,6 +67,29 @@ fn both_hosts_give_the_same_report_unless_there_are_secrets() {
         !has_secrets
     });
     assert!(compared.into_iter().filter(|is_compared| *is_compared).count() > 190);
+}
+
+#[test]
+fn a_batch_that_is_needed_but_too_large_is_listed_as_not_read() {
+    let bomb = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(2 << 20));
+    let capture = TrafficWriter::capture(|traffic| {
+        traffic.fetch("orders", &bomb);
+        traffic.fetch(METADATA_TOPIC, &bomb.repeat(2));
+    });
+    let file = tshark().write("oversized-batches.pcap", &capture);
+
+    let offline = kraft::report_from(&capture[..]).expect("it is a capture");
+    for report in [offline, report_of_tshark(Path::new(&file))] {
+        let entry = &report.not_read[0];
+        assert_eq!((entry.reason, entry.count), (NotReadReason::Limit, 2), "{report}");
+    }
+
+    // The records of other topics are only needed if they are shown.
+    let printed = tshark().run(&["-r", &file, "-O", "kraft", "-z", "kraft,report"]);
+    assert!(
+        printed.contains("3 record batches, the first one in frame 5, exceed"),
+        "{printed}"
+    );
 }
 
 /// Wireshark and `src/offline` each track sent, retransmitted and lost bytes. The connection rules depend on both.

@@ -42,6 +42,18 @@ pub const FULL_LAST_FRAME: WorstCase = worst_case("9,600 problems, then 2,000 me
     }
 });
 
+/// A worst case for a zstd library that expands a block before it checks its size.
+pub const OVERLONG_ZSTD_BLOCKS: WorstCase = worst_case("zstd blocks that would become 16 MiB each", |traffic| {
+    let bombs = batch_with_payload(0, 4, 1, &bombs::zstd_overlong_block(128)).repeat(100);
+    traffic.repeat(|traffic, _| traffic.fetch(METADATA_TOPIC, &bombs));
+});
+
+/// A worst case for a deflate library that builds the tables of the fixed Huffman codes for each block.
+pub const EMPTY_DEFLATE_BLOCKS: WorstCase = worst_case("as many empty deflate blocks as fit", |traffic| {
+    let blocks = bombs::gzip_empty_blocks(790_000);
+    traffic.fetch(METADATA_TOPIC, &batch_with_payload(0, 1, 1, &blocks));
+});
+
 /// The worst cases for the analysis.
 pub const ALL: &[WorstCase] = &[
     worst_case(
@@ -74,6 +86,8 @@ pub const ALL: &[WorstCase] = &[
         let batches = batch_with_payload(0, 4, 1, &bombs::zstd_zeros(0)).repeat(500);
         traffic.repeat(|traffic, _| traffic.fetch(METADATA_TOPIC, &batches));
     }),
+    OVERLONG_ZSTD_BLOCKS,
+    EMPTY_DEFLATE_BLOCKS,
     worst_case("the end of a large batch of a snapshot, repeated", |traffic| {
         let whole = batch(0, 0, &vec![record(0, &fence(1, 7)); 20_000]);
         let (beginning, end) = whole.split_at(whole.len() - 1);
@@ -115,6 +129,12 @@ pub const ALL: &[WorstCase] = &[
             });
         },
     ),
+    worst_case("2,000 topics with an error, after one long error message", |traffic| {
+        let topic = |name: [u8; 4]| [&compact_string(&name)[..], &[2, 0, 0, 0, 0, 0, 39, 0, 0, 0]].concat();
+        let message = compact_string(&b"word ".repeat(6000));
+        traffic.request(45, 0, vec![0, 0, 0, 1, 1, 0]);
+        traffic.respond(&[&[0; 6][..], &message, &distinct_elements(2000, topic), &[0]].concat());
+    }),
     worst_case("clients with long ids that write to 8,000 topics", |traffic| {
         let topic = |i: u32| {
             [
@@ -297,6 +317,67 @@ pub const TREES: &[WorstCase] = &[
     }),
 ];
 
+/// Traffic in which two things grow together, so that work for each pair of them is quadratic.
+pub struct GrowingCase {
+    /// A description for failure messages.
+    pub description: &'static str,
+    /// Writes the traffic. Its size is proportional to the number, which is at most 10,000.
+    pub write: fn(&mut TrafficWriter, usize),
+}
+
+/// The cases whose cost must be proportional to their size.
+pub const GROWING: &[GrowingCase] = &[
+    GrowingCase {
+        description: "LeaveGroup requests, after many members have fallen silent",
+        write: |traffic, count| {
+            let group = compact_string(b"g");
+            for member in 0..count {
+                let id = compact_string(format!("{member:x}").as_bytes());
+                traffic.request(12, 4, [&group[..], &[0, 0, 0, 1], &id, &[0, 0]].concat());
+            }
+            traffic.flush();
+            traffic.pause(3_600_000);
+            for _ in 0..count {
+                traffic.request(13, 4, [&group[..], &[1, 0]].concat());
+            }
+        },
+    },
+    GrowingCase {
+        description: "commits of a group with many partitions, whose fetches are not in the capture",
+        write: |traffic, count| {
+            traffic.commit(2 * count);
+            for _ in 0..count / 2 {
+                traffic.commit(1);
+            }
+        },
+    },
+    GrowingCase {
+        description: "partitions with an error, in a topic with a long name",
+        write: |traffic, count| {
+            let partitions = distinct_elements(count, |index| [&index[..], &[0, 39, 0, 0]].concat());
+            let name = compact_string(&vec![b't'; 100 * count]);
+            traffic.request(45, 0, vec![0, 0, 0, 1, 1, 0]);
+            traffic.respond(&[&[0, 0, 0, 0, 0, 0, 0, 2][..], &name, &partitions, &[0, 0]].concat());
+        },
+    },
+    GrowingCase {
+        description: "a response that rejects each topic of a Produce request",
+        write: |traffic, count| {
+            let records = compact_string(&batch(0, 0, &[record(0, b"")]));
+            let sent = |name: [u8; 4]| [&compact_string(&name)[..], &[2, 0, 0, 0, 0], &records, &[0, 0]].concat();
+            let not_leader = [&[2, 0, 0, 0, 0, 0, 6][..], &[0; 24], &[1, 0, 0, 0]].concat();
+            let rejected = |name: [u8; 4]| [&compact_string(&name)[..], &not_leader].concat();
+            let acks_and_timeout = [0, 0, 1, 0, 0, 0, 1];
+            traffic.request(
+                0,
+                9,
+                [&acks_and_timeout[..], &distinct_elements(2 * count, sent), &[0]].concat(),
+            );
+            traffic.respond(&[&distinct_elements(2 * count, rejected)[..], &[0; 5]].concat());
+        },
+    },
+];
+
 /// Writes the traffic of a client and a server until the capture has [`SIZE`] bytes.
 pub struct TrafficWriter {
     writer: CaptureWriter,
@@ -317,7 +398,7 @@ const MAX_PAYLOAD: usize = 60_000;
 
 impl TrafficWriter {
     /// Returns a capture with the traffic that `write` generates.
-    pub fn capture(write: fn(&mut TrafficWriter)) -> Vec<u8> {
+    pub fn capture(write: impl FnOnce(&mut TrafficWriter)) -> Vec<u8> {
         let mut writer = CaptureWriter::new();
         let connection = writer.open(9_999, 9093);
         let mut traffic = TrafficWriter {
@@ -407,7 +488,7 @@ impl TrafficWriter {
     }
 
     /// Writes a Fetch request and a response with `records` for `topic`.
-    fn fetch(&mut self, topic: &str, records: &[u8]) {
+    pub fn fetch(&mut self, topic: &str, records: &[u8]) {
         self.request(1, 12, fetch_request(&[0]));
         let partition = [
             &[0; 6][..],
@@ -430,6 +511,15 @@ impl TrafficWriter {
             ]
             .concat(),
         );
+    }
+
+    /// Writes an OffsetCommit request for this many partitions, and a response without errors.
+    fn commit(&mut self, partitions: usize) {
+        let offsets = distinct_elements(partitions, |index| [&index[..], &[0; 12], &[0, 0]].concat());
+        let no_member = [0xff, 0xff, 0xff, 0xff, 1, 0];
+        let topics = [&[2][..], &compact_string(b"t"), &offsets, &[0]].concat();
+        self.request(8, 8, [&compact_string(b"g")[..], &no_member, &topics, &[0]].concat());
+        self.respond(&[0, 0, 0, 0, 1, 0]);
     }
 
     /// Writes a FetchSnapshot request and a response with one chunk of a snapshot of `size` bytes.

@@ -69,6 +69,7 @@ impl GroupRow {
         };
         let mut lags: Vec<_> = group
             .partitions
+            .all()
             .iter()
             .filter_map(|(target, progress)| Some((progress.lag()?, target.topic, target.partition?)))
             .collect();

@@ -69,7 +69,7 @@ fn instance_id_twice(case: &RuleContext, report: &mut Reporter) {
         .groups
         .get(&asked.group)
         .into_iter()
-        .flat_map(|group| group.members.iter().rev().take(SEARCHED));
+        .flat_map(|group| group.members.all().iter().rev().take(SEARCHED));
     let others = members.filter(|(id, other)| Some(*id) != asked.member && other.instance_id == Some(instance));
     let other = others.map(|(_, other)| other).max_by_key(|other| other.first_request);
     let both = match (case.client.id, other.and_then(|other| other.client.id)) {

@@ -53,7 +53,11 @@ fn behind(case: &RuleContext, report: &mut Reporter) {
     for fetched in partitions.iter().filter(|fetched| fetched.lag() > 0) {
         let now = LagSample::of(fetched, case.now);
         let target = fetched.target;
-        let pace = known.partitions.get(&target).and_then(|progress| progress.fetch_trend);
+        let pace = known
+            .partitions
+            .all()
+            .get(&target)
+            .and_then(|progress| progress.fetch_trend);
         if pace.is_some_and(|pace| now.lag >= pace.last.lag && pace.is_behind(now)) {
             let cause = say!(
                 "Group {group} falls behind: its lag on partition {target} is growing",
@@ -110,7 +114,7 @@ fn has_caught_up(subject: &Subject, _: &Occurrences, state: &State) -> bool {
             return None;
         };
         let group = state.groups.get(&state.clients.get(client)?.group()?)?;
-        group.partitions.get(&target)?.fetch_trend
+        group.partitions.all().get(&target)?.fetch_trend
     };
     pace().is_none_or(|pace| !pace.is_behind(pace.last))
 }

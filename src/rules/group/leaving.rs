@@ -93,7 +93,7 @@ fn shown(limit: Option<TimeDelta>) -> Option<Sentence> {
 }
 
 fn member<'a>(case: &RuleContext<'a>, group: Name, id: Option<MemberId>) -> Option<&'a GroupMember> {
-    case.state.groups.get(&group)?.members.get(&id?)
+    case.state.groups.get(&group)?.members.all().get(&id?)
 }
 
 fn poll_too_late(case: &RuleContext, report: &mut Reporter) {

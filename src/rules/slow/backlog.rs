@@ -49,7 +49,7 @@ impl Backlog {
     ) -> Option<Backlog> {
         let last = reading.last?.response;
         let group = reading.group.or_else(|| state.clients.get(client)?.group());
-        let progress = group.and_then(|group| state.groups.get(&group)?.partitions.get(&target));
+        let progress = group.and_then(|group| state.groups.get(&group)?.partitions.all().get(&target));
         let own = reading.backlog_trend.as_deref().filter(|backlog| {
             backlog.fetches >= SEVERAL && backlog.trend.last.time - backlog.trend.best.time >= NOTABLE
         });

@@ -160,6 +160,8 @@ fn tell_once(case: &RuleContext, refusal: &ResponseError, report: &mut Reporter)
 }
 
 fn retried(case: &RuleContext, report: &mut Reporter) {
+    let client_id = case.client.id;
+    let is_node = client_id.is_some_and(|id| is_node_client_id(&case.state.names.bytes(id)));
     each(case, report, ClientReaction::Retriable, |refusal, report| {
         let streak = report.tally((case.kind.key, refusal.code), |streak| {
             !PASSING.contains(&refusal.code) || still_refused(case)(streak)
@@ -171,11 +173,7 @@ fn retried(case: &RuleContext, report: &mut Reporter) {
             report.raise_at(&KEEPS_FAILING, refusal.range, || {
                 (cause(case, refusal, tries), remedy(refusal, false))
             });
-        } else if !case
-            .client
-            .id
-            .is_some_and(|id| is_node_client_id(&case.state.names.bytes(id)))
-        {
+        } else if !is_node {
             // Brokers get such answers whenever a partition moves, and nobody complains.
             let words = || (cause(case, refusal, say!("cannot")), remedy(refusal, true));
             report.raise_at(&RETRIED, refusal.range, words);

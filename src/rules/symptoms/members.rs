@@ -248,6 +248,7 @@ fn deserted(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(name, group): (Name, &ConsumerGroup)| {
         let last = group
             .members
+            .all()
             .values()
             .max_by_key(|member| member.last_request.pdu)
             .filter(|_| group.live_members(state.now).next().is_none())?;
@@ -259,6 +260,7 @@ fn deserted(state: &State, _: &Journal) -> Vec<Conclusion> {
         };
         let target = group
             .partitions
+            .all()
             .iter()
             .map(|(target, _)| target)
             .find(is_written)

@@ -65,6 +65,7 @@ fn partitions(state: &State) -> impl Iterator<Item = (Name, TopicPartition, &Gro
     state.groups.iter().flat_map(|(name, group)| {
         group
             .partitions
+            .all()
             .iter()
             .map(move |(target, progress)| (name, target, progress))
     })

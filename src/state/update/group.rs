@@ -37,7 +37,7 @@ pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut Stat
 fn to_pending(facts: &Facts, request: &GroupRequest, state: &State) -> PendingGroupRequest {
     let group = state.names.intern(NameKind::Group, request.group);
     let member_id = MemberId::of(request.member_id);
-    let member = member_id.and_then(|id| state.groups.get(&group)?.members.get(&id));
+    let member = member_id.and_then(|id| state.groups.get(&group)?.members.all().get(&id));
 
     let instance_id = match request.instance_id {
         Some(id) => Some(state.names.intern(NameKind::Id, id)),
@@ -83,7 +83,7 @@ fn on_member_request(facts: &Facts, request: &GroupRequest, pending: &PendingGro
     let group = state.groups.entry(pending.group);
     // The member may have joined before the capture began. A consumer without a member id only commits offsets.
     if let Some(id) = pending.member {
-        group.record_member(id, new_member(pending, facts));
+        group.members.record(id, new_member(pending, facts));
     }
 
     let Some(partitions) = request.assigned_partitions(&state.names) else {
@@ -114,7 +114,7 @@ fn new_member(request: &PendingGroupRequest, facts: &Facts) -> GroupMember {
 fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mut State) {
     for leaving in request.leaving_members() {
         let member = match (state.groups.get_mut(&name), MemberId::of(leaving.member_id)) {
-            (Some(group), Some(id)) => group.members.remove(&id),
+            (Some(group), Some(id)) => group.members.remove(id),
             _ => None,
         };
         let client = member.map_or(facts.client, |member| member.client);
@@ -158,7 +158,7 @@ fn on_error(facts: &Facts, request: &PendingGroupRequest, error: i64, state: &mu
         group.record_rebalancing(facts.client, facts.pdu_ref());
     } else if UNKNOWN_MEMBER_ERRORS.contains(&error) || DUPLICATE_INSTANCE_ERRORS.contains(&error) {
         if let Some(id) = request.member {
-            group.members.remove(&id);
+            group.members.remove(id);
         }
     }
 }
@@ -173,7 +173,7 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
         None
     };
     let is_new_member = match joined_id {
-        Some(id) => group.record_member(id, new_member(request, facts)),
+        Some(id) => group.members.record(id, new_member(request, facts)),
         None => false,
     };
 
@@ -182,7 +182,7 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
         .map(|(id, member)| (id, member.client))
         .collect();
     for (id, client) in unlisted {
-        group.members.remove(&id);
+        group.members.remove(id);
         if let Some(membership) = state.clients.membership_mut(client) {
             membership.on_removed();
         }
@@ -211,8 +211,8 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
         group.rebalance = None;
     }
     if let Some(count) = response.assigned_partition_count(facts.kind) {
-        if let Some(member) = request.member.or(joined_id).and_then(|id| group.members.get_mut(&id)) {
-            member.assigned = Some((count, facts.pdu_ref()));
+        if let Some(id) = request.member.or(joined_id) {
+            group.members.record_assignment(id, count, facts.pdu_ref());
         }
     }
 

@@ -102,17 +102,19 @@ fn record_group_fetch(
         None
     };
 
-    let progress = state.groups.entry(group).partitions.entry(fetched.target);
-    progress.record_fetch_position(LagSample::of(fetched, facts.now));
-    if let Some(resuming) = resuming {
-        record_start(facts, fetched, resuming, earlier_starts, progress);
-    }
-    progress.record_fetch_response(fetched.data_end, facts.client, facts.pdu_ref());
+    let partitions = &mut state.groups.entry(group).partitions;
+    partitions.update(fetched.target, |progress| {
+        progress.record_fetch_position(LagSample::of(fetched, facts.now));
+        if let Some(resuming) = resuming {
+            record_start(facts, fetched, resuming, earlier_starts, progress);
+        }
+        progress.record_fetch_response(fetched.data_end, facts.client, facts.pdu_ref());
+    });
 }
 
 /// The earlier starts of a group in a partition, if a start of `client` counts as a restart of those.
 fn earlier_starts(client: ClientKey, group: Name, target: TopicPartition, state: &State) -> Option<RepeatedOffset> {
-    let progress = state.groups.get(&group)?.partitions.get(&target)?;
+    let progress = state.groups.get(&group)?.partitions.all().get(&target)?;
     let restarts = progress.restarts.as_deref()?;
     // Another instance that is still connected runs in parallel, and has not failed.
     if restarts.client != client
@@ -211,20 +213,20 @@ pub(super) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: 
             has_backlog = consumed.has_records_from(offset);
         }
 
-        let progress = group.partitions.entry(target);
-        if let Some(previous) = progress.committed {
-            let records = offset.saturating_sub(previous.offset).max(0);
-            total.records = total.records.saturating_add(records);
-        }
         total.has_backlog |= has_backlog;
-        has_advanced |= progress.record_commit(CommittedOffset { offset, by }, has_backlog, response);
+        group.partitions.update(target, |progress| {
+            if let Some(previous) = progress.committed {
+                let records = offset.saturating_sub(previous.offset).max(0);
+                total.records = total.records.saturating_add(records);
+            }
+            has_advanced |= progress.record_commit(CommittedOffset { offset, by }, has_backlog, response);
+        });
     }
 
     if has_advanced {
         group.advanced_at = Some(response.time);
-        let member_id = pending.member.and_then(|request| request.member);
-        if let Some(member) = member_id.and_then(|id| group.members.get_mut(&id)) {
-            member.last_advance = Some(response);
+        if let Some(id) = pending.member.and_then(|request| request.member) {
+            group.members.record_advance(id, response);
         }
     }
     record_lag(&mut state.groups, commit.group, facts.now);
