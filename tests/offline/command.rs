@@ -244,6 +244,43 @@ fn unusable_tls_secrets_are_reported_with_a_remedy() {
     }
 }
 
+/// The report of [`WITH_PROBLEM`] with a key log, if tshark is this shell script. `folder` is the only one in the PATH.
+#[cfg(unix)]
+fn report_with_tshark(folder: &std::path::Path, script: &str) -> Report {
+    // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
+    let write = r#"printf '#!/bin/sh\n%s\n' "$0" >tshark && chmod +x tshark"#;
+    let written = Command::new("sh")
+        .args(["-c", write, script])
+        .current_dir(folder)
+        .status();
+    assert!(written.is_ok_and(|status| status.success()));
+
+    let output = Command::new(env!("CARGO_BIN_EXE_kraftshark"))
+        .args(["--json", "--keys", "LICENSE", WITH_PROBLEM])
+        .env("PATH", folder)
+        .output()
+        .expect("cargo should have built kraftshark");
+    Report::from_json(&output.stdout).expect("the output should be a JSON report")
+}
+
+#[test]
+#[cfg(unix)]
+fn a_plugin_that_does_not_count_decrypted_messages_does_not_replace_the_report() {
+    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("older-plugin");
+    fs::create_dir_all(&folder).expect("the target directory should be writable");
+    let expected = report(WITH_PROBLEM).capture;
+    let mut other = report(HEALTHY);
+    other.capture.frames = expected.frames;
+    other.capture.messages = expected.messages + 1;
+    let json = serde_json::to_string(&other).expect("a report should serialize");
+    fs::write(folder.join("other.json"), json.replace("messages_decrypted", "unknown"))
+        .expect("the target directory should be writable");
+    assert_eq!(
+        report_with_tshark(&folder, r#"/bin/cat "$PATH/other.json""#).capture,
+        expected
+    );
+}
+
 #[test]
 #[cfg(unix)]
 fn a_tshark_that_fails_or_stops_early_does_not_replace_the_report() {
@@ -264,20 +301,7 @@ fn a_tshark_that_fails_or_stops_early_does_not_replace_the_report() {
             "does not load the plugin",
         ),
     ] {
-        // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
-        let write = r#"printf '#!/bin/sh\n%s\n' "$0" >tshark && chmod +x tshark"#;
-        let written = Command::new("sh")
-            .args(["-c", write, script])
-            .current_dir(&folder)
-            .status();
-        assert!(written.is_ok_and(|status| status.success()));
-
-        let output = Command::new(env!("CARGO_BIN_EXE_kraftshark"))
-            .args(["--json", "--keys", "LICENSE", WITH_PROBLEM])
-            .env("PATH", &folder)
-            .output()
-            .expect("cargo should have built kraftshark");
-        let printed = Report::from_json(&output.stdout).expect("the output should be a JSON report");
+        let printed = report_with_tshark(&folder, script);
         assert_eq!(
             (printed.verdict, printed.capture),
             (Verdict::Problems, report(WITH_PROBLEM).capture)

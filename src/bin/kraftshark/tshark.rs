@@ -26,6 +26,8 @@ const NEEDS_ONE_FILE: &str =
     "Decryption needs tshark, which reads one file. Merge them: mergecap -w all.pcapng FILE...";
 const WRONG_SECRETS: &str =
     "The secrets do not match. They must be from the same run, and the capture must contain the handshakes";
+const OTHER_MESSAGES: &str = "tshark reads more messages, but does not report any as decrypted. Install the plugin of this \
+                              version, or see its report: tshark -q -r FILE -z kraft,report";
 const NO_KAFKA_INSIDE: &str = "With the given secrets, tshark has found no Kafka messages in the encrypted traffic";
 
 /// Returns the report of the decrypted capture. If tshark cannot provide one, or if it misses something that this command
@@ -47,6 +49,7 @@ pub fn decrypt(undecrypted: Report, detected_ports: &[u16], arguments: &ReportAr
         Some(loss) if decrypted.capture.frames < undecrypted.capture.frames => {
             explain_failure(undecrypted, format!("Decryption needs tshark, which {loss}"), arguments)
         }
+        _ if decrypted.capture.messages > undecrypted.capture.messages => with_remedy(undecrypted, OTHER_MESSAGES),
         _ if decrypted.not_read.iter().any(is_encrypted) => with_remedy(undecrypted, WRONG_SECRETS),
         _ => with_remedy(undecrypted, NO_KAFKA_INSIDE),
     }
@@ -108,9 +111,11 @@ fn describe_loss(decrypted: &Report, undecrypted: &Report) -> Option<String> {
 
 /// Whether tshark's report has more messages, or a problem that it may know better: TLS 1.3 encrypts its alerts.
 fn adds_something(decrypted: &Report, undecrypted: &Report) -> bool {
-    let has_more_messages = decrypted.capture.messages > undecrypted.capture.messages;
-    let has_all_problems = decrypted.problems.len() >= undecrypted.problems.len();
-    has_more_messages || (has_all_problems && !decrypted.problems.is_empty())
+    if decrypted.capture.messages > undecrypted.capture.messages {
+        // An older plugin does not count decrypted messages, so these could hide that unencrypted ones are missing.
+        return decrypted.capture.messages_decrypted > 0 || undecrypted.capture.messages == 0;
+    }
+    !decrypted.problems.is_empty() && decrypted.problems.len() >= undecrypted.problems.len()
 }
 
 /// Adds to tshark's report what the plugin cannot know: that there were secrets, and the defects of files and packets.
