@@ -49,10 +49,11 @@ or run ./install.sh. (The decoder alone does not need them: cargo build --no-def
 or run ./install.sh. (The decoder alone does not need it: cargo build --no-default-features.)";
 
     /// The C files of the interface to epan.
-    const C_SOURCES: [&str; 9] = [
+    const C_SOURCES: [&str; 10] = [
         "src/epan/c/shim.c",
         "src/epan/c/connections.c",
         "src/epan/c/dns.c",
+        "src/epan/c/guard.c",
         "src/epan/c/ports.c",
         "src/epan/c/protocol.c",
         "src/epan/c/tables.c",
@@ -61,22 +62,18 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
         "src/epan/c/window.c",
     ];
 
-    /// The parts of epan's API that need bindings. Their dependencies are included.
-    const FUNCTIONS: &str = "proto_register_(protocol|field_array|subtree_array)|expert_register_(protocol|field_array)\
-        |prefs_register_protocol|proto_registrar_get_byname|dissector_handle_get_dissector_name\
-        |proto_tree_add_(item|int|uint|uint_format_value|int64|double|string|boolean|time|bytes_with_length|guid|none_format\
-        |protocol_format)\
-        |proto_item_(add_subtree|append_text|set_text)\
-        |proto_tree_add_expert_format|expert_add_info(_format)?\
+    /// The parts of epan's API that need bindings. Their dependencies are included. A function that may throw an
+    /// exception needs a wrapper in `guard.c` instead.
+    const FUNCTIONS: &str = "proto_registrar_get_byname|dissector_handle_get_dissector_name|proto_item_add_subtree\
         |col_(append_str|set_str)|init_srt_table(_row)?|add_srt_table_data|kraft_.*";
-    const VARIABLES: &str = "WIRESHARK_VERSION_(MAJOR|MINOR)|ENC_NA|ITEM_LABEL_LENGTH|COL_(PROTOCOL|INFO)\
+    const VARIABLES: &str = "WIRESHARK_VERSION_(MAJOR|MINOR)|ITEM_LABEL_LENGTH|COL_(PROTOCOL|INFO)\
         |PI_(MALFORMED|PROTOCOL|UNDECODED|REQUEST_CODE|RESPONSE_CODE|SEQUENCE|CHAT|NOTE|WARN|ERROR)|proto_kraft\
         |MN_(INCREASE|SET|SET_FLAGS)|TAP_PACKET_(DONT_REDRAW|REDRAW)|KRAFT_(TEXT|NUMBER|COUNT|SECONDS|KAFKA|TLS|OTHER)";
     const TYPES: &str = "hf_register_info|ei_register_info|value_string|e_guid_t|nstime_t|ft_framenum_type_t|ftenum|field_display_e\
         |srt_data_t|kraft_.*";
 
     /// Types that Rust only uses as pointers. Their layout depends on the Wireshark version, so it is hidden.
-    const OPAQUE: &str = "_packet_info|tvbuff|_proto_node|epan_column_info|pref_module|expert_module|dissector_handle\
+    const OPAQUE: &str = "_packet_info|tvbuff|_proto_node|epan_column_info|dissector_handle\
         |epan_dissect|_srt_stat_table";
 
     pub fn build() {

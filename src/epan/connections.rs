@@ -5,7 +5,8 @@ use std::ffi::c_int;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::convert::{byte_slice, connection_id, nonzero, sender_side};
-use super::plugin::plugin;
+use super::panics::catch_panic;
+use super::plugin::{plugin, with_plugin};
 use super::sys;
 use crate::analysis::{IncomingSegment, SegmentProtocol, TlsSegment, may_start_kafka};
 use crate::bytes::pdu::ConnectionId;
@@ -15,20 +16,22 @@ use crate::net::tls::starts_with_record;
 /// Adds a connection. Returns its number plus 1, because 0 means "no connection".
 #[unsafe(no_mangle)]
 extern "C" fn kraft_add_connection(packet: *const sys::kraft_packet) -> u32 {
-    // SAFETY: the shim passes its own struct with the addresses of this packet.
-    let route = unsafe { (*packet).route() };
-    // SAFETY: no other entry point is running.
-    let plugin = unsafe { plugin() };
-    let ConnectionId(id) = plugin.analysis.add_connection(&route);
-    id + 1
+    let id = with_plugin(|plugin| {
+        // SAFETY: the shim passes its own struct with the addresses of this packet.
+        let route = unsafe { (*packet).route() };
+        plugin.analysis.add_connection(&route)
+    });
+    match id {
+        Some(ConnectionId(id)) => id + 1,
+        None => 0,
+    }
 }
 
 /// Whether controllers or brokers use this port, or often do.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_may_be_server_port(port: u16) -> c_int {
-    // SAFETY: the shim calls this while no other entry point is running.
-    let plugin = unsafe { plugin() };
-    plugin.analysis.state.ports.may_be_server_port(port).into()
+    let may_be_server = with_plugin(|plugin| plugin.analysis.state.ports.may_be_server_port(port));
+    may_be_server.unwrap_or(false).into()
 }
 
 /// Whether the value of `tcp.completeness` after a frame tells the analysis something new about the stream.
@@ -88,25 +91,22 @@ extern "C" fn kraft_on_tcp_frame(packet: *const sys::kraft_packet, tcp: *const s
 /// Adds a range of the preference `kraft.tls.port`.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_add_tls_ports(low: u16, high: u16) {
-    // SAFETY: the shim calls this while no other entry point is running.
-    let plugin = unsafe { plugin() };
-    plugin.analysis.state.ports.tls.push(low..=high);
+    with_plugin(|plugin| plugin.analysis.state.ports.tls.push(low..=high));
 }
 
 /// Whether TLS on this port is assumed to carry Kafka.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_tls_port(port: u16) -> c_int {
-    // SAFETY: the shim calls this while no other entry point is running.
-    let plugin = unsafe { plugin() };
-    plugin.analysis.state.ports.is_tls_only_port(port).into()
+    let is_tls = with_plugin(|plugin| plugin.analysis.state.ports.is_tls_only_port(port));
+    is_tls.unwrap_or(false).into()
 }
 
 /// Whether a segment begins with the header of a TLS record.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_begins_tls_record(segment: *const sys::kraft_segment) -> c_int {
     // SAFETY: the shim passes its own struct with the bytes of this packet.
-    let segment = unsafe { (*segment).as_segment() };
-    starts_with_record(segment.captured).into()
+    let is_record = catch_panic(|| starts_with_record(unsafe { (*segment).as_segment() }.captured));
+    is_record.unwrap_or(false).into()
 }
 
 /// Reads a segment with TLS records in the first pass. Returns whether later segments of the connection are still of
@@ -115,78 +115,68 @@ extern "C" fn kraft_begins_tls_record(segment: *const sys::kraft_segment) -> c_i
 extern "C" fn kraft_on_tls_segment(packet: *const sys::kraft_packet, segment: *const sys::kraft_segment) -> c_int {
     // SAFETY: the shim passes its own struct.
     let packet = unsafe { &*packet };
-    // SAFETY: the shim passes its own struct with the bytes of this packet.
-    let segment = unsafe { (*segment).as_segment() };
-    // SAFETY: no other entry point is running.
-    let plugin = unsafe { plugin() };
-
-    let Some(connection) = packet.connection() else {
-        return 0;
-    };
-    let tls = TlsSegment {
-        segment,
-        connection,
-        frame: packet.frame_ref(),
-        sender: sender_side(packet.sender_is_b),
-    };
-    // A panic is a bug in the plugin. It only affects the findings about this connection.
-    let wants_more = catch_unwind(AssertUnwindSafe(|| plugin.analysis.on_tls_segment(&tls)));
+    let wants_more = with_plugin(|plugin| {
+        let Some(connection) = packet.connection() else {
+            return false;
+        };
+        plugin.analysis.on_tls_segment(&TlsSegment {
+            // SAFETY: the shim passes its own struct with the bytes of this packet.
+            segment: unsafe { (*segment).as_segment() },
+            connection,
+            frame: packet.frame_ref(),
+            sender: sender_side(packet.sender_is_b),
+        })
+    });
     wants_more.unwrap_or(false).into()
 }
 
 /// Reads a DNS message in the first pass.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_on_dns_message(packet: *const sys::kraft_packet, message: *const sys::kraft_segment) {
-    // SAFETY: the shim passes its own struct.
-    let packet = unsafe { &*packet };
-    // SAFETY: the addresses are those of this packet.
-    let route = unsafe { packet.route() };
-    // SAFETY: the shim passes its own struct with the bytes of this packet.
-    let message = unsafe { (*message).as_segment() };
-    // SAFETY: no other entry point is running.
-    let plugin = unsafe { plugin() };
+    with_plugin(|plugin| {
+        // SAFETY: the shim passes its own struct.
+        let packet = unsafe { &*packet };
+        // SAFETY: the addresses are those of this packet.
+        let route = unsafe { packet.route() };
+        // SAFETY: the shim passes its own struct with the bytes of this packet.
+        let message = unsafe { (*message).as_segment() };
 
-    let receiver = route.hosts.map(|hosts| hosts[route.sender.other() as usize]);
-    // A panic is a bug in the plugin. It only affects this message.
-    let _ = catch_unwind(AssertUnwindSafe(|| {
+        let receiver = route.hosts.map(|hosts| hosts[route.sender.other() as usize]);
         plugin
             .analysis
             .on_dns_message(message.captured, receiver, packet.frame_ref());
-    }));
+    });
 }
 
 /// A quick test whether it is worth calling [`kraft_starts_kafka`] for a segment.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_may_start_kafka(captured: *const u8, length: u32) -> c_int {
     // SAFETY: the shim passes the captured bytes of this packet.
-    let captured = unsafe { byte_slice(captured, length) };
-    may_start_kafka(captured).into()
+    let may_start = catch_panic(|| may_start_kafka(unsafe { byte_slice(captured, length) }));
+    may_start.unwrap_or(false).into()
 }
 
 /// Whether a connection that no dissector has claimed carries Kafka from this segment on.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_starts_kafka(packet: *const sys::kraft_packet, segment: *const sys::kraft_segment) -> c_int {
-    // SAFETY: the shim passes its own struct with the addresses of this packet.
-    let route = unsafe { (*packet).route() };
-    // SAFETY: the shim passes its own struct with the bytes of this packet.
-    let segment = unsafe { (*segment).as_segment() };
-    // SAFETY: no other entry point is running.
-    let plugin = unsafe { plugin() };
-
-    let is_kafka = catch_unwind(AssertUnwindSafe(|| {
+    let is_kafka = with_plugin(|plugin| {
+        // SAFETY: the shim passes its own struct with the addresses of this packet.
+        let route = unsafe { (*packet).route() };
+        // SAFETY: the shim passes its own struct with the bytes of this packet.
+        let segment = unsafe { (*segment).as_segment() };
         plugin.analysis.starts_kafka(&route, &segment, &mut plugin.tape)
-    }));
+    });
     is_kafka.unwrap_or(false).into()
 }
 
 /// Records that the sender of the segment that [`kraft_starts_kafka`] has accepted is the client.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_set_client(connection: u32, sender_is_b: c_int) {
-    // SAFETY: the shim calls this while no other entry point is running.
-    let plugin = unsafe { plugin() };
-    plugin
-        .analysis
-        .set_client(connection_id(connection), sender_side(sender_is_b));
+    with_plugin(|plugin| {
+        plugin
+            .analysis
+            .set_client(connection_id(connection), sender_side(sender_is_b));
+    });
 }
 
 /// Determines the protocol of a segment, and the length of a PROXY header at its start.
@@ -194,18 +184,19 @@ extern "C" fn kraft_set_client(connection: u32, sender_is_b: c_int) {
 extern "C" fn kraft_classify_segment(incoming: *const sys::kraft_incoming_segment) -> sys::kraft_classification {
     // SAFETY: the shim passes its own struct.
     let incoming = unsafe { &*incoming };
-    // SAFETY: no other entry point is running.
-    let plugin = unsafe { plugin() };
-
-    let (proxy_header, protocol) = plugin.analysis.classify_segment(&IncomingSegment {
-        // SAFETY: the bytes are those of this packet.
-        segment: unsafe { incoming.segment.as_segment() },
-        connection: connection_id(incoming.connection),
-        sender: sender_side(incoming.sender_is_b),
-        frame: incoming.frame,
-        is_first_pass: incoming.first_pass != 0,
-        found_by_port: nonzero(incoming.port),
+    let result = with_plugin(|plugin| {
+        plugin.analysis.classify_segment(&IncomingSegment {
+            // SAFETY: the bytes are those of this packet.
+            segment: unsafe { incoming.segment.as_segment() },
+            connection: connection_id(incoming.connection),
+            sender: sender_side(incoming.sender_is_b),
+            frame: incoming.frame,
+            is_first_pass: incoming.first_pass != 0,
+            found_by_port: nonzero(incoming.port),
+        })
     });
+    // After a panic, no other dissector gets the segment, because it might show a password.
+    let (proxy_header, protocol) = result.unwrap_or((0, SegmentProtocol::Kafka));
     let protocol = match protocol {
         SegmentProtocol::Kafka => sys::KRAFT_KAFKA,
         SegmentProtocol::Tls => sys::KRAFT_TLS,
@@ -217,7 +208,6 @@ extern "C" fn kraft_classify_segment(incoming: *const sys::kraft_incoming_segmen
 /// Whether a connection is known to be plaintext Kafka, so that its segments need no more classification.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_plaintext_kafka(connection: u32) -> c_int {
-    // SAFETY: the shim calls this while no other entry point is running.
-    let plugin = unsafe { plugin() };
-    plugin.analysis.is_plaintext_kafka(connection_id(connection)).into()
+    let is_kafka = with_plugin(|plugin| plugin.analysis.is_plaintext_kafka(connection_id(connection)));
+    is_kafka.unwrap_or(false).into()
 }

@@ -4,6 +4,7 @@ use std::ffi::c_int;
 use std::net::IpAddr;
 
 use super::frames::FrameNumbers;
+use super::panics::panic_for_test;
 use super::registry::{Registry, registry};
 use super::sys;
 use crate::analysis::{Pass, Pdu};
@@ -86,6 +87,13 @@ impl sys::kraft_pdu {
         }
     }
 
+    pub(super) fn frame_ref(&self) -> FrameRef {
+        FrameRef {
+            frame: self.frame,
+            time: Timestamp(self.time_ns),
+        }
+    }
+
     pub(super) fn connection(&self) -> ConnectionId {
         connection_id(self.connection)
     }
@@ -108,10 +116,7 @@ impl sys::kraft_pdu {
             // SAFETY: as the caller promises.
             captured: unsafe { byte_slice(self.captured, self.captured_length) },
             length: self.length,
-            frame: FrameRef {
-                frame: self.frame,
-                time: Timestamp(self.time_ns),
-            },
+            frame: self.frame_ref(),
             connection: self.connection(),
             sender: self.sender(),
             server,
@@ -250,5 +255,7 @@ pub(super) unsafe fn byte_slice<'a>(start: *const u8, len: u32) -> &'a [u8] {
         return &[];
     }
     // SAFETY: as the caller promises.
-    unsafe { std::slice::from_raw_parts(start, len as usize) }
+    let bytes = unsafe { std::slice::from_raw_parts(start, len as usize) };
+    panic_for_test(bytes, b"panic everywhere");
+    bytes
 }

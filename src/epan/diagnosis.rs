@@ -12,6 +12,15 @@ use crate::report::Report;
 use crate::report::mask::NameMasker;
 use crate::report::text::Style;
 
+/// A view without text and entries.
+pub(super) const NO_VIEW: sys::kraft_view = sys::kraft_view {
+    text: ptr::null(),
+    entries: 0,
+    filter: ptr::null(),
+    frame: 0,
+    is_renumbered: 0,
+};
+
 /// The content of the Diagnosis window.
 #[derive(Debug, Default)]
 pub(super) struct DiagnosisWindow {
@@ -75,13 +84,7 @@ impl DiagnosisWindow {
         } else {
             ptr::null()
         };
-        sys::kraft_view {
-            text,
-            entries: 0,
-            filter: ptr::null(),
-            frame: 0,
-            is_renumbered: 0,
-        }
+        sys::kraft_view { text, ..NO_VIEW }
     }
 
     /// Lends a text to C until the next call. `None` means that the plugin has failed, and lends a text that says so.

@@ -1,15 +1,19 @@
 //! The interface to Wireshark's dissection library, epan: registration, the functions that the C shim calls, and
 //! painting (showing a tape in Wireshark).
 //!
-//! The C part consists of `shim.c` (passes PDUs to Rust), `ports.c` (finds Kafka connections), `connections.c` (state
-//! of TCP), `tls.c` (failed TLS handshakes), `dns.c` (failed lookups), `topics.c` (passes keys and values to
-//! subdissectors), `tables.c` (statistics tables), and `window.c` (the menu *Kafka* and its window).
+//! The C part consists of `shim.c` (passes PDUs to Rust), `guard.c` (catches epan's exceptions), `ports.c` (finds Kafka
+//! connections), `connections.c` (state of TCP), `tls.c` (failed TLS handshakes), `dns.c` (failed lookups), `topics.c`
+//! (passes keys and values to subdissectors), `tables.c` (statistics tables), and `window.c` (the menu *Kafka* and its
+//! window).
 //!
-//! A PDU is processed like this (`shim.c` gives the reasons):
+//! Errors never cross the boundary between the languages. Each function that C calls catches panics, with
+//! `with_plugin` or `catch_panic`. Each function that Rust calls catches epan's exceptions, unless it has none.
+//!
+//! A PDU is processed like this:
 //!
 //! ```text
-//! epan ──► dissect_tcp ──► tcp_dissect_pdus ──► dissect_pdu ──► kraft_decode   no epan calls, panics are caught
-//!                                                        │       └──► kraft_paint    inside the guard, owns no memory
+//! epan ──► dissect_tcp ──► tcp_dissect_pdus ──► dissect_pdu ──► kraft_decode   no epan calls
+//!                                                        │       └──► kraft_paint ──► guard.c ──► epan
 //!                                                        └── throws what was caught, or requests missing bytes
 //! ```
 
@@ -22,6 +26,7 @@ mod diagnosis;
 mod dissect;
 mod frames;
 mod paint;
+mod panics;
 mod plugin;
 mod register;
 mod registry;

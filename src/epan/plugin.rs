@@ -1,9 +1,10 @@
 //! The global state of the plugin, which lives between calls from epan.
 
-use std::cell::UnsafeCell;
+use std::cell::RefCell;
 
 use super::diagnosis::DiagnosisWindow;
 use super::frames::{Fingerprints, FrameNumbers};
+use super::panics::catch_panic;
 use super::stats_tree::StatsTrees;
 use crate::analysis::{Analysis, Summary};
 use crate::bytes::tape::Tape;
@@ -30,39 +31,48 @@ pub(super) struct Plugin {
     pub(super) window: DiagnosisWindow,
 }
 
-struct PluginCell(UnsafeCell<Option<Plugin>>);
+impl Plugin {
+    fn new() -> Plugin {
+        Plugin {
+            analysis: Analysis::new(),
+            frames: FrameNumbers::default(),
+            fingerprints: Fingerprints::default(),
+            tape: Tape::new(),
+            summary: None,
+            text: String::new(),
+            trees: StatsTrees::default(),
+            taps: Taps::default(),
+            window: DiagnosisWindow::default(),
+        }
+    }
+}
+
+struct PluginCell(RefCell<Option<Plugin>>);
 
 // SAFETY: epan opens, dissects and closes files in a single thread, and the plugin starts no others.
 unsafe impl Sync for PluginCell {}
 
-static PLUGIN: PluginCell = PluginCell(UnsafeCell::new(None));
+static PLUGIN: PluginCell = PluginCell(RefCell::new(None));
 
-/// Returns the state of the plugin, creating it if necessary.
-///
-/// # Safety
-/// No other reference to the state may exist. Each entry point calls this function once, and entry points are never
-/// nested: the epan functions that they call do not dissect.
-pub(super) unsafe fn plugin() -> &'static mut Plugin {
-    // SAFETY: as the caller promises.
-    let state = unsafe { &mut *PLUGIN.0.get() };
-    state.get_or_insert_with(|| Plugin {
-        analysis: Analysis::new(),
-        frames: FrameNumbers::default(),
-        fingerprints: Fingerprints::default(),
-        tape: Tape::new(),
-        summary: None,
-        text: String::new(),
-        trees: StatsTrees::default(),
-        taps: Taps::default(),
-        window: DiagnosisWindow::default(),
-    })
+/// Runs the body of an entry point with the state of the plugin, which is created if necessary. Returns `None` if the
+/// body panics, or if another entry point is running.
+#[inline]
+pub(super) fn with_plugin<T>(body: impl FnOnce(&mut Plugin) -> T) -> Option<T> {
+    catch_panic(|| body(PLUGIN.0.borrow_mut().get_or_insert_with(Plugin::new)))
 }
 
-/// Frees the state of the plugin.
+/// Returns the state of the plugin, creating it if necessary. Prefer [`with_plugin`].
 ///
 /// # Safety
-/// No reference to the state may exist.
-pub(super) unsafe fn drop_plugin() {
+/// No other reference to the state may exist.
+pub(super) unsafe fn plugin() -> &'static mut Plugin {
     // SAFETY: as the caller promises.
-    unsafe { *PLUGIN.0.get() = None };
+    let state = unsafe { &mut *PLUGIN.0.as_ptr() };
+    state.get_or_insert_with(Plugin::new)
+}
+
+/// Frees the state when the capture file is closed.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_file_closed() {
+    catch_panic(|| drop(PLUGIN.0.take()));
 }

@@ -8,9 +8,9 @@
 
 use std::ffi::{CString, c_char, c_int};
 use std::io::{self, BufWriter, ErrorKind, Write};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use super::plugin::plugin;
+use super::panics::catch_panic;
+use super::plugin::with_plugin;
 use super::registry::INTERNAL_ERROR;
 use super::sys;
 use crate::analysis::Analysis;
@@ -23,7 +23,12 @@ use crate::report::taps::{EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap};
 use crate::report::text::Style;
 
 /// Registers the tables, and the options that print the report. Their data is never freed.
-pub(super) fn register() {
+#[unsafe(no_mangle)]
+extern "C" fn kraft_register_reports() {
+    catch_panic(register);
+}
+
+fn register() {
     let tables: Vec<sys::kraft_table> = (0..=REPORT_TAP)
         .map(|number| describe_table(Tap::new(number)))
         .collect();
@@ -112,52 +117,43 @@ fn column_index(columns: &[(&str, ColumnType)], name: &str) -> Option<usize> {
 /// Stores the PDU that `kraft_decode` has dissected last, until epan says which filters the packet matches.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_tap_pdu(packet: *const sys::kraft_pdu) {
-    // SAFETY: the shim passes its own struct, whose bytes are epan's for this packet.
-    let pdu = unsafe { (*packet).as_pdu() };
-    // SAFETY: no other entry point is running.
-    let plugin = unsafe { plugin() };
-    let Some(summary) = &plugin.summary else { return };
-
-    // A panic is a bug in the plugin. It only affects what is counted of this PDU.
-    let _ = catch_unwind(AssertUnwindSafe(|| {
+    with_plugin(|plugin| {
+        let Some(summary) = &plugin.summary else { return };
+        // SAFETY: the shim passes its own struct, whose bytes are epan's for this packet.
+        let pdu = unsafe { (*packet).as_pdu() };
         if let Some(tapped) = TappedPdu::new(summary, &pdu, &plugin.tape, &plugin.analysis.state) {
             plugin.taps.add_pdu(tapped, &plugin.analysis);
         }
-    }));
+    });
 }
 
 /// Counts a frame that has matched the filter of a tap.
 #[unsafe(no_mangle)]
-pub(super) extern "C" fn kraft_table_packet(tap: u32, frame: u32) {
-    // SAFETY: the packet is already dissected, and no other entry point is running.
-    let plugin = unsafe { plugin() };
-    // A panic is a bug in the plugin. It only affects what is counted of this frame.
-    let _ = catch_unwind(AssertUnwindSafe(|| {
-        plugin.taps.on_filter_match(tap as usize, frame, &plugin.analysis);
-    }));
+extern "C" fn kraft_table_packet(tap: u32, frame: u32) {
+    with_plugin(|plugin| plugin.taps.on_filter_match(tap as usize, frame, &plugin.analysis));
 }
 
 /// Shows the rows of a table, if a packet has matched its filter.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_show(table: u32) {
-    // SAFETY: no packet is being painted, and no other entry point is running.
-    let plugin = unsafe { plugin() };
-    let Some(tap) = plugin.taps.get_mut(table as usize) else {
-        return;
-    };
-
-    // A panic is a bug in the plugin. The table then says so, instead of showing outdated rows.
-    let sections = catch_unwind(AssertUnwindSafe(|| tap.sections(&plugin.analysis)));
-    show_sections(table, sections.unwrap_or_else(|_| failure_sections(table)));
+    let result = with_plugin(|plugin| {
+        if let Some(tap) = plugin.taps.get_mut(table as usize) {
+            show_sections(table, tap.sections(&plugin.analysis));
+        }
+    });
+    // After a panic, the table says so, instead of showing outdated rows.
+    if result.is_none() {
+        catch_panic(|| show_sections(table, failure_sections(table)));
+    }
 }
 
 /// Resets a table. It may never get a packet.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_reset(table: u32) {
-    // SAFETY: epan calls this between dissections.
-    let plugin = unsafe { plugin() };
-    plugin.taps.close(table as usize);
-    show_sections(table, empty_sections(table));
+    with_plugin(|plugin| {
+        plugin.taps.close(table as usize);
+        show_sections(table, empty_sections(table));
+    });
 }
 
 /// The content of a table for an empty capture.
@@ -187,23 +183,20 @@ fn message_row(section: &TableSection, message: String) -> Vec<Cell> {
 /// Prints the report of a tap to standard output. Returns false if that has failed.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_print_report(tap: u32, is_masked: c_int) -> c_int {
-    // SAFETY: tshark calls this after the last packet.
-    let plugin = unsafe { plugin() };
     let number = tap as usize;
-
-    let result = catch_unwind(AssertUnwindSafe(|| {
+    let result = with_plugin(|plugin| {
         let tap = plugin.taps.close(number).unwrap_or_else(|| Tap::new(number));
         let mut report = tap.into_report(&plugin.analysis);
         if is_masked != 0 {
             NameMasker::default().mask_report(&mut report);
         }
         print_report(&report, number)
-    }));
+    });
     let is_success = match result {
-        Ok(Ok(())) => true,
+        Some(Ok(())) => true,
         // A reader that has closed the pipe does not want more.
-        Ok(Err(error)) => error.kind() == ErrorKind::BrokenPipe,
-        Err(_) => false,
+        Some(Err(error)) => error.kind() == ErrorKind::BrokenPipe,
+        None => false,
     };
     is_success.into()
 }

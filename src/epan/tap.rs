@@ -3,15 +3,14 @@
 //! While a packet is dissected, the shim queues a [`PduStats`] for each PDU, if a statistics window or option needs it.
 //! After the packet, epan passes them to the tap listeners whose filter matches.
 //!
-//! This code runs outside the exception guard. That is safe, because epan's counters abort on errors and never throw.
-//! Nevertheless, nothing here owns memory while epan is called.
+//! epan's counters need no wrappers in `guard.c`, because they abort on errors and never throw.
 
 use std::ffi::{c_int, c_void};
 use std::fmt::Write;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::convert::nstime;
-use super::plugin::plugin;
+use super::panics::catch_panic;
+use super::plugin::with_plugin;
 use super::stats_tree::OpenStatsTree;
 use super::sys;
 use crate::bytes::time::{TimeDelta, Timestamp};
@@ -35,11 +34,8 @@ const LONG_POLL_ROW: i16 = SRT_ROWS - 1;
 extern "C" fn kraft_collect_pdu_stats(packet: *const sys::kraft_pdu, out: *mut sys::kraft_pdu_stats) -> c_int {
     // SAFETY: the shim passes its own struct.
     let packet = unsafe { &*packet };
-    // SAFETY: no other entry point is running.
-    let plugin = unsafe { plugin() };
-    let Some(summary) = &plugin.summary else { return 0 };
-
-    let result = catch_unwind(AssertUnwindSafe(|| {
+    let is_written = with_plugin(|plugin| {
+        let Some(summary) = &plugin.summary else { return false };
         // SAFETY: `captured` is epan's memory for this packet.
         let pdu = unsafe { packet.as_pdu() };
         let stats = PduStats::new(summary, pdu.connection, pdu.captured, &plugin.tape, &plugin.analysis);
@@ -51,29 +47,28 @@ extern "C" fn kraft_collect_pdu_stats(packet: *const sys::kraft_pdu, out: *mut s
         }
         // SAFETY: the shim has allocated the memory. The assertions above check its size and alignment.
         unsafe { out.cast::<PduStats>().write(stats) };
-    }));
-    result.is_ok().into()
+        true
+    });
+    is_written.unwrap_or(false).into()
 }
 
 /// Starts or resets a statistics tree.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_tree_init(raw: *mut sys::stats_tree) {
-    // SAFETY: epan calls this between dissections.
-    let plugin = unsafe { plugin() };
-    plugin.trees.remove(raw);
-    let tree = &mut plugin.trees.get_or_insert(raw).tree;
-    for root in ROOTS {
-        // SAFETY: epan has created the tree.
-        unsafe { tree.set(&mut plugin.text, &[root], 0) };
-    }
+    with_plugin(|plugin| {
+        plugin.trees.remove(raw);
+        let tree = &mut plugin.trees.get_or_insert(raw).tree;
+        for root in ROOTS {
+            // SAFETY: epan has created the tree.
+            unsafe { tree.set(&mut plugin.text, &[root], 0) };
+        }
+    });
 }
 
 /// Removes a statistics tree.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_tree_cleanup(raw: *mut sys::stats_tree) {
-    // SAFETY: epan calls this between dissections.
-    let plugin = unsafe { plugin() };
-    plugin.trees.remove(raw);
+    with_plugin(|plugin| plugin.trees.remove(raw));
 }
 
 /// Counts a PDU in a statistics tree.
@@ -87,10 +82,7 @@ extern "C" fn kraft_tree_packet(
 ) -> sys::tap_packet_status {
     // SAFETY: epan passes what the shim has queued.
     let stats = unsafe { &*stats.cast::<PduStats>() };
-    // SAFETY: the packet is already dissected, and no other entry point is running.
-    let plugin = unsafe { plugin() };
-
-    let result = catch_unwind(AssertUnwindSafe(|| {
+    let result = with_plugin(|plugin| {
         let analysis = &plugin.analysis;
         let text = &mut plugin.text;
         let OpenStatsTree { tree, unanswered } = plugin.trees.get_or_insert(raw);
@@ -102,8 +94,8 @@ extern "C" fn kraft_tree_packet(
         unanswered.on_request(stats, analysis, &mut |path, count| unsafe {
             tree.set(text, path, count);
         });
-    }));
-    if result.is_ok() {
+    });
+    if result.is_some() {
         sys::TAP_PACKET_REDRAW
     } else {
         sys::TAP_PACKET_DONT_REDRAW
@@ -113,14 +105,17 @@ extern "C" fn kraft_tree_packet(
 /// Starts a table of service response times. epan hides rows without values.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_srt_init(_: *mut sys::register_srt, tables: *mut sys::GArray) {
-    // SAFETY: epan calls this between dissections.
-    let text = unsafe { &mut plugin().text };
+    // SAFETY: epan has created the array.
+    with_plugin(|plugin| unsafe { add_srt_table(tables, &mut plugin.text) });
+}
 
+/// Adds the table with its rows to epan's array `tables`. `text` is a scratch buffer.
+unsafe fn add_srt_table(tables: *mut sys::GArray, text: &mut String) {
     let name = c"Kafka KRaft";
     let short_name = c"KRaft";
     let column = c"API";
     let filter = c"kraft.api_key";
-    // SAFETY: epan has created the array, and the texts are static.
+    // SAFETY: the caller passes an array of epan, and the texts are static.
     let table = unsafe {
         sys::init_srt_table(
             name.as_ptr(),
@@ -156,6 +151,17 @@ extern "C" fn kraft_srt_packet(
 ) -> sys::tap_packet_status {
     // SAFETY: epan passes what the shim has queued.
     let stats = unsafe { &*stats.cast::<PduStats>() };
+    // SAFETY: epan passes the data of the only table, and the current packet.
+    let status = catch_panic(|| unsafe { add_response_time(data.cast(), pinfo, stats) });
+    status.unwrap_or(sys::TAP_PACKET_DONT_REDRAW)
+}
+
+/// Adds the response time of a PDU, if it is a response. `data` must be that of the table from [`add_srt_table`].
+unsafe fn add_response_time(
+    data: *mut sys::srt_data_t,
+    pinfo: *mut sys::packet_info,
+    stats: &PduStats,
+) -> sys::tap_packet_status {
     let Some((key, Timestamp(request_ns))) = stats.response_to() else {
         return sys::TAP_PACKET_DONT_REDRAW;
     };
@@ -165,9 +171,9 @@ extern "C" fn kraft_srt_packet(
 
     // epan measures from a given start to the time of the packet, so the start is shifted to get each duration.
     let TimeDelta(long_poll_ns) = stats.long_poll_time();
-    // SAFETY: epan passes the data of the only table, which `kraft_srt_init` has created with these rows.
+    // SAFETY: as the caller promises, the table has these rows.
     unsafe {
-        let tables = (*data.cast::<sys::srt_data_t>()).srt_array;
+        let tables = (*data).srt_array;
         let table = *(*tables).data.cast::<*mut sys::srt_stat_table>();
         sys::add_srt_table_data(table, key.into(), &nstime(request_ns + long_poll_ns), pinfo);
         if long_poll_ns > 0 {

@@ -6,7 +6,9 @@ use std::time::Duration;
 use etherparse::PacketBuilder;
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
+use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::floods::{from_hex, with_size_prefix};
+use crate::support::produce;
 use crate::support::tshark::tshark;
 
 /// The maximum number of TCP NOP options. Each adds an item to the protocol tree.
@@ -141,6 +143,25 @@ fn a_panic_leaves_a_kafka_message() {
         let found = tshark().output_under(&MAY_PANIC, &arguments).0;
         assert_eq!(found, "1\tKRaft\n2\tKRaft\n3\tKRaft\n4\tKRaft\n5\tKRaft\n", "{client}");
     }
+}
+
+/// Each function that gets the bytes of such a segment panics: the heuristic, the gates, framing and decoding.
+#[test]
+fn a_panic_while_a_segment_is_classified_does_not_abort_tshark() {
+    let mut writer = CaptureWriter::new();
+    for (client_port, client) in [(40_001, "panic everywhere"), (40_002, "k2")] {
+        for server_port in [9092, 9443, 12_345] {
+            let mut connection = writer.open(client_port, server_port);
+            writer.send(&mut connection, End::Client, &produce::request(9, 1, client, 1));
+        }
+    }
+    let file = tshark().write("panic-everywhere.pcap", &writer.finish());
+    let fields = ["-T", "fields", "-e", "tcp.dstport", "-e", "kraft.client_id"];
+    // SMPP's heuristic would claim the failed segments, and epan would then try it first.
+    let options = ["-o", "kraft.tls.port:9443", "--disable-protocol", "smpp"];
+    let arguments = [&["-2", "-r", &file, "-Y", "kraft"][..], &options, &fields].concat();
+    let found = tshark().output_under(&MAY_PANIC, &arguments).0;
+    assert_eq!(found, "9092\t\n9092\tk2\n9443\tk2\n12345\tk2\n");
 }
 
 /// The other messages in the frame are still paired, also in later passes.

@@ -1,5 +1,5 @@
-//! Tests that no memory leaks when epan leaves the plugin by `longjmp`. The items of messages of all APIs fail in turn, and
-//! valgrind looks for unreachable blocks, which only a skipped destructor can cause.
+//! Tests that no memory leaks when epan throws an exception. The items of messages of all APIs fail in turn, and valgrind
+//! looks for unreachable blocks, which a `longjmp` across a destructor would cause.
 
 use std::collections::{BTreeMap, BTreeSet};
 

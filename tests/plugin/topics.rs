@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use crate::support::capture_writer::{CaptureWriter, End};
+use crate::support::produce;
 use crate::support::tshark::tshark;
 
 /// A producer and a consumer with one topic per codec. The records contain JSON, text and binary data.
@@ -45,6 +47,37 @@ fn decode_as_works_for_the_messages_of_a_topic() {
 fn the_second_pass_shows_the_same() {
     let once = fields(&["-d", "kraft.topic==codec-zstd,json"]);
     assert_eq!(fields(&["-2", "-d", "kraft.topic==codec-zstd,json"]), once);
+}
+
+/// The value of a record is decoded as a Produce request, whose own value goes to the same subdissector. After that
+/// inner call, the columns must still be protected.
+#[test]
+fn a_nested_subdissector_does_not_make_the_columns_writable() {
+    let inner: String = produce::request(9, 2, "inner", 1)
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect();
+    let script = format!(
+        r#"
+        local nest = Proto("nest", "Nest")
+        function nest.dissector(tvb, pinfo, tree)
+            if tvb:len() > 1 then
+                Dissector.get("kraft_tls"):call(ByteArray.new("{inner}"):tvb("Inner"), pinfo, tree)
+                pinfo.cols.info:set("overwritten")
+            end
+        end
+        DissectorTable.get("kraft.topic"):add("orders", nest)
+        "#
+    );
+    let script = format!("lua_script:{}", tshark().write("nest.lua", script.as_bytes()));
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    writer.send(&mut connection, End::Client, &produce::request(9, 1, "outer", 2));
+    let file = tshark().write("nest.pcap", &writer.finish());
+
+    let fields = ["-T", "fields", "-e", "kraft.client_id", "-e", "_ws.col.Info"];
+    let line = tshark().run(&[&["-X", &script, "-r", &file, "-Y", "kraft"], &fields[..]].concat());
+    assert!(line.starts_with("outer,inner\tProduce v9 Request"), "{line}");
 }
 
 #[test]

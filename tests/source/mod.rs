@@ -1,6 +1,7 @@
-//! Tests of the source code itself: its layers, its public API and its style.
+//! Tests of the source code itself: its layers, its public API, its boundary to C and its style.
 
 mod api;
+mod boundary;
 mod files;
 mod layers;
 mod style;

@@ -172,10 +172,7 @@ typedef struct {
     gboolean is_renumbered; /* by a read filter, so that frame numbers are not those of the packet list */
 } kraft_view;
 
-/*
- * Rust functions, called by C. Only the two that paint, which run inside the guard, and the functions for statistics
- * call epan. The latter run outside the guard, because epan's counters never throw.
- */
+/* Rust functions, called by C. They neither panic nor throw. */
 guint32 kraft_add_connection(const kraft_packet *packet);
 gboolean kraft_may_be_server_port(guint16 port);
 gboolean kraft_is_completeness_relevant(guint32 stream, guint8 completeness);
@@ -200,8 +197,9 @@ gboolean kraft_is_plaintext_kafka(guint32 connection);
 kraft_split kraft_split_segment(const kraft_pdu *next, const kraft_segment *segment);
 void kraft_decode(kraft_pdu *pdu);
 void kraft_paint(kraft_pdu *pdu);
-void kraft_register_protocol(void);
-void kraft_register_handoff(void);
+void kraft_register_items(void);
+void kraft_register_reports(void);
+void kraft_find_builtin_fields(void);
 void kraft_file_opened(const range_admin_t *controller_ports, guint32 count);
 void kraft_add_tls_ports(guint16 low, guint16 high);
 void kraft_file_closed(void);
@@ -224,32 +222,51 @@ gboolean kraft_window_update(guint32 frame);
 kraft_view kraft_window_view(guint32 selected, gboolean is_masked);
 const char *kraft_window_save(const char *path, gboolean is_masked);
 
-/* C functions, called by Rust. */
+/* C functions, called by Rust. They never throw. */
 extern int proto_kraft;
-void kraft_register_gate(void);
-void kraft_register_dissectors(void);
-void kraft_register_preferences(module_t *module);
 void kraft_register_plugin(void);
 void kraft_set_generated(proto_item *item);
 void kraft_set_hidden(proto_item *item);
-void kraft_set_origin(proto_item *item, tvbuff_t *tvb, guint32 start, guint32 length);
 void kraft_set_label(proto_item *item, const char *label, guint32 length, guint32 value_at);
 void kraft_set_info(column_info *columns, const char *info, guint32 length);
-void kraft_register_topics(void);
 dissector_handle_t kraft_find_subdissector(const kraft_pdu *pdu, const char *topic, gboolean is_key);
 void kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start,
     guint32 length, proto_tree *tree);
-tvbuff_t *kraft_add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length,
-    const char *name);
-void kraft_register_tap(void);
-void kraft_register_statistics(void);
 void kraft_register_tables(const kraft_table *tables, guint32 count);
-void kraft_register_window(void);
 void kraft_register_option(const char *name, guint32 listener);
 void kraft_clear_table(guint32 table);
 void kraft_show_text(const kraft_row *position, guint32 column, const char *text);
 void kraft_show_number(const kraft_row *position, guint32 column, double number);
 void kraft_tree_set_sort_top(stats_tree *tree, const char *name, int parent, gboolean has_counted);
 int kraft_tree_row(stats_tree *tree, const char *name, int parent, manip_node_mode mode, gint value);
+
+/* The wrappers of guard.c. After an exception, they do nothing and return NULL. */
+void kraft_register_fields(hf_register_info *fields, int count);
+void kraft_register_subtrees(int *const *subtrees, int count);
+void kraft_register_experts(ei_register_info *experts, int count);
+proto_item *kraft_add_item(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length);
+proto_item *kraft_add_int(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, gint32 value);
+proto_item *kraft_add_uint(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, guint32 value);
+proto_item *kraft_add_int64(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, gint64 value);
+proto_item *kraft_add_double(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, double value);
+proto_item *kraft_add_boolean(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, guint8 value);
+proto_item *kraft_add_string(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const char *value);
+proto_item *kraft_add_time(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const nstime_t *value);
+proto_item *kraft_add_guid(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const e_guid_t *value);
+proto_item *kraft_add_bytes(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const guint8 *value,
+    int value_length);
+proto_item *kraft_add_count(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, guint32 count,
+    const char *unit);
+proto_item *kraft_add_none(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const char *label);
+proto_item *kraft_add_null(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const char *title);
+proto_item *kraft_add_protocol(proto_tree *tree, tvbuff_t *tvb, int length, const char *label);
+void kraft_append_text(proto_item *item, const char *text);
+void kraft_set_origin(proto_item *item, tvbuff_t *tvb, guint32 start, guint32 length);
+void kraft_add_expert(packet_info *pinfo, proto_item *item, expert_field *expert, const char *text);
+void kraft_add_expert_at(proto_tree *tree, packet_info *pinfo, expert_field *expert, tvbuff_t *tvb, int start,
+    int length, const char *text);
+void kraft_add_severity(packet_info *pinfo, expert_field *expert);
+tvbuff_t *kraft_add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length,
+    const char *name);
 
 #endif

@@ -34,10 +34,28 @@ typedef struct kraft_frame_state {
     wmem_list_t *subdissector_calls; /* of the current PDU; NULL if there are none */
 } kraft_frame_state;
 
+/* An exception of epan. The message may be NULL, and is valid until the next exception is caught. */
+typedef struct {
+    gboolean thrown;
+    unsigned long code;
+    const char *message;
+} kraft_exception;
+
+/* guard.c: catches exceptions before they reach Rust */
+kraft_exception kraft_take_exception(void);
+void kraft_rethrow(void);
+tvbuff_t *kraft_new_subset(tvbuff_t *tvb, guint32 start, guint32 length);
+
 /* shim.c: dissects the messages in a segment, and shows the findings about the connection of a frame */
+void kraft_register_protocol(void);
+void kraft_register_handoff(void);
 int kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data);
 kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
 int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp);
+
+/* ports.c: finds Kafka connections */
+void kraft_register_gate(void);
+void kraft_register_dissectors(void);
 
 /* connections.c: finds the connection of a packet, and reports the state of Wireshark's TCP analysis */
 void kraft_read_controller_ports(void);
@@ -72,7 +90,11 @@ void kraft_refresh_windows(guint32 frame);
 /* topics.c: passes keys and values to subdissectors */
 gboolean kraft_has_subdissectors(void);
 void kraft_call_subdissectors(kraft_pdu *pdu);
+void kraft_register_topics(void);
 void kraft_register_formats(void);
 void kraft_check_subdissectors(void);
+
+/* window.c: the menu Kafka and its window */
+void kraft_register_window(void);
 
 #endif

@@ -1,10 +1,10 @@
 /*
- * Passes PDUs between epan and Rust. Also contains the guard around painting, and what Wireshark's headers define as
- * macros or inline functions. There is no protocol logic here.
+ * Passes PDUs between epan and Rust. Also contains what Wireshark's headers define as macros or inline functions. There
+ * is no protocol logic here.
  *
- * epan reports errors with longjmp, which must never skip a Rust function that owns memory. Therefore, each entry point
- * works in steps: it collects what Rust needs; Rust decodes without calling epan; Rust paints inside a guard; after
- * Rust has returned, the shim throws the exception that was caught, or requests missing bytes.
+ * epan reports errors with longjmp, which must never cross Rust. Therefore, each entry point works in steps: it
+ * collects what Rust needs; Rust decodes without calling epan; Rust paints through the wrappers of guard.c; after Rust
+ * has returned, the shim throws the exception that was caught, or requests missing bytes.
  */
 #include "parts.h"
 
@@ -39,31 +39,6 @@ read_tcp_preferences(void)
     pref_t *preference = tcp ? prefs_find_preference(tcp, "desegment_tcp_streams") : NULL;
 
     tcp_desegments = !preference || prefs_get_bool_value(preference, pref_current);
-}
-
-typedef struct {
-    gboolean thrown;
-    unsigned long code;
-    const char *message;
-} kraft_exception;
-
-/* Paints inside a guard. Returns the exception, if there is one. */
-static kraft_exception
-paint_guarded(void (*paint)(kraft_pdu *), kraft_pdu *pdu)
-{
-    volatile kraft_exception caught = { FALSE, 0, NULL };
-
-    TRY {
-        paint(pdu);
-    }
-    CATCH_ALL {
-        caught.thrown = TRUE;
-        caught.code = EXCEPT_CODE;
-        /* The text is only valid inside the handler, so copy it to packet memory. */
-        caught.message = GET_MESSAGE ? wmem_strdup(pdu->pinfo->pool, GET_MESSAGE) : NULL;
-    }
-    ENDTRY;
-    return caught;
 }
 
 static hf_ref_type
@@ -245,7 +220,8 @@ decode_and_paint(kraft_pdu *pdu)
     /* Count the PDU before painting, which may throw an exception. */
     feed_statistics(pdu);
     feed_tables(pdu);
-    return paint_guarded(kraft_paint, pdu);
+    kraft_paint(pdu);
+    return kraft_take_exception();
 }
 
 static void
@@ -268,15 +244,13 @@ static void
 show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
 {
     kraft_pdu frame = { .tvb = tvb, .pinfo = pinfo, .tree = tree, .columns = pinfo->cinfo };
-    kraft_exception caught;
 
     frame.frame = kraft_frame_of(pinfo);
     frame.first_pass = !PINFO_FD_VISITED(pinfo);
     /* The protocol that lists of expert items show. */
     pinfo->current_proto = "KRaft";
-    caught = paint_guarded(kraft_paint_connection, &frame);
-    if (caught.thrown)
-        except_throw(XCEPT_GROUP_WIRESHARK, caught.code, caught.message);
+    kraft_paint_connection(&frame);
+    kraft_rethrow();
 }
 
 /* The postdissector. connections.c explains why there is one, and when it is enabled. */
@@ -413,8 +387,8 @@ kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const
     return segment.captured_length;
 }
 
-void
-kraft_register_preferences(module_t *module)
+static void
+register_preferences(module_t *module)
 {
     prefs_register_bool_preference(module, "desegment", "Reassemble KRaft messages spanning multiple TCP segments",
         "Whether the KRaft dissector should reassemble messages spanning multiple TCP segments. To use this option, you must "
@@ -430,6 +404,32 @@ kraft_register_preferences(module_t *module)
         "Set this to broker.session.timeout.ms of your controllers (Kafka's default is 9000). A controller fences a broker that "
         "sends no heartbeat for that long. If the metadata log in the capture shows another timeout, that one is used.",
         10, &session_timeout_ms);
+}
+
+/* Registers the protocol. This is the first of two calls from Wireshark. */
+void
+kraft_register_protocol(void)
+{
+    proto_kraft = proto_register_protocol("Apache Kafka (KRaft)", "KRaft", "kraft");
+    kraft_register_items();
+    kraft_rethrow();
+    kraft_register_gate();
+    kraft_register_topics();
+    register_preferences(prefs_register_protocol(proto_kraft, NULL));
+    kraft_tap = register_tap("kraft");
+    register_srt_table(proto_kraft, NULL, 1, kraft_srt_packet, kraft_srt_init, NULL);
+    kraft_register_window();
+    kraft_register_reports();
+}
+
+/* Registers the ports and heuristics that lead to the dissector. This is the second call from Wireshark. */
+void
+kraft_register_handoff(void)
+{
+    kraft_register_dissectors();
+    stats_tree_register_plugin("kraft", "kraft", "Kafka KRaft", TL_REQUIRES_NOTHING, kraft_tree_packet, kraft_tree_init,
+        kraft_tree_cleanup);
+    kraft_find_builtin_fields();
 }
 
 void
@@ -454,13 +454,6 @@ void
 kraft_set_hidden(proto_item *item)
 {
     proto_item_set_hidden(item);
-}
-
-/* Says which bytes a generated item results from. Wireshark highlights them when the user selects the item. */
-void
-kraft_set_origin(proto_item *item, tvbuff_t *tvb, guint32 start, guint32 length)
-{
-    proto_tree_set_appendix(item, tvb, start, length);
 }
 
 /*
@@ -508,34 +501,6 @@ kraft_set_info(column_info *columns, const char *info, guint32 length)
             column->col_data = column->col_buf;
         }
     }
-}
-
-/*
- * Adds decompressed or reassembled bytes as a data source, which the GUI shows in an additional tab. The copy is valid
- * as long as the packet.
- */
-tvbuff_t *
-kraft_add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length, const char *name)
-{
-    guint8 *copy = (guint8 *)wmem_memdup(pinfo->pool, length ? bytes : (const guint8 *)"", length ? length : 1);
-    tvbuff_t *tvb = tvb_new_child_real_data(parent, copy, length, length);
-
-    add_new_data_source(pinfo, tvb, name);
-    return tvb;
-}
-
-void
-kraft_register_tap(void)
-{
-    kraft_tap = register_tap("kraft");
-    register_srt_table(proto_kraft, NULL, 1, kraft_srt_packet, kraft_srt_init, NULL);
-}
-
-void
-kraft_register_statistics(void)
-{
-    stats_tree_register_plugin("kraft", "kraft", "Kafka KRaft", TL_REQUIRES_NOTHING, kraft_tree_packet, kraft_tree_init,
-        kraft_tree_cleanup);
 }
 
 /*

@@ -71,8 +71,9 @@ kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff
 {
     subdissector_call *call = wmem_new(pdu->pinfo->pool, subdissector_call);
 
+    /* If this fails, the shim discards all calls of the PDU. */
+    call->tvb = kraft_new_subset(tvb, start, length);
     call->handle = handle;
-    call->tvb = tvb_new_subset_length(tvb, start, length);
     call->tree = tree;
     if (!pdu->frame_state->subdissector_calls)
         pdu->frame_state->subdissector_calls = wmem_list_new(pdu->pinfo->pool);
@@ -108,16 +109,18 @@ kraft_call_subdissectors(kraft_pdu *pdu)
 {
     packet_info *pinfo = pdu->pinfo;
     wmem_list_t *subdissector_calls = pdu->frame_state->subdissector_calls;
+    volatile gboolean was_writable;
 
     if (!subdissector_calls)
         return;
     pdu->frame_state->subdissector_calls = NULL;
+    was_writable = col_get_writable(pinfo->cinfo, -1);
     col_set_writable(pinfo->cinfo, -1, FALSE);
     TRY {
         call_all_subdissectors(subdissector_calls, pinfo);
     }
     FINALLY {
-        col_set_writable(pinfo->cinfo, -1, TRUE);
+        col_set_writable(pinfo->cinfo, -1, was_writable);
     }
     ENDTRY;
 }

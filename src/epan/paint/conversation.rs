@@ -46,7 +46,7 @@ impl Painter<'_> {
     unsafe fn add_request_field(&self, id: FieldId, value: i32) {
         if let Some(hf) = self.needed_hf(id) {
             // SAFETY: as the caller promises.
-            unsafe { set_generated(sys::proto_tree_add_int(self.root, hf.id(), self.tvb, 0, 0, value)) };
+            unsafe { set_generated(sys::kraft_add_int(self.root, hf.id(), self.tvb, 0, 0, value)) };
         }
     }
 
@@ -59,7 +59,6 @@ impl Painter<'_> {
         let Some(name) = self.analysis.client_of_request(summary, self.packet.connection()) else {
             return;
         };
-        // The `Rc` with the bytes must stay a temporary, so that it is dropped before epan is called.
         set_text(&self.analysis.state.names.bytes(name), self.text);
         // SAFETY: as the caller promises.
         unsafe {
@@ -84,7 +83,7 @@ impl Painter<'_> {
             self.add_duration(registry.time, "Time: ", response_time);
             if registry.time_ms.is_requested() {
                 let millis = response_time.rounded_millis();
-                let item = sys::proto_tree_add_int(self.root, registry.time_ms.id(), self.tvb, 0, 0, millis);
+                let item = sys::kraft_add_int(self.root, registry.time_ms.id(), self.tvb, 0, 0, millis);
                 sys::kraft_set_hidden(item);
             }
             if let Some((queue, service)) = queue_and_service {
@@ -102,7 +101,7 @@ impl Painter<'_> {
         let TimeDelta(nanos) = duration;
         // SAFETY: as the caller promises.
         unsafe {
-            let item = sys::proto_tree_add_time(self.root, hf.id(), self.tvb, 0, 0, &nstime(nanos));
+            let item = sys::kraft_add_time(self.root, hf.id(), self.tvb, 0, 0, &nstime(nanos));
             set_generated(item);
             if self.is_visible {
                 self.text.clear();
@@ -139,7 +138,7 @@ impl Painter<'_> {
         };
         // SAFETY: as the caller promises.
         unsafe {
-            let item = sys::proto_tree_add_int64(self.tree(), hf.id(), self.tvb, at as c_int, 0, lag);
+            let item = sys::kraft_add_int64(self.tree(), hf.id(), self.tvb, at as c_int, 0, lag);
             set_generated(item);
         }
     }

@@ -2,7 +2,6 @@
 
 use std::ffi::c_int;
 use std::fmt::Write;
-use std::ptr;
 
 use super::item::{PROTOCOL_LABEL, set_generated};
 use super::painter::Painter;
@@ -67,16 +66,15 @@ unsafe fn paint_connection_finding(
         ),
     ];
 
-    let format = c"%s".as_ptr();
     let tvb = packet.tvb;
     // SAFETY: as the caller promises. Each of the three texts ends with NUL, and epan copies them.
     unsafe {
-        let item = sys::proto_tree_add_protocol_format(packet.tree, sys::proto_kraft, tvb, 0, 0, format, text.as_ptr());
-        sys::expert_add_info_format(packet.pinfo, item, expert.field(), format, text[message_at..].as_ptr());
+        let item = sys::kraft_add_protocol(packet.tree, tvb, 0, text.as_ptr().cast());
+        sys::kraft_add_expert(packet.pinfo, item, expert.field(), text[message_at..].as_ptr().cast());
         for (hf, number) in numbers {
             let Some(number) = number else { continue };
             let subtree = sys::proto_item_add_subtree(item, registry.ett);
-            set_generated(sys::proto_tree_add_uint(subtree, hf.id(), tvb, 0, 0, number));
+            set_generated(sys::kraft_add_uint(subtree, hf.id(), tvb, 0, 0, number));
         }
         sys::col_append_str(
             packet.columns,
@@ -131,7 +129,7 @@ impl Painter<'_> {
 
         // SAFETY: as the caller promises; epan copies the text.
         unsafe {
-            sys::expert_add_info_format(self.pinfo, item, expert.field(), c"%s".as_ptr(), self.text.as_ptr());
+            sys::kraft_add_expert(self.pinfo, item, expert.field(), self.text.as_ptr().cast());
             if item.is_null() {
                 return;
             }
@@ -173,11 +171,10 @@ impl Painter<'_> {
         self.terminate_text();
 
         let expert = expert.field();
-        let format = c"%s".as_ptr();
-        let text = self.text.as_ptr();
+        let text = self.text.as_ptr().cast();
         if self.last_field == Some(field) && !self.last_item.is_null() {
             // SAFETY: as the caller promises; epan copies the text.
-            unsafe { sys::expert_add_info_format(self.pinfo, self.last_item, expert, format, text) };
+            unsafe { sys::kraft_add_expert(self.pinfo, self.last_item, expert, text) };
             return;
         }
 
@@ -185,7 +182,7 @@ impl Painter<'_> {
         let start = range.at as c_int;
         let captured = (self.bytes.len() as u32).saturating_sub(range.at).min(range.len) as c_int;
         // SAFETY: as the caller promises; epan copies the text.
-        unsafe { sys::proto_tree_add_expert_format(tree, self.pinfo, expert, self.tvb, start, captured, format, text) };
+        unsafe { sys::kraft_add_expert_at(tree, self.pinfo, expert, self.tvb, start, captured, text) };
     }
 
     fn needs_expert_text(&self, expert: ExpertItem) -> bool {
@@ -204,7 +201,7 @@ impl Painter<'_> {
     pub(super) unsafe fn add_worst_skipped_expert(&self) {
         if let Some(expert) = self.worst_skipped_expert {
             // SAFETY: as the caller promises.
-            unsafe { sys::expert_add_info(self.pinfo, ptr::null_mut(), expert.field()) };
+            unsafe { sys::kraft_add_severity(self.pinfo, expert.field()) };
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Shows a tape in Wireshark, as items in the protocol tree, columns and expert items.
 //!
-//! Every call of epan may throw an exception, which leaves the function with `longjmp` to the guard in `shim.c`.
-//! Therefore, nothing here may own memory across such a call. Texts are written to a buffer that outlives the packet.
+//! Items are added through the wrappers of `guard.c`, which catch epan's exceptions. After one, painting goes on without
+//! effect, and all new items and buffers are null. Texts are written to one buffer, to avoid allocations.
 //!
 //! All unsafe functions in this folder have the same safety requirements as [`paint`].
 

@@ -27,7 +27,7 @@ pub(super) struct TreeLevel<'p> {
     pub(super) bytes: &'p [u8],
 }
 
-/// Adds the items of one PDU to Wireshark's tree. A painter owns nothing, so an exception can skip it.
+/// Adds the items of one PDU to Wireshark's tree.
 pub(super) struct Painter<'p> {
     pub(super) packet: &'p sys::kraft_pdu,
     pub(super) pinfo: *mut sys::packet_info,
@@ -73,8 +73,6 @@ pub(super) struct Painter<'p> {
     /// The number of items so far.
     pub(super) item_count: u32,
 }
-
-const _: () = assert!(!std::mem::needs_drop::<Painter>());
 
 impl<'p> Painter<'p> {
     /// Whether an item for this field is needed.
@@ -158,7 +156,7 @@ impl<'p> Painter<'p> {
         let length = range.len as c_int;
         // SAFETY: as the caller promises; epan copies the text.
         unsafe {
-            let item = sys::proto_tree_add_string(tree, hf, self.tvb, start, length, self.text.as_ptr().cast());
+            let item = sys::kraft_add_string(tree, hf, self.tvb, start, length, self.text.as_ptr().cast());
             if needs_label {
                 self.set_string_label(item, title);
             }
@@ -187,7 +185,7 @@ impl<'p> Painter<'p> {
     pub(super) unsafe fn add_generated_uint(&self, tree: *mut sys::proto_tree, hf: HeaderField, number: u32) {
         if self.needs(hf) {
             // SAFETY: as the caller promises.
-            unsafe { set_generated(sys::proto_tree_add_uint(tree, hf.id(), self.tvb, 0, 0, number)) };
+            unsafe { set_generated(sys::kraft_add_uint(tree, hf.id(), self.tvb, 0, 0, number)) };
         }
     }
 }

@@ -123,7 +123,7 @@ impl Painter<'_> {
         }
         self.item_count += 1;
         // SAFETY: as the caller promises.
-        unsafe { set_generated(sys::proto_tree_add_uint(tree, hf.id(), self.tvb, start as c_int, 0, id)) };
+        unsafe { set_generated(sys::kraft_add_uint(tree, hf.id(), self.tvb, start as c_int, 0, id)) };
     }
 
     /// Adds the bytes at `start` as a hidden string for filters and exports, if they are printable.
@@ -136,8 +136,7 @@ impl Painter<'_> {
         self.item_count += 1;
         // SAFETY: as the caller promises; epan copies the text.
         unsafe {
-            let item =
-                sys::proto_tree_add_string(tree, hf.id(), self.tvb, start as c_int, 0, self.text.as_ptr().cast());
+            let item = sys::kraft_add_string(tree, hf.id(), self.tvb, start as c_int, 0, self.text.as_ptr().cast());
             sys::kraft_set_hidden(item);
         }
     }

@@ -15,8 +15,8 @@ use crate::epan::sys;
 /// Shows the PDU that was dissected last: columns, tree and expert items.
 ///
 /// # Safety
-/// The pointers in `packet` must come from epan and belong to the current packet. Call this only inside the exception
-/// guard of `shim.c`.
+/// The pointers in `packet` must come from epan and belong to the current packet. The shim must take the exception
+/// of `guard.c` afterwards.
 pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: &mut Plugin) {
     let Some(registry) = registry() else { return };
     let Some(summary) = &plugin.summary else {
@@ -116,14 +116,13 @@ pub(crate) unsafe fn paint_failure(packet: &sys::kraft_pdu) {
     // SAFETY: as the caller promises.
     unsafe {
         let tree = paint_summary(packet, registry, LABEL);
-        sys::proto_tree_add_expert_format(
+        sys::kraft_add_expert_at(
             tree,
             packet.pinfo,
             expert.field(),
             packet.tvb,
             0,
             packet.captured_length as c_int,
-            c"%s".as_ptr(),
             c"This dissector failed on this message, which is a bug. Please report it with the capture.".as_ptr(),
         );
     }
@@ -164,13 +163,11 @@ unsafe fn add_protocol_item(packet: &sys::kraft_pdu, registry: &Registry, label:
     let length = packet.captured_length as c_int;
     // SAFETY: as the caller promises. `label` ends with NUL if it is needed.
     unsafe {
-        let protocol = sys::proto_kraft;
         let item = if packet.needs_label != 0 && packet.is_visible == 0 {
             // Here, the text is not a label but the value of a field.
-            let format = c"%s".as_ptr();
-            sys::proto_tree_add_protocol_format(packet.tree, protocol, packet.tvb, 0, length, format, label.as_ptr())
+            sys::kraft_add_protocol(packet.tree, packet.tvb, length, label.as_ptr().cast())
         } else {
-            sys::proto_tree_add_item(packet.tree, protocol, packet.tvb, 0, length, sys::ENC_NA)
+            sys::kraft_add_item(packet.tree, sys::proto_kraft, packet.tvb, 0, length)
         };
         if packet.is_visible != 0 {
             set_label(item, label);

@@ -220,7 +220,7 @@ impl Painter<'_> {
             let length = self.packet.captured_length as c_int;
             // SAFETY: as the caller promises.
             unsafe {
-                let item = sys::proto_tree_add_item(self.root, hf, self.packet.tvb, 0, length, sys::ENC_NA);
+                let item = sys::kraft_add_item(self.root, hf, self.packet.tvb, 0, length);
                 sys::kraft_set_hidden(item);
             }
         }
@@ -244,13 +244,13 @@ impl Painter<'_> {
     /// Adds an integer directly below the protocol.
     unsafe fn add_root_int(&self, hf: HeaderField, number: c_int) -> *mut sys::proto_item {
         // SAFETY: as the caller promises.
-        unsafe { sys::proto_tree_add_int(self.root, hf.id(), self.packet.tvb, 0, 0, number) }
+        unsafe { sys::kraft_add_int(self.root, hf.id(), self.packet.tvb, 0, 0, number) }
     }
 
     /// Adds the current text directly below the protocol.
     unsafe fn add_root_string(&self, hf: HeaderField) -> *mut sys::proto_item {
         // SAFETY: as the caller promises; epan copies the text, which ends with NUL.
-        unsafe { sys::proto_tree_add_string(self.root, hf.id(), self.packet.tvb, 0, 0, self.text.as_ptr().cast()) }
+        unsafe { sys::kraft_add_string(self.root, hf.id(), self.packet.tvb, 0, 0, self.text.as_ptr().cast()) }
     }
 
     /// Adds a number as a hidden item of a built-in field, if there is one.
@@ -261,8 +261,8 @@ impl Painter<'_> {
         unsafe {
             let item = match kind {
                 sys::FT_INT16 | sys::FT_INT32 => self.add_root_int(hf, number as c_int),
-                sys::FT_INT64 => sys::proto_tree_add_int64(self.root, hf.id(), tvb, 0, 0, number),
-                sys::FT_FRAMENUM => sys::proto_tree_add_uint(self.root, hf.id(), tvb, 0, 0, number as u32),
+                sys::FT_INT64 => sys::kraft_add_int64(self.root, hf.id(), tvb, 0, 0, number),
+                sys::FT_FRAMENUM => sys::kraft_add_uint(self.root, hf.id(), tvb, 0, 0, number as u32),
                 _ => ptr::null_mut(),
             };
             sys::kraft_set_hidden(item);

@@ -84,7 +84,7 @@ impl<'p> Painter<'p> {
 
         let remark = c" (details not shown: the tree is too large)";
         // SAFETY: as the caller promises. The item belongs to this packet.
-        unsafe { sys::proto_item_append_text(self.last_item, c"%s".as_ptr(), remark.as_ptr()) };
+        unsafe { sys::kraft_append_text(self.last_item, remark.as_ptr()) };
         self.pop_level();
         node.len()
     }
@@ -231,7 +231,7 @@ impl<'p> Painter<'p> {
         };
         // SAFETY: as the caller promises. If the tree is visible, the text ends with NUL.
         unsafe {
-            let item = sys::proto_tree_add_item(self.tree(), hf, self.tvb, range.at as c_int, length, sys::ENC_NA);
+            let item = sys::kraft_add_item(self.tree(), hf, self.tvb, range.at as c_int, length);
             if self.is_visible {
                 set_label(item, self.text);
             }

@@ -36,7 +36,7 @@ impl Painter<'_> {
         unsafe {
             match value {
                 FieldValue::Int(number) => self.add_number(field, hf, range, number),
-                FieldValue::Bool(byte) => sys::proto_tree_add_boolean(tree, hf, self.tvb, start, length, byte.into()),
+                FieldValue::Bool(byte) => sys::kraft_add_boolean(tree, hf, self.tvb, start, length, byte),
                 FieldValue::Uuid => self.add_uuid(field, hf, range.at),
                 FieldValue::Text { prefix } => {
                     set_text(payload(self.bytes, range.at, range.len, prefix), self.text);
@@ -50,15 +50,7 @@ impl Painter<'_> {
                 FieldValue::Null => {
                     let length = if is_records { 0 } else { length };
                     let title = field.filter().map_or(c"", |filter| filter.title);
-                    sys::proto_tree_add_none_format(
-                        tree,
-                        hf,
-                        self.tvb,
-                        start,
-                        length,
-                        c"%s: null".as_ptr(),
-                        title.as_ptr(),
-                    )
+                    sys::kraft_add_null(tree, hf, self.tvb, start, length, title.as_ptr())
                 }
             }
         }
@@ -78,15 +70,12 @@ impl Painter<'_> {
         let length = range.len as c_int;
         let Some((singular, plural)) = field.filter().and_then(|filter| filter.unit) else {
             // SAFETY: as the caller promises.
-            return unsafe { sys::proto_tree_add_uint(tree, hf, tvb, start, length, count) };
+            return unsafe { sys::kraft_add_uint(tree, hf, tvb, start, length, count) };
         };
 
-        let format = c"%u %s".as_ptr();
         let unit = if count == 1 { singular } else { plural };
         // SAFETY: as the caller promises; epan copies the text.
-        unsafe {
-            sys::proto_tree_add_uint_format_value(tree, hf, tvb, start, length, count, format, count, unit.as_ptr())
-        }
+        unsafe { sys::kraft_add_count(tree, hf, tvb, start, length, count, unit.as_ptr()) }
     }
 
     /// Adds bytes. The item covers the length prefix, too, but its value does not.
@@ -96,9 +85,7 @@ impl Painter<'_> {
         let length = range.len as c_int;
         let value_len = value.len() as c_int;
         // SAFETY: as the caller promises; epan copies the bytes.
-        unsafe {
-            sys::proto_tree_add_bytes_with_length(self.tree(), hf, self.tvb, start, length, value.as_ptr(), value_len)
-        }
+        unsafe { sys::kraft_add_bytes(self.tree(), hf, self.tvb, start, length, value.as_ptr(), value_len) }
     }
 
     /// Adds a number, with its meaning if epan's tables do not contain it.
@@ -117,15 +104,13 @@ impl Painter<'_> {
         let item = unsafe {
             match field.kind {
                 FieldType::Float64 => {
-                    return sys::proto_tree_add_double(tree, hf, tvb, start, length, f64::from_bits(number as u64));
+                    return sys::kraft_add_double(tree, hf, tvb, start, length, f64::from_bits(number as u64));
                 }
-                FieldType::Int64 | FieldType::Varlong => {
-                    sys::proto_tree_add_int64(tree, hf, tvb, start, length, number)
-                }
+                FieldType::Int64 | FieldType::Varlong => sys::kraft_add_int64(tree, hf, tvb, start, length, number),
                 FieldType::Int8 | FieldType::Int16 | FieldType::Int32 | FieldType::Varint => {
-                    sys::proto_tree_add_int(tree, hf, tvb, start, length, number as i32)
+                    sys::kraft_add_int(tree, hf, tvb, start, length, number as i32)
                 }
-                _ => sys::proto_tree_add_uint(tree, hf, tvb, start, length, number as u32),
+                _ => sys::kraft_add_uint(tree, hf, tvb, start, length, number as u32),
             }
         };
 
@@ -134,7 +119,7 @@ impl Painter<'_> {
             summary::write_explanation(field, number, self.text);
             self.terminate_text();
             // SAFETY: as the caller promises; epan copies the text.
-            unsafe { sys::proto_item_append_text(item, c"%s".as_ptr(), self.text.as_ptr()) };
+            unsafe { sys::kraft_append_text(item, self.text.as_ptr().cast()) };
         }
         item
     }
@@ -160,17 +145,9 @@ impl Painter<'_> {
         // SAFETY: as the caller promises. epan copies the text but no secret bytes.
         unsafe {
             if has_no_type {
-                return sys::proto_tree_add_none_format(
-                    tree,
-                    hf,
-                    tvb,
-                    start,
-                    length,
-                    c"%s".as_ptr(),
-                    self.text.as_ptr(),
-                );
+                return sys::kraft_add_none(tree, hf, tvb, start, length, self.text.as_ptr().cast());
             }
-            let item = sys::proto_tree_add_bytes_with_length(tree, hf, tvb, start, length, [].as_ptr(), 0);
+            let item = sys::kraft_add_bytes(tree, hf, tvb, start, length, [].as_ptr(), 0);
             set_label(item, self.text);
             item
         }
@@ -225,14 +202,7 @@ impl Painter<'_> {
                 self.text.extend([&kafka_form, "\0"]);
                 let text_hf = self.registry.uuid.id();
                 let text = self.text.as_ptr().cast();
-                set_generated(sys::proto_tree_add_string(
-                    subtree,
-                    text_hf,
-                    self.tvb,
-                    at as c_int,
-                    0,
-                    text,
-                ));
+                set_generated(sys::kraft_add_string(subtree, text_hf, self.tvb, at as c_int, 0, text));
             }
             if field.names == ValueNames::TopicIds {
                 self.add_topic_name(field, uuid, item, subtree, at);
@@ -251,7 +221,7 @@ impl Painter<'_> {
         kafka_form: &str,
     ) -> *mut sys::proto_item {
         // SAFETY: as the caller promises.
-        let item = unsafe { sys::proto_tree_add_guid(self.tree(), hf, self.tvb, at as c_int, 16, &to_guid(uuid)) };
+        let item = unsafe { sys::kraft_add_guid(self.tree(), hf, self.tvb, at as c_int, 16, &to_guid(uuid)) };
 
         self.text.clear();
         self.text.extend([field.title(), ": "]);
@@ -281,11 +251,12 @@ impl Painter<'_> {
         // The label gets the name escaped.
         if self.is_visible {
             self.text.clear();
+            self.text.push(' ');
             let is_known = self.write_topic_name(topic_id, text::write_text);
             if is_known {
                 self.terminate_text();
                 // SAFETY: as the caller promises; epan copies the text.
-                unsafe { sys::proto_item_append_text(item, c" %s".as_ptr(), self.text.as_ptr()) };
+                unsafe { sys::kraft_append_text(item, self.text.as_ptr().cast()) };
             }
         }
 

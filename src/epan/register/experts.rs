@@ -17,7 +17,7 @@ use crate::schema::generated;
 ///
 /// # Safety
 /// Call this only during epan's registration.
-pub(super) unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, ExpertItem> {
+pub(super) unsafe fn register_experts() -> HashMap<&'static str, ExpertItem> {
     let mut infos: Vec<&'static ExpertInfo> = FAULT_EXPERT_INFOS.iter().collect();
     infos.push(&INTERNAL_ERROR);
     for rule in rules::rules() {
@@ -31,8 +31,7 @@ pub(super) unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, 
     let first = items.leak().as_mut_ptr();
     // SAFETY: as the caller promises. The array and everything in it are leaked, and the indexes are valid.
     unsafe {
-        let module = sys::expert_register_protocol(protocol);
-        sys::expert_register_field_array(module, first, infos.len() as c_int);
+        sys::kraft_register_experts(first, infos.len() as c_int);
         infos
             .iter()
             .enumerate()

@@ -144,7 +144,7 @@ static NEVER_REFERENCED: sys::hf_ref_type = sys::HF_REF_TYPE_NONE;
 ///
 /// # Safety
 /// Call this only during epan's registration.
-pub(super) unsafe fn register_fields(protocol: c_int) -> &'static [sys::hf_register_info] {
+pub(super) unsafe fn register_fields() -> &'static [sys::hf_register_info] {
     let mut fields = Vec::with_capacity(FILTERS.len() + EXTRA_FIELDS.len());
     let mut value_strings = ValueStringCache::default();
     for filter in &FILTERS {
@@ -175,7 +175,7 @@ pub(super) unsafe fn register_fields(protocol: c_int) -> &'static [sys::hf_regis
         field.p_id = id;
     }
     // SAFETY: as the caller promises. The array and everything in it are leaked.
-    unsafe { sys::proto_register_field_array(protocol, fields.as_mut_ptr(), fields.len() as c_int) };
+    unsafe { sys::kraft_register_fields(fields.as_mut_ptr(), fields.len() as c_int) };
     fields
 }
 
@@ -188,7 +188,7 @@ pub(super) unsafe fn register_subtrees() -> &'static [c_int] {
     let pointers: Vec<*mut c_int> = subtrees.iter_mut().map(ptr::from_mut).collect();
     // SAFETY: as the caller promises. The ids are leaked. The list of pointers to them is not, and epan does not keep
     // it.
-    unsafe { sys::proto_register_subtree_array(pointers.as_ptr(), pointers.len() as c_int) };
+    unsafe { sys::kraft_register_subtrees(pointers.as_ptr(), pointers.len() as c_int) };
     subtrees
 }
 

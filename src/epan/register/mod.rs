@@ -7,8 +7,9 @@ use std::ffi::c_int;
 
 use self::experts::register_experts;
 use self::fields::{build_registry, register_fields, register_subtrees};
+use super::panics::catch_panic;
 use super::registry::set_registry;
-use super::{builtin, sys, tables};
+use super::{builtin, sys};
 
 /// The version of the plugin in Wireshark's list of plugins.
 #[unsafe(no_mangle)]
@@ -42,36 +43,21 @@ extern "C" fn plugin_describe() -> u32 {
     1
 }
 
-/// Registers the protocol. This is the first of two calls from Wireshark.
+/// Registers the fields, subtrees and expert items of the protocol.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_register_protocol() {
-    // SAFETY: epan calls this during registration, and everything that is passed to it is never freed.
-    unsafe {
-        let protocol =
-            sys::proto_register_protocol(c"Apache Kafka (KRaft)".as_ptr(), c"KRaft".as_ptr(), c"kraft".as_ptr());
-        sys::proto_kraft = protocol;
-
-        let fields = register_fields(protocol);
+extern "C" fn kraft_register_items() {
+    // SAFETY: the shim calls this during registration, after it has registered the protocol.
+    catch_panic(|| unsafe {
+        let fields = register_fields();
         let subtrees = register_subtrees();
-        let experts = register_experts(protocol);
+        let experts = register_experts();
         set_registry(build_registry(fields, subtrees, experts));
-
-        sys::kraft_register_gate();
-        sys::kraft_register_topics();
-        sys::kraft_register_preferences(sys::prefs_register_protocol(protocol, None));
-        sys::kraft_register_tap();
-        sys::kraft_register_window();
-    }
-    tables::register();
+    });
 }
 
-/// Registers the ports and heuristics that lead to the dissector. This is the second call from Wireshark.
+/// Looks up the fields of Wireshark's built-in Kafka dissector.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_register_handoff() {
-    // SAFETY: epan calls this during registration, after all protocols have registered their fields.
-    unsafe {
-        sys::kraft_register_dissectors();
-        sys::kraft_register_statistics();
-        builtin::find_fields();
-    }
+extern "C" fn kraft_find_builtin_fields() {
+    // SAFETY: the shim calls this in the handoff, after all protocols have registered their fields.
+    catch_panic(|| unsafe { builtin::find_fields() });
 }

@@ -1,0 +1,236 @@
+/*
+ * Wraps each function of epan that Rust calls and that may throw an exception.
+ *
+ * epan throws with longjmp, which must not cross a Rust frame: it would skip destructors and catch_unwind. So each
+ * wrapper catches the exception, stores it, and returns NULL. All further calls do nothing, until Rust has returned and
+ * the shim takes the exception. build.rs generates no bindings for the wrapped functions.
+ */
+#include "parts.h"
+
+#include <epan/exceptions.h>
+
+static kraft_exception pending;
+
+static void
+store_exception(unsigned long code, const char *message)
+{
+    static char *copy;
+
+    /* The text is only valid inside the handler. */
+    g_free(copy);
+    copy = g_strdup(message);
+    pending = (kraft_exception){ .thrown = TRUE, .code = code, .message = copy };
+}
+
+/* Returns the exception of a wrapped call, if there is one, and enables the wrappers again. */
+kraft_exception
+kraft_take_exception(void)
+{
+    const kraft_exception taken = pending;
+
+    pending.thrown = FALSE;
+    return taken;
+}
+
+/* Throws the exception of a wrapped call, if there is one. Call this only after Rust has returned. */
+void
+kraft_rethrow(void)
+{
+    const kraft_exception taken = kraft_take_exception();
+
+    if (taken.thrown)
+        except_throw(XCEPT_GROUP_WIRESHARK, taken.code, taken.message);
+}
+
+#define GUARDED(statement)                             \
+    if (!pending.thrown) {                             \
+        TRY {                                          \
+            statement;                                 \
+        }                                              \
+        CATCH_ALL {                                    \
+            store_exception(EXCEPT_CODE, GET_MESSAGE); \
+        }                                              \
+        ENDTRY;                                        \
+    }
+
+#define RETURN_GUARDED(call)      \
+    void *volatile result = NULL; \
+    GUARDED(result = (call));     \
+    return result
+
+/* --- Registration. The arrays must never be freed, except for that of pointers to subtrees. --- */
+
+void
+kraft_register_fields(hf_register_info *fields, int count)
+{
+    GUARDED(proto_register_field_array(proto_kraft, fields, count));
+}
+
+void
+kraft_register_subtrees(int *const *subtrees, int count)
+{
+    GUARDED(proto_register_subtree_array(subtrees, count));
+}
+
+void
+kraft_register_experts(ei_register_info *experts, int count)
+{
+    GUARDED(expert_register_field_array(expert_register_protocol(proto_kraft), experts, count));
+}
+
+/* --- Items. epan copies all texts and bytes. --- */
+
+proto_item *
+kraft_add_item(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length)
+{
+    RETURN_GUARDED(proto_tree_add_item(tree, hf, tvb, start, length, ENC_NA));
+}
+
+proto_item *
+kraft_add_int(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, gint32 value)
+{
+    RETURN_GUARDED(proto_tree_add_int(tree, hf, tvb, start, length, value));
+}
+
+proto_item *
+kraft_add_uint(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, guint32 value)
+{
+    RETURN_GUARDED(proto_tree_add_uint(tree, hf, tvb, start, length, value));
+}
+
+proto_item *
+kraft_add_int64(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, gint64 value)
+{
+    RETURN_GUARDED(proto_tree_add_int64(tree, hf, tvb, start, length, value));
+}
+
+proto_item *
+kraft_add_double(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, double value)
+{
+    RETURN_GUARDED(proto_tree_add_double(tree, hf, tvb, start, length, value));
+}
+
+proto_item *
+kraft_add_boolean(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, guint8 value)
+{
+    RETURN_GUARDED(proto_tree_add_boolean(tree, hf, tvb, start, length, value));
+}
+
+proto_item *
+kraft_add_string(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const char *value)
+{
+    RETURN_GUARDED(proto_tree_add_string(tree, hf, tvb, start, length, value));
+}
+
+proto_item *
+kraft_add_time(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const nstime_t *value)
+{
+    RETURN_GUARDED(proto_tree_add_time(tree, hf, tvb, start, length, value));
+}
+
+proto_item *
+kraft_add_guid(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const e_guid_t *value)
+{
+    RETURN_GUARDED(proto_tree_add_guid(tree, hf, tvb, start, length, value));
+}
+
+proto_item *
+kraft_add_bytes(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const guint8 *value, int value_length)
+{
+    RETURN_GUARDED(proto_tree_add_bytes_with_length(tree, hf, tvb, start, length, value, value_length));
+}
+
+/* Adds a number with a unit in its label. */
+proto_item *
+kraft_add_count(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, guint32 count, const char *unit)
+{
+    RETURN_GUARDED(proto_tree_add_uint_format_value(tree, hf, tvb, start, length, count, "%u %s", count, unit));
+}
+
+/* Adds an item without a value. */
+proto_item *
+kraft_add_none(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const char *label)
+{
+    RETURN_GUARDED(proto_tree_add_none_format(tree, hf, tvb, start, length, "%s", label));
+}
+
+/* Adds an item that says that the field with this title is null. */
+proto_item *
+kraft_add_null(proto_tree *tree, int hf, tvbuff_t *tvb, int start, int length, const char *title)
+{
+    RETURN_GUARDED(proto_tree_add_none_format(tree, hf, tvb, start, length, "%s: null", title));
+}
+
+/* Adds an item of the protocol for the first `length` bytes. */
+proto_item *
+kraft_add_protocol(proto_tree *tree, tvbuff_t *tvb, int length, const char *label)
+{
+    RETURN_GUARDED(proto_tree_add_protocol_format(tree, proto_kraft, tvb, 0, length, "%s", label));
+}
+
+/* Appends to the label of an item. */
+void
+kraft_append_text(proto_item *item, const char *text)
+{
+    GUARDED(proto_item_append_text(item, "%s", text));
+}
+
+/* Says which bytes a generated item results from. Wireshark highlights them when the user selects the item. */
+void
+kraft_set_origin(proto_item *item, tvbuff_t *tvb, guint32 start, guint32 length)
+{
+    GUARDED(proto_tree_set_appendix(item, tvb, start, length));
+}
+
+/* --- Expert items --- */
+
+/* Adds an expert item below an item, which may be NULL. */
+void
+kraft_add_expert(packet_info *pinfo, proto_item *item, expert_field *expert, const char *text)
+{
+    GUARDED(expert_add_info_format(pinfo, item, expert, "%s", text));
+}
+
+/* Adds an expert item for bytes that have no item. */
+void
+kraft_add_expert_at(proto_tree *tree, packet_info *pinfo, expert_field *expert, tvbuff_t *tvb, int start, int length,
+    const char *text)
+{
+    GUARDED(proto_tree_add_expert_format(tree, pinfo, expert, tvb, start, length, "%s", text));
+}
+
+/* Adds an expert item of which only the severity is needed. */
+void
+kraft_add_severity(packet_info *pinfo, expert_field *expert)
+{
+    GUARDED(expert_add_info(pinfo, NULL, expert));
+}
+
+/* --- Buffers --- */
+
+/* A part of a buffer, as a buffer of its own. */
+tvbuff_t *
+kraft_new_subset(tvbuff_t *tvb, guint32 start, guint32 length)
+{
+    RETURN_GUARDED(tvb_new_subset_length(tvb, start, length));
+}
+
+static tvbuff_t *
+add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length, const char *name)
+{
+    guint8 *copy = (guint8 *)wmem_memdup(pinfo->pool, length ? bytes : (const guint8 *)"", length ? length : 1);
+    tvbuff_t *tvb = tvb_new_child_real_data(parent, copy, length, length);
+
+    add_new_data_source(pinfo, tvb, name);
+    return tvb;
+}
+
+/*
+ * Adds decompressed or reassembled bytes as a data source, which the GUI shows in an additional tab. The copy is valid
+ * as long as the packet.
+ */
+tvbuff_t *
+kraft_add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length, const char *name)
+{
+    RETURN_GUARDED(add_data_source(parent, pinfo, bytes, length, name));
+}

@@ -1,0 +1,33 @@
+//! Tests that no panic can reach C.
+
+use super::files::{in_repository, rust_files, without_tests};
+
+/// The entry points that only return a constant or call C.
+const TRIVIAL: [&str; 2] = ["plugin_register", "plugin_describe"];
+
+#[test]
+fn each_function_that_c_calls_catches_panics() {
+    let mut count = 0;
+    for file in rust_files(&in_repository("src/epan")) {
+        for rest in without_tests(&file).split("extern \"C\" fn ").skip(1) {
+            let (function, _) = rest.split_once("\n}\n").expect("a function ends");
+            let (name, _) = function.split_once('(').expect("a function has parameters");
+            let is_guarded = ["with_plugin(", "catch_panic("]
+                .iter()
+                .any(|guard| function.contains(guard));
+            let is_tcp = [
+                "kraft_is_completeness_relevant",
+                "kraft_on_tcp_header",
+                "kraft_on_tcp_frame",
+            ]
+            .contains(&name);
+            assert!(
+                is_guarded || is_tcp || TRIVIAL.contains(&name),
+                "{name} in {}",
+                file.display()
+            );
+            count += 1;
+        }
+    }
+    assert!(count > 30, "only {count} entry points were found");
+}
