@@ -61,7 +61,8 @@ impl sys::kraft_pdu {
         shown
     }
 
-    /// Returns a function that says which records are needed. Records are only decoded if somebody uses them.
+    /// Returns a function that says which records are needed. Records are only decoded if somebody uses them. A list of
+    /// expert items only scans them, with lower limits. A filter must find what the full tree has, so it gets all.
     fn records_wanted(&self) -> fn() -> RecordsWanted {
         fn all_if_referenced_or(otherwise: RecordsWanted) -> RecordsWanted {
             if registry().is_some_and(Registry::is_record_field_referenced) {
@@ -71,7 +72,7 @@ impl sys::kraft_pdu {
             }
         }
 
-        if self.is_visible != 0 || self.has_subdissectors != 0 {
+        if self.is_visible != 0 || self.has_subdissectors != 0 || self.needs_all_faults != 0 {
             return || RecordsWanted::All;
         }
         let needs_fields = self.needs_fields != 0;

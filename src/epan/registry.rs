@@ -133,7 +133,7 @@ pub(crate) struct Registry {
     pub(super) filters: &'static [sys::hf_register_info],
     /// The subtrees of those fields, in the same order.
     pub(super) subtrees: &'static [c_int],
-    /// The fields that need decoded records.
+    /// The fields that need decoded records, including the expert items of faults.
     pub(super) record_fields: Vec<HeaderField>,
     /// The reference flag of each field in [`schema::FIELDS`]. Fields that can contain another message always count as
     /// referenced.

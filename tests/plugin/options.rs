@@ -1,15 +1,21 @@
 //! Tests that read filters, display filters, columns and a second pass do not change how a frame is decoded.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use roxmltree::Node;
+use serde_json::json;
 
+use crate::decoder::secrets::{PASSWORD, SIZE, alter_configs};
+use crate::support::batches::{batch, batch_with_payload, control_batch, record};
+use crate::support::bombs::gzip;
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{all_captures, in_parallel, name, regression_captures, sample};
 use crate::support::pdml::{for_each_packet, frame_number};
-use crate::support::registration;
 use crate::support::tshark::tshark;
+use crate::support::tshark_output::two_pass_output;
+use crate::support::{produce, registration};
 
 /// The fields whose value is the number of a frame.
 const LINKS: [&str; 6] = [
@@ -20,6 +26,9 @@ const LINKS: [&str; 6] = [
     "kraft.previous_registration",
     "kraft.retry_of",
 ];
+
+/// The fields that only a second pass can add, because they come from later frames.
+const FROM_LATER_FRAMES: [&str; 3] = ["kraft.response_in", "kraft.occurrences", "kraft.last_occurrence"];
 
 /// A read filter that keeps about half of the frames of any capture, without regard to their messages.
 const ARBITRARY_HALF: &str = "tcp.seq_raw & 2";
@@ -75,6 +84,180 @@ fn a_read_filter_does_not_change_the_frame_numbers_of_a_problem() {
             .expect("there is a problem")
     };
     assert_eq!(first_frame("kraft.api_key == 62"), first_frame("frame"));
+}
+
+/// A script passes other bytes in the second pass than in the first, as a confused reassembly would.
+#[test]
+fn bytes_that_the_first_pass_has_not_seen_are_not_decoded() {
+    let script = r#"
+        local swap = Proto("swap", "Swap")
+        function swap.dissector(tvb, pinfo, tree)
+            local bytes = tvb:bytes()
+            if not pinfo.visited then
+                bytes:set_index(bytes:len() - 1, 1)
+            end
+            Dissector.get("kraft_tls"):call(bytes:tvb("Swapped"), pinfo, tree)
+        end
+        DissectorTable.get("tcp.port"):add(12345, swap)
+    "#;
+    let script = format!("lua_script:{}", tshark().write("swap.lua", script.as_bytes()));
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 12_345);
+    writer.send(&mut connection, End::Client, &alter_configs(0));
+    let file = tshark().write("swap.pcap", &writer.finish());
+
+    let shown = |passes| tshark().run(&[passes, "-X", &script, "-r", &file, "-O", "kraft"]);
+    assert!(shown("-n").contains(SIZE));
+    let text = shown("-2n");
+    assert!(
+        text.contains("the first pass did not see these bytes") && text.contains("bytes, not shown"),
+        "{text}"
+    );
+    assert!(!text.contains(SIZE) && !text.contains(PASSWORD), "{text}");
+}
+
+#[test]
+fn a_second_pass_only_adds_what_comes_from_later_frames() {
+    in_parallel(&sample(sample(every_capture(), 2), 0), |capture| {
+        let file = tshark().readable_copy(capture);
+        for (one, mut two) in std::iter::zip(trees(&file, &[]), trees(&file, &["-2"])) {
+            let mut items = one.items;
+            items.retain(|item| !FROM_LATER_FRAMES.contains(&&*item.name));
+            two.items.retain(|item| !FROM_LATER_FRAMES.contains(&&*item.name));
+            assert_same_items(&two.items, &items, &format!("{file}, frame {}", one.number));
+        }
+    });
+}
+
+/// Checks each expert item in the smallest capture that has it, and the other fields of these captures once.
+#[test]
+fn a_filter_finds_exactly_the_frames_whose_tree_has_its_name() {
+    let mut captures = [all_captures(), sample(sample(regression_captures(), 0), 0)].concat();
+    captures.sort_by_key(|capture| fs::metadata(capture).expect("the capture exists").len());
+    in_parallel(&captures, |capture| two_pass_output(capture).pdus.len());
+
+    let mut checked = BTreeSet::new();
+    let mut checks = BTreeMap::new();
+    for capture in captures {
+        let mut frames = frames_by_name(&capture);
+        // Links are added in several places, so one capture is not enough.
+        frames.retain(|name, _| !checked.contains(name) || LINKS.contains(name));
+        if frames.keys().any(|name| name.starts_with("kraft.expert.")) || name(&capture).starts_with("codecs-") {
+            checked.extend(frames.keys().copied());
+            checks.insert(capture, frames);
+        }
+    }
+    assert!(checked.len() > 500, "only {} names were found", checked.len());
+
+    let captures: Vec<PathBuf> = checks.keys().cloned().collect();
+    in_parallel(&captures, |capture| assert_filters_find(capture, &checks[capture]));
+}
+
+/// Records are only decoded if something needs them, so each way to ask for their faults has to be recognized.
+#[test]
+fn each_kind_of_filter_and_column_finds_the_faults_of_records() {
+    let file = tshark().write("faulty-records.pcap", &faulty_records());
+    let custom_column = r#"gui.column.format:"No.","%m","CRC","%Cus:kraft.expert.wrong_crc""#;
+    let expert_column = r#"gui.column.format:"No.","%m","Expert","%a""#;
+    let cases: [(&[&str], &[u32]); 8] = [
+        (&["-Y", "kraft.expert.wrong_crc"], &[WRONG_CRC_FRAME]),
+        (&["-Y", "kraft.expert.truncated"], &[MALFORMED_FRAME]),
+        (&["-Y", "kraft.coordinator_epoch"], &[MARKER_FRAME]),
+        (&["-Y", "_ws.malformed"], &[MALFORMED_FRAME]),
+        (
+            &["-Y", "tcp.len > 0 && _ws.expert"],
+            &[WRONG_CRC_FRAME, MALFORMED_FRAME],
+        ),
+        (
+            &["-T", "fields", "-e", "frame.number", "-e", "kraft.expert.wrong_crc"],
+            &[WRONG_CRC_FRAME],
+        ),
+        (&["-o", custom_column], &[WRONG_CRC_FRAME]),
+        (
+            &["-o", expert_column, "-Y", "tcp.len > 0"],
+            &[WRONG_CRC_FRAME, MALFORMED_FRAME],
+        ),
+    ];
+    for (options, expected) in cases {
+        for passes in ["-n", "-2n"] {
+            let output = tshark().run(&[&[passes, "-r", &file], options].concat());
+            // Each line starts with the frame number. A frame is found if something follows.
+            let found: Vec<u32> = output
+                .lines()
+                .filter_map(|line| line.trim().split_once(char::is_whitespace)?.0.parse().ok())
+                .collect();
+            assert_eq!(found, expected, "{passes} {options:?}:\n{output}");
+        }
+    }
+}
+
+const WRONG_CRC_FRAME: u32 = 4;
+const MALFORMED_FRAME: u32 = 5;
+const MARKER_FRAME: u32 = 6;
+
+/// Produce requests with a wrong checksum, a truncated record, a transaction marker, and a valid batch. The truncated
+/// record and the valid batch are compressed far better than a scan for faults allows.
+fn faulty_records() -> Vec<u8> {
+    const GZIP: i16 = 1;
+    let compressed =
+        |records: &[u8], count| batch_with_payload(0, GZIP, count, &gzip(records, flate2::Compression::best()));
+    let large = record(0, &[b'x'; 10_000]);
+    let mut wrong_crc = batch(0, 0, &[record(0, b"value")]);
+    // The checksum follows the base offset, the length, the leader epoch and the magic byte.
+    wrong_crc[17] ^= 1;
+
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    let batches = [
+        wrong_crc,
+        compressed(&[&large[..], &large[..20]].concat(), 2),
+        control_batch(0, 1, &[0, 0, 0, 0, 0, 7]),
+        compressed(&large, 1),
+    ];
+    for (id, batch) in (1..).zip(batches) {
+        writer.send(
+            &mut connection,
+            End::Client,
+            &produce::request_with_batches(9, id, "shop", batch),
+        );
+    }
+    writer.finish()
+}
+
+/// The frames whose full tree has a field or expert item, by its filter name.
+type FramesByName = BTreeMap<&'static str, BTreeSet<u32>>;
+
+fn frames_by_name(capture: &Path) -> FramesByName {
+    let output = two_pass_output(capture);
+    let mut frames = FramesByName::new();
+    for (frame, pdus) in &output.pdus {
+        for item in pdus.iter().flatten() {
+            frames.entry(&item.filter).or_default().insert(*frame);
+        }
+    }
+    for (frame, name) in &output.connection_items {
+        frames.entry(name).or_default().insert(*frame);
+    }
+    frames
+}
+
+/// Applies each name as a filter of its own. sharkd can do that without starting again for each.
+fn assert_filters_find(capture: &Path, expected: &FramesByName) {
+    let mut requests = vec![("load", json!({"file": tshark().readable_copy(capture)}))];
+    requests.extend(
+        expected
+            .keys()
+            .map(|name| ("frames", json!({"filter": name, "column0": "0"}))),
+    );
+    let (results, _) = tshark().sharkd_results(&[], &requests);
+    for ((name, frames), result) in expected.iter().zip(&results[1..]) {
+        let rows = result.as_array().expect("the result is a list of frames");
+        let found: BTreeSet<u32> = rows
+            .iter()
+            .filter_map(|row| Some(row["num"].as_u64()? as u32))
+            .collect();
+        assert_eq!(&found, frames, "{name} in {}", capture.display());
+    }
 }
 
 /// Asserts that each kept frame has the same items as without the filter. Its links must lead to the same frames, and

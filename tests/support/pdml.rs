@@ -50,6 +50,20 @@ pub fn add_pdus(packet: Node, pdus: &mut Pdus) {
     }
 }
 
+/// The names of the items in the findings of a packet about its connection.
+pub fn connection_items(packet: Node) -> Vec<String> {
+    let findings = packet
+        .children()
+        .filter(|node| node.attribute("name") == Some("kraft") && node.attribute("size") == Some("0"));
+    let names = findings
+        .flat_map(|node| node.descendants())
+        .filter_map(|node| node.attribute("name"));
+    names
+        .filter(|name| name.starts_with("kraft."))
+        .map(str::to_owned)
+        .collect()
+}
+
 /// Parses PDML and calls `visit` for each packet.
 pub fn for_each_packet(pdml: &str, mut visit: impl FnMut(Node)) {
     // tshark does not escape control characters, which XML forbids. They are rare and slow to search for, so they are

@@ -9,11 +9,15 @@ use super::batches::{batch, record};
 
 /// A request in a version up to 12, with one record whose value has `bytes` bytes.
 pub fn request(version: i16, id: i32, client: &'static str, bytes: usize) -> Vec<u8> {
+    request_with_batches(version, id, client, batch(0, 0, &[record(0, &vec![b'x'; bytes])]))
+}
+
+/// Like [`request`], with any bytes as its record batches.
+pub fn request_with_batches(version: i16, id: i32, client: &'static str, records: Vec<u8>) -> Vec<u8> {
     let header = RequestHeader::default()
         .with_request_api_version(version)
         .with_correlation_id(id)
         .with_client_id(Some(client.into()));
-    let records = batch(0, 0, &[record(0, &vec![b'x'; bytes])]);
     let topic = TopicProduceData::default()
         .with_name(TopicName("orders".into()))
         .with_partition_data(vec![PartitionProduceData::default().with_records(Some(records.into()))]);

@@ -193,6 +193,12 @@ impl Tshark {
 
     /// Like [`sharkd`](Tshark::sharkd), but run by another program such as valgrind. Also returns the standard error.
     pub fn sharkd_under<const N: usize>(&self, program: &[&str], requests: [(&str, Value); N]) -> ([Value; N], String) {
+        let (results, stderr) = self.sharkd_results(program, &requests);
+        (results.try_into().expect("each request has a result"), stderr)
+    }
+
+    /// Like [`sharkd_under`](Tshark::sharkd_under), for any number of requests.
+    pub fn sharkd_results(&self, program: &[&str], requests: &[(&str, Value)]) -> (Vec<Value>, String) {
         let mut command = self.with_home(&[program, &["sharkd", "-"]].concat());
         let started = command
             .stdin(Stdio::piped())
@@ -201,13 +207,17 @@ impl Tshark {
             .spawn();
         let mut sharkd = started.unwrap_or_else(|error| panic!("{NO_SHARKD} ({error})"));
         let mut input = sharkd.stdin.take().expect("stdin should be piped");
-        for (method, params) in requests {
-            let request = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
-            writeln!(input, "{request}").expect(NO_SHARKD);
-        }
-        drop(input);
-        let (responses, stderr) =
-            stdout_and_stderr(sharkd.wait_with_output().expect("sharkd should finish"), &["sharkd"]);
+        // Many requests do not fit into the pipe, and sharkd stops reading while nobody reads its responses.
+        let output = std::thread::scope(|scope| {
+            scope.spawn(move || {
+                for (method, params) in requests {
+                    let request = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
+                    writeln!(input, "{request}").expect(NO_SHARKD);
+                }
+            });
+            sharkd.wait_with_output().expect("sharkd should finish")
+        });
+        let (responses, stderr) = stdout_and_stderr(output, &["sharkd"]);
         let responses: Vec<Value> = responses
             .lines()
             .filter_map(|line| serde_json::from_str(line).ok())
@@ -216,9 +226,7 @@ impl Tshark {
             .iter()
             .filter_map(|response| response.get("result").cloned())
             .collect();
-        let Ok(results) = results.try_into() else {
-            panic!("sharkd returned {responses:?}\n{stderr}");
-        };
+        assert_eq!(results.len(), requests.len(), "sharkd returned {responses:?}\n{stderr}");
         (results, stderr)
     }
 

@@ -18,6 +18,8 @@ pub struct Totals {
 /// The result of two passes with protocol trees.
 pub struct TwoPassOutput {
     pub pdus: Pdus,
+    /// The frame and name of each item in the findings about connections.
+    pub connection_items: Vec<(u32, String)>,
     pub totals: Totals,
 }
 
@@ -46,8 +48,17 @@ pub fn two_pass_output(capture: &Path) -> &'static TwoPassOutput {
     PRINTED.get_or_init(capture, || {
         let text = with_totals(capture, &[&["-2"][..], &pdml::KRAFT_ONLY].concat());
         let (pdml, totals) = text.split_at(text.rfind(pdml::END).expect("PDML has an end") + pdml::END.len());
+        let mut pdus = Pdus::new();
+        let mut connection_items = Vec::new();
+        pdml::for_each_packet(pdml, |packet| {
+            pdml::add_pdus(packet, &mut pdus);
+            for name in pdml::connection_items(packet) {
+                connection_items.push((pdml::frame_number(packet), name));
+            }
+        });
         TwoPassOutput {
-            pdus: pdml::pdus(pdml),
+            pdus,
+            connection_items,
             totals: Totals::parse(totals),
         }
     })

@@ -12,6 +12,17 @@ use crate::schema::messages::{
     VOTERS_RECORD,
 };
 
+/// The messages that can be the value of a control record.
+#[cfg(feature = "plugin")]
+pub(crate) static CONTROL_VALUES: [&MessageSpec; 6] = [
+    &END_TXN_MARKER,
+    &LEADER_CHANGE_MESSAGE,
+    &SNAPSHOT_HEADER_RECORD,
+    &SNAPSHOT_FOOTER_RECORD,
+    &KRAFT_VERSION_RECORD,
+    &VOTERS_RECORD,
+];
+
 impl BatchDecoder<'_, '_> {
     /// Decodes the complete key of a control record, and returns the type of the record.
     pub(super) fn decode_control_key(&mut self, key: LengthPrefix) -> Result<i16, StopReason> {

@@ -18,6 +18,8 @@ mod layout;
 mod metadata;
 mod record;
 
+#[cfg(feature = "plugin")]
+pub(crate) use self::control::CONTROL_VALUES;
 pub(super) use self::decoder::BatchDecoder;
 pub(crate) use self::fields::{
     COMPRESSED_RECORDS, CONTROL_RECORD, DELTAS, LEADER_EPOCH, METADATA_RECORD, RECORD_HEADER_VALUE, RECORD_KEY,

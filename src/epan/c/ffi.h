@@ -31,7 +31,8 @@ typedef struct {
     gboolean needs_protocol_item;          /* the protocol's item is needed, not only fields below it */
     gboolean needs_label;                  /* the text of that item is needed */
     gboolean needs_experts;                /* expert items are needed, even without a tree */
-    gint severity;                         /* otherwise, only more severe expert items are needed */
+    gboolean needs_all_faults;             /* a filter or column needs exactly the faults of the full tree */
+    gint severity;                         /* without needs_experts, only more severe expert items are needed */
     column_info *columns;                  /* NULL if the Info column is not needed */
 
     struct kraft_frame_state *frame_state; /* the current dissection of the frame (not used by Rust) */

@@ -47,20 +47,38 @@ ref_type_of(int protocol)
     return proto_registrar_get_nth(protocol)->ref_type;
 }
 
+/* Whether a filter or column needs a protocol or one of its fields. The id is -1 if there is no such protocol. */
+static gboolean
+is_protocol_referenced(int protocol)
+{
+    return protocol >= 0 && ref_type_of(protocol) != HF_REF_TYPE_NONE;
+}
+
+/* Whether a tap lists expert items. epan registers it after all dissectors. */
+static gboolean
+are_experts_tapped(void)
+{
+    static int expert_tap;
+
+    if (expert_tap == 0)
+        expert_tap = find_tap_id("expert");
+    return have_tap_listener(expert_tap);
+}
+
 /*
- * Whether expert items are needed: by a tap, or by a filter for a field that all of them have. epan registers both
- * after all dissectors.
+ * Whether a filter or column needs the fields that epan adds to expert items: _ws.expert to all, and _ws.malformed to
+ * those of that group.
  */
 static gboolean
-are_experts_needed(void)
+are_expert_fields_referenced(void)
 {
-    static int expert_tap = 0, proto_experts = -1;
+    static int proto_expert_id, proto_malformed_id;
 
-    if (proto_experts < 0) {
-        expert_tap = find_tap_id("expert");
-        proto_experts = proto_get_id_by_filter_name("_ws.expert");
+    if (proto_expert_id == 0) {
+        proto_expert_id = proto_get_id_by_filter_name("_ws.expert");
+        proto_malformed_id = proto_get_id_by_filter_name("_ws.malformed");
     }
-    return have_tap_listener(expert_tap) || (proto_experts >= 0 && ref_type_of(proto_experts) != HF_REF_TYPE_NONE);
+    return is_protocol_referenced(proto_expert_id) || is_protocol_referenced(proto_malformed_id);
 }
 
 /*
@@ -74,8 +92,7 @@ are_builtin_fields_needed(void)
 
     if (proto_kafka == 0)
         proto_kafka = proto_get_id_by_filter_name("kafka");
-    return proto_kafka > 0 && ref_type_of(proto_kafka) != HF_REF_TYPE_NONE
-        && proto_is_protocol_enabled(find_protocol_by_id(proto_kafka));
+    return is_protocol_referenced(proto_kafka) && proto_is_protocol_enabled(find_protocol_by_id(proto_kafka));
 }
 
 /* The last frame of the first pass, which sees each frame once and in order; 0 if there is none. */
@@ -127,6 +144,8 @@ determine_needs(kraft_pdu *pdu)
 {
     packet_info *pinfo = pdu->pinfo;
     proto_tree *tree = pdu->tree;
+    const gboolean needs_expert_fields = tree && are_expert_fields_referenced();
+    const gboolean has_expert_column = pinfo->cinfo && pinfo->cinfo->col_first[COL_EXPERT] >= 0;
 
     if (pinfo->cinfo && col_get_writable(pinfo->cinfo, COL_INFO))
         pdu->columns = pinfo->cinfo;
@@ -139,15 +158,13 @@ determine_needs(kraft_pdu *pdu)
     pdu->needs_label = pdu->is_visible
         || (pdu->needs_fields && ref_type_of(proto_kraft) > HF_REF_TYPE_INDIRECT);
     pdu->needs_protocol_item = pdu->needs_label || pdu->has_subdissectors || (tree && is_tree_read(tree));
-    pdu->needs_experts = pdu->is_visible || are_experts_needed();
+    pdu->needs_experts = pdu->is_visible || needs_expert_fields || are_experts_tapped();
+    pdu->needs_all_faults = needs_expert_fields || has_expert_column;
     /*
      * Wireshark's main window shows the highest severity in the file. A column shows the highest severity of each
      * packet.
      */
-    if (pinfo->cinfo && pinfo->cinfo->col_first[COL_EXPERT] >= 0)
-        pdu->severity = 0;
-    else
-        pdu->severity = expert_get_highest_severity();
+    pdu->severity = has_expert_column ? 0 : expert_get_highest_severity();
 }
 
 /* The data that is the same for all PDUs in a segment. */

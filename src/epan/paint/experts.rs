@@ -93,51 +93,55 @@ impl Painter<'_> {
         if !self.is_visible {
             return;
         }
-        for finding in self.findings {
-            if finding.range == range {
+        for (index, finding) in self.findings.iter().enumerate() {
+            if finding.range == range && !self.attached_findings.contains(&index) {
+                self.attached_findings.push(index);
                 // SAFETY: as the caller promises.
                 unsafe { self.add_finding(finding, item) };
             }
         }
     }
 
-    /// Adds the findings about the whole PDU. If the tree is not visible, adds all findings.
-    pub(super) unsafe fn add_findings_of_pdu(&mut self) {
-        for finding in self.findings {
-            if !self.is_visible || finding.range == ByteRange::WHOLE_PDU {
+    /// Adds the findings that are attached to no item: those about the whole PDU or about bytes without an item of their
+    /// own, and all if the tree is not visible. So each finding is added once, whatever is needed of the tree.
+    pub(super) unsafe fn add_remaining_findings(&mut self) {
+        for (index, finding) in self.findings.iter().enumerate() {
+            if !self.attached_findings.contains(&index) {
                 // SAFETY: as the caller promises. A tree and an item have the same type.
                 unsafe { self.add_finding(finding, self.root) };
             }
         }
     }
 
-    /// Adds a finding with links to its evidence and to its last occurrence.
+    /// Adds what is needed of a finding: its expert item, and its generated fields.
     unsafe fn add_finding(&mut self, finding: &Finding, item: *mut sys::proto_item) {
         let Some(expert) = self.registry.expert(finding.rule) else {
             return;
         };
-        if !self.needs_expert_text(expert) {
+        if self.needs_expert_text(expert) {
+            self.text.clear();
+            self.analysis.write_finding(finding, self.text);
+            self.terminate_text();
+            // SAFETY: as the caller promises; epan copies the text.
+            unsafe { sys::kraft_add_expert(self.pinfo, item, expert.field(), self.text.as_ptr().cast()) };
+        } else {
             self.skip_expert(expert);
-            return;
         }
+        if self.packet.needs_fields != 0 {
+            // SAFETY: as the caller promises.
+            unsafe { self.add_finding_fields(finding, item) };
+        }
+    }
 
-        let evidence_frame = self.analysis.evidence_frame(finding);
-        let occurrences = self.analysis.occurrences(finding);
-        self.text.clear();
-        self.analysis.write_finding(finding, self.text);
-        self.terminate_text();
-
-        // SAFETY: as the caller promises; epan copies the text.
+    /// Adds the number of occurrences of a finding, and links to its evidence and to its last occurrence.
+    unsafe fn add_finding_fields(&self, finding: &Finding, item: *mut sys::proto_item) {
+        // SAFETY: as the caller promises.
         unsafe {
-            sys::kraft_add_expert(self.pinfo, item, expert.field(), self.text.as_ptr().cast());
-            if item.is_null() {
-                return;
-            }
             // `add_registration_links` shows the other kinds of evidence.
-            if let (Evidence::Cause, Some(frame)) = (finding.rule.evidence, evidence_frame) {
+            if let (Evidence::Cause, Some(frame)) = (finding.rule.evidence, self.analysis.evidence_frame(finding)) {
                 self.add_link(item, self.registry.evidence, frame);
             }
-            if let Some(occurrences) = occurrences {
+            if let Some(occurrences) = self.analysis.occurrences(finding) {
                 self.add_generated_uint(item, self.registry.occurrences, occurrences.count);
                 self.add_link(item, self.registry.last_occurrence, occurrences.last.frame);
             }

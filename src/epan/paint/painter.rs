@@ -3,6 +3,8 @@
 use std::ffi::c_int;
 use std::mem::MaybeUninit;
 
+use smallvec::SmallVec;
+
 use super::item::{append_label, set_generated, set_label_with_value};
 use crate::analysis::Analysis;
 use crate::bytes::pdu::PduId;
@@ -37,6 +39,8 @@ pub(super) struct Painter<'p> {
     pub(super) frames: &'p FrameNumbers,
     /// The findings about this PDU.
     pub(super) findings: &'p [Finding],
+    /// The indexes of the findings that were attached to an item.
+    pub(super) attached_findings: SmallVec<[usize; 8]>,
     pub(super) pdu_id: Option<PduId>,
     /// The field that contains a SASL token, if there is one.
     pub(super) sasl_token: Option<FieldId>,

@@ -4,6 +4,8 @@ use std::ffi::c_int;
 use std::mem::MaybeUninit;
 use std::ptr;
 
+use smallvec::SmallVec;
+
 use super::item::{PROTOCOL_LABEL, len_without_nul, set_label};
 use super::painter::{MAX_DEPTH, Painter, TreeLevel};
 use super::payloads::needs_schema_ids;
@@ -50,6 +52,7 @@ pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: 
         analysis,
         frames: &plugin.frames,
         findings: summary.id.map_or(&[][..], |id| analysis.journal.findings_of(id)),
+        attached_findings: SmallVec::new(),
         pdu_id: summary.id,
         sasl_token: summary.sasl_token_field(),
         is_visible: packet.is_visible != 0,
@@ -97,7 +100,7 @@ unsafe fn add_items(painter: &mut Painter, summary: &Summary) {
         } else {
             painter.add_all_faults();
         }
-        painter.add_findings_of_pdu();
+        painter.add_remaining_findings();
         painter.add_worst_skipped_expert();
     }
 }

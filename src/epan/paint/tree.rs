@@ -295,12 +295,14 @@ impl<'p> Painter<'p> {
     }
 
     /// Whether a generated item below this value is needed. Below a UUID, there are Kafka's text form and the name of a
-    /// topic. Below a SASL token, there is the user or the server's error.
+    /// topic with its evidence. Below a SASL token, there is the user or the server's error.
     fn needs_item_below(&self, id: FieldId, value: FieldValue) -> bool {
         if self.sasl_token == Some(id) {
             return true;
         }
-        value == FieldValue::Uuid && (self.needs(self.registry.uuid) || self.needs(self.registry.topic_name))
+        let registry = self.registry;
+        value == FieldValue::Uuid
+            && (self.needs(registry.uuid) || self.needs(registry.topic_name) || self.needs(registry.evidence))
     }
 
     /// Adds the item of a value whose field is not [ordinary](is_ordinary_field).

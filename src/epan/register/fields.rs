@@ -6,7 +6,8 @@ use std::ptr;
 
 use foldhash::HashMap;
 
-use crate::decode::records::{RECORD_KEY, RECORD_VALUE};
+use crate::bytes::fault::FAULT_EXPERT_INFOS;
+use crate::decode::records::{CONTROL_VALUES, RECORD_KEY, RECORD_VALUE, SET_VALUE};
 use crate::epan::registry::{ExpertItem, HeaderField, ReferenceFlag, Registry, subtree_range};
 use crate::epan::sys;
 use crate::schema::messages::{GENERATED, TAGS};
@@ -205,11 +206,13 @@ pub(super) fn build_registry(
         HeaderField::new(&fields[index.expect("a filter of the schema")])
     };
     let field_flags = field_flags(fields);
+    let mut record_fields: Vec<HeaderField> = record_filters().map(|index| HeaderField::new(&fields[index])).collect();
+    record_fields.extend(FAULT_EXPERT_INFOS.iter().map(|fault| experts[fault.name].hf()));
 
     Registry {
         filters: &fields[..FILTERS.len()],
         subtrees: &subtrees[..FILTERS.len()],
-        record_fields: record_filters().map(|index| HeaderField::new(&fields[index])).collect(),
+        record_fields,
         ubiquitous_flags: ubiquitous_flags(fields, &field_flags),
         field_flags,
         experts,
@@ -252,8 +255,9 @@ fn field_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFlag> {
     };
     let mut flags: Vec<ReferenceFlag> = FIELDS.iter().map(|field| flag_of(field)).collect();
 
-    // The key of a record can be a control record, and the value a metadata record.
-    for id in [RECORD_KEY, RECORD_VALUE] {
+    // The key of a record can be a control record, and the value a metadata record. In the old formats, the value can
+    // contain compressed messages.
+    for id in [RECORD_KEY, RECORD_VALUE, SET_VALUE] {
         flags[field_index(id)] = &raw const ALWAYS_REFERENCED;
     }
     flags
@@ -298,6 +302,8 @@ fn record_filters() -> impl Iterator<Item = usize> {
     let inside_records = MESSAGES
         .iter()
         .filter(|message| header::is_record_structure(message.id) || METADATA_RECORDS.contains(&Some(message)))
+        .copied()
+        .chain(CONTROL_VALUES)
         .flat_map(|message| message.fields());
     let whole_fields = FIELDS.iter().filter(|field| matches!(field.kind, FieldType::Records));
     inside_records
