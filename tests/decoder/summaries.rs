@@ -776,7 +776,7 @@ mod configs {
             .with_resource_type(4)
             .with_resource_name(text("3"));
         IncrementalAlterConfigsRequest::default().with_resources(vec![broker.with_configs(vec![
-            config("segment.bytes", Some(text("1073741824"))),
+            config("log.segment.bytes", Some(text("1073741824"))),
             config("retention.ms", None).with_config_operation(1),
             config("listener.name.internal.ssl.key.password", Some(text("hunter2"))),
         ])])
@@ -784,7 +784,7 @@ mod configs {
 
     #[test]
     fn incremental_alter_configs_shows_the_resource_and_operation() {
-        let expected = ", BROKER 3: SET segment.bytes and 2 more configs";
+        let expected = ", BROKER 3: SET log.segment.bytes and 2 more configs";
         assert_eq!(
             info(&schema::INCREMENTAL_ALTER_CONFIGS_REQUEST, 1, &request()),
             expected
@@ -807,7 +807,7 @@ mod configs {
             labels(&schema::INCREMENTAL_ALTER_CONFIGS_REQUEST, 1, &request()),
             [
                 "Resource: BROKER 3",
-                "Config: SET segment.bytes = 1073741824",
+                "Config: SET log.segment.bytes = 1073741824",
                 "Config: DELETE retention.ms = null",
                 "Config: SET listener.name.internal.ssl.key.password = (not shown)",
             ]

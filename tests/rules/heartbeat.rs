@@ -329,6 +329,32 @@ const RESPONSE: &[Pair] = &[
         evidence_frame: Some(6),
         text: "Broker 1 stays fenced: it fetches the metadata log, but does not process it. See its log",
     },
+    // The lowest possible fetch offset must not wrap around to the highest.
+    Pair {
+        rule: "still_fenced",
+        triggers: |scenario| {
+            fetch_metadata_log(scenario, 1, i64::MIN, 60);
+            heartbeat_twice(
+                scenario,
+                [heartbeat_at(5, true), heartbeat_at(5, true)],
+                &fenced(false),
+                31_000,
+            );
+        },
+        does_not_trigger: |scenario| {
+            fetch_metadata_log(scenario, 1, i64::MIN, 60);
+            heartbeat_twice(
+                scenario,
+                [heartbeat_at(5, true), heartbeat_at(5, true)],
+                &unfenced(),
+                31_000,
+            );
+        },
+        field: "IsFenced",
+        evidence_frame: Some(6),
+        text: "Broker 1 stays fenced: it is stuck in the metadata log. Can it reach the controllers? Is its node.id a \
+               controller's?",
+    },
     Pair {
         rule: "still_fenced",
         triggers: |scenario| {
