@@ -11,7 +11,7 @@ use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::{SenderRole, Side, is_kafka_connection};
-use kraft::internals::net::tcp::SeqRange;
+use kraft::internals::net::sequence::SeqRange;
 
 use super::expert_items::pdu_expert_items;
 use super::invariants::{check_tape, render};

@@ -45,8 +45,10 @@ pub(crate) fn may_start_kafka(captured: &[u8]) -> bool {
 }
 
 impl Analysis {
-    /// Adds a connection.
+    /// Adds a connection for the payload of the current frame.
     pub(crate) fn add_connection(&mut self, route: &Route) -> ConnectionId {
+        let tracked = self.tracked_route(route);
+        let route = tracked.as_ref().unwrap_or(route);
         let id = self.state.add_connection(route.socket_addrs());
         let expected_client = route.client(&self.state.ports);
         let connection = self.state.connection_mut(id);
@@ -54,6 +56,9 @@ impl Analysis {
         // Without the TCP handshake, the capture may begin in the middle of a message.
         if route.server_port.is_none() {
             connection.flows = [Framer::mid_stream(); 2];
+        }
+        if tracked.is_some() {
+            self.attach_connection(id);
         }
         id
     }
@@ -63,6 +68,7 @@ impl Analysis {
     ///
     /// Some responses look like requests, so data from the server never counts.
     pub(crate) fn starts_kafka(&self, route: &Route, segment: &Segment, tape: &mut Tape) -> bool {
+        let route = &self.tracked_route(route).unwrap_or(*route);
         if self.begins_with_request(route, segment, tape) {
             return true;
         }

@@ -101,17 +101,12 @@ fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
     let id = state.pdus.next_id();
     state.now = pdu.frame.time;
     if header.direction == Direction::Response {
-        let exchange = record_response(pdu, id, header, state);
-        return NewPdu {
-            id,
-            correlation_id: None,
-            exchange,
-        };
+        return record_response(pdu, id, header, state);
     }
 
     state.pdus.record(pdu.frame, header, None);
     if let Some(api) = header.api {
-        on_request_header(pdu, api, state);
+        on_request_header(pdu, api, state.connection_mut(pdu.connection));
         record_client_id(pdu, id, api, state);
     }
     NewPdu {
@@ -121,12 +116,10 @@ fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
     }
 }
 
-/// Records a response and matches it with its request. Returns the exchange that it completes.
-fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) -> Option<Exchange<PendingRequest>> {
-    let is_message = header.kind == PduKind::Message;
+/// Records a response and matches it with its request.
+fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) -> NewPdu {
     let connection = state.connection_mut(pdu.connection);
     connection.has_server_data = true;
-    connection.gaps.on_message(pdu.sender, is_message);
 
     let exchange = match header.correlation_id {
         Some(correlation_id) => connection.exchanges.match_response(correlation_id, id, pdu.frame.time),
@@ -138,33 +131,25 @@ fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) 
     };
     state.pdus.record(pdu.frame, header, request);
 
-    if is_message {
+    if header.kind == PduKind::Message {
         let api = request.and_then(|request| state.pdus.api(request));
-        on_response_header(pdu, id, api, state);
+        on_response_header(pdu, id, api, state.connection_mut(pdu.connection));
     }
-    exchange
+    NewPdu {
+        id,
+        correlation_id: None,
+        exchange,
+    }
 }
 
-/// Updates the state from the API key and version of a request.
-fn on_request_header(pdu: &Pdu, api: (i16, i16), state: &mut State) {
-    let (key, version) = api;
-    let connection = state.connection_mut(pdu.connection);
+/// Updates a connection from the API key and version of a request.
+fn on_request_header(pdu: &Pdu, api: (i16, i16), connection: &mut Connection) {
+    let (key, _) = api;
     connection.sasl_tokens = false;
-    connection.gaps.on_message(pdu.sender, false);
     connection.count_request(api, pdu.frame.time);
     // A client that sends a regular request has authenticated, even if the last SASL response was not captured.
     if is_regular_api(key) {
         connection.session.sasl_turn = None;
-    }
-    if connection.activity.is_some() {
-        state.clients.has_any_bootstrapped = true;
-    }
-
-    // An unknown version of ApiVersions loses nothing: if the server is older too, the client repeats the request in an
-    // older version.
-    let is_known = schema::api(key).is_some_and(|known| known.versions().contains(version));
-    if !is_known && key != API_VERSIONS_REQUEST.key {
-        state.coverage.count_unknown(api);
     }
 }
 
@@ -175,20 +160,15 @@ fn record_client_id(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
     if previous.is_some_and(|previous| state.names.equals(previous, bytes)) {
         return;
     }
-
     let name = intern_client_id(bytes, &state.names);
-    let connection = state.connection_mut(pdu.connection);
-    let has_changed = connection.client_ids.set(id, name);
-    if has_changed && name.is_some() {
-        let client = connection.client_key(pdu.sender, id);
-        state.record_client_connection(client, pdu.connection);
-    }
+    state.connection_mut(pdu.connection).client_ids.set(id, name);
 }
 
-/// Updates the state from the header of a response. `api` is the key and version of its request, if that was captured.
-fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, state: &mut State) {
-    let connection = state.connection_mut(pdu.connection);
-    let is_first_response = connection.count_response(id, api.map(|(key, _)| key));
+/// Updates a connection from the header of a response. `api` is the key and version of its request, if that was
+/// captured.
+fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, connection: &mut Connection) {
+    connection.gaps.has_recent_gap = false;
+    connection.count_response(id, api.map(|(key, _)| key));
     let Some((key, version)) = api else { return };
 
     // Raw SASL tokens follow a successful SaslHandshake v0, whose body starts with its error code.
@@ -196,9 +176,37 @@ fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, state: &mut
     if tokens_may_follow && pdu.captured.get(RESPONSE_BODY_AT..RESPONSE_BODY_AT + 2) == Some(&[0, 0]) {
         connection.sasl_tokens = true;
     }
+}
 
+/// Updates the state of the client and the server from the header of a PDU that is no copy.
+pub(crate) fn count_header(summary: &Summary, id: PduId, pdu: &Pdu, state: &mut State) {
+    let Some(api) = summary.api else { return };
+    match summary.direction {
+        Direction::Request => count_request(pdu, api, state),
+        Direction::Response => count_response(pdu, id, api, state),
+    }
+}
+
+fn count_request(pdu: &Pdu, api: (i16, i16), state: &mut State) {
+    state.record_client_connection(pdu.connection, pdu.sender);
+    if state.connection(pdu.connection).activity.is_some() {
+        state.clients.has_any_bootstrapped = true;
+    }
+
+    // An unknown version of ApiVersions loses nothing: if the server is older too, the client repeats the request in an
+    // older version.
+    let (key, version) = api;
+    let is_known = schema::api(key).is_some_and(|known| known.versions().contains(version));
+    if !is_known && key != API_VERSIONS_REQUEST.key {
+        state.coverage.count_unknown(api);
+    }
+}
+
+fn count_response(pdu: &Pdu, id: PduId, (key, _): (i16, i16), state: &mut State) {
+    let connection = state.connection(pdu.connection);
     let server = connection.endpoints[pdu.sender as usize];
     let is_plaintext = connection.is_plaintext();
+    let is_first_response = connection.first_matched_response == Some(id);
     if connection.first_regular_response == Some(id) {
         let client = connection.client_key(pdu.sender.other(), id);
         if let Some(client) = state.clients.all.get_mut(&client) {

@@ -2,9 +2,9 @@
 //!
 //! The order matters: if the state were updated first, a rule would compare a message with itself.
 
-use super::conversation::NewPdu;
+use super::conversation::{NewPdu, count_header};
 use super::pdu::{Pdu, Summary};
-use super::{events, resolve};
+use super::{copies, events, resolve};
 use crate::bytes::pdu::{FrameRef, PduRef};
 use crate::bytes::tape::{ByteRange, FieldIndex, StructView, Tape};
 use crate::bytes::time::TimeDelta;
@@ -37,7 +37,7 @@ use crate::state::update::{STATE_ONLY_MESSAGES, apply_message, latency, progress
 use crate::state::{State, raft};
 
 /// Processes the message in a new PDU, and the message that it forwards if it is an Envelope. A request is then stored
-/// until its response arrives.
+/// until its response arrives. A copy of another PDU changes nothing outside its own connection.
 pub(crate) fn diagnose(
     summary: &Summary,
     new_pdu: &NewPdu,
@@ -46,10 +46,6 @@ pub(crate) fn diagnose(
     state: &mut State,
     journal: &mut Journal,
 ) {
-    state
-        .coverage
-        .count_oversized_batches(tape.oversized_batches(), pdu.frame.frame);
-
     let is_request = summary.direction == Direction::Request;
     let connection = state.connection_mut(pdu.connection);
     let is_plaintext = connection.is_plaintext();
@@ -61,27 +57,38 @@ pub(crate) fn diagnose(
             .on_message_complete(pdu.sender, pdu.frame.time, is_plaintext),
         ..PendingRequest::default()
     };
-    let mut expects_response = true;
+    let message = summary.body.map(|kind| MessageContext {
+        summary,
+        new_pdu,
+        pdu,
+        tape,
+        client_side: summary.client_side(pdu.sender),
+        kind,
+        version: summary.body_version,
+        view: StructView::new(tape.body(), pdu.captured, kind.id),
+        forwarded: None,
+    });
+    let expects_response = message.is_none_or(|message| !expects_no_response(message.kind, || message.view));
+    if let (true, Some(inner)) = (is_request, summary.inner) {
+        state.pdus.set_forwarded_api(new_pdu.id, inner.api);
+    }
 
-    if let Some(kind) = summary.body {
-        let message = MessageContext {
-            summary,
-            new_pdu,
-            pdu,
-            tape,
-            client_side: if is_request { pdu.sender } else { pdu.sender.other() },
-            kind,
-            version: summary.body_version,
-            view: StructView::new(tape.body(), pdu.captured, kind.id),
-            forwarded: None,
-        };
-        pending.info = message.process(state, journal);
-        if let Some(inner) = summary.inner {
-            pending.forwarded = message.forwarded_client(state);
-            pending.info = message.process_forwarded(inner, pending.forwarded, state, journal);
+    let counts = copies::classify(summary, new_pdu, pdu, expects_response, &mut pending, state);
+    if !counts {
+        // The response to a copy still needs its request to be decoded.
+        if let (true, Some(request)) = (expects_response, new_exchange(summary, new_pdu, pdu, pending)) {
+            let exchanges = &mut state.connection_mut(pdu.connection).exchanges;
+            exchanges.add_request(request.correlation_id, request.exchange);
         }
+        return;
+    }
 
-        expects_response = !expects_no_response(kind, || message.view);
+    count_header(summary, new_pdu.id, pdu, state);
+    state
+        .coverage
+        .count_oversized_batches(tape.oversized_batches(), pdu.frame.frame);
+    if let Some(message) = message {
+        message.process_with_forwarded(&mut pending, state, journal);
         if is_request {
             state.connection_mut(pdu.connection).is_one_way = !expects_response;
         }
@@ -92,11 +99,29 @@ pub(crate) fn diagnose(
     }
 
     track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
-    if let Some(exchange) = &new_pdu.exchange {
-        if journal.awaits_any() {
-            resolve::on_response(exchange, new_pdu.id, pdu, state, journal);
-        }
+    if let (Some(exchange), true) = (&new_pdu.exchange, journal.awaits_any()) {
+        resolve::on_response(exchange, new_pdu.id, pdu, state, journal);
     }
+}
+
+/// A request that starts an exchange.
+struct NewExchange {
+    correlation_id: i32,
+    exchange: Exchange<PendingRequest>,
+}
+
+/// The exchange that a PDU starts. Returns `None` unless the PDU is a request with a readable header.
+fn new_exchange(summary: &Summary, new_pdu: &NewPdu, pdu: &Pdu, pending: PendingRequest) -> Option<NewExchange> {
+    Some(NewExchange {
+        correlation_id: new_pdu.correlation_id?,
+        exchange: Exchange {
+            request: new_pdu.id,
+            api: summary.api?,
+            sent_at: pdu.frame.time,
+            length: pdu.length,
+            fact: pending,
+        },
+    })
 }
 
 /// Stores a request until its response arrives, or adds a completed exchange to the latency state.
@@ -104,7 +129,7 @@ fn track_exchange(
     summary: &Summary,
     new_pdu: &NewPdu,
     pdu: &Pdu,
-    mut pending: PendingRequest,
+    pending: PendingRequest,
     expects_response: bool,
     state: &mut State,
 ) {
@@ -116,24 +141,18 @@ fn track_exchange(
         state.connection_mut(id).latency.wire.has_missing_bytes = true;
     } else if let Some(exchange) = &new_pdu.exchange {
         latency::on_exchange_end(exchange, Some(pending.first_byte_at), id, receiver, pdu_ref, state);
-    } else if let (Some(correlation_id), Some(api)) = (new_pdu.correlation_id, summary.api) {
-        let (key, _) = api;
+    } else if let Some(request) = new_exchange(summary, new_pdu, pdu, pending) {
+        let mut exchange = request.exchange;
+        let (key, _) = exchange.api;
         let times = MessageTimes {
-            first_byte: pending.first_byte_at,
+            first_byte: exchange.fact.first_byte_at,
             last_byte: pdu.frame.time,
         };
         let connection = state.connection_mut(id);
-        pending.shares_segment = latency::on_request(key, times, connection);
+        exchange.fact.shares_segment = latency::on_request(key, times, connection);
 
-        let exchange = Exchange {
-            request: new_pdu.id,
-            api,
-            sent_at: pdu.frame.time,
-            length: pdu.length,
-            fact: pending,
-        };
         if expects_response {
-            connection.exchanges.add_request(correlation_id, exchange);
+            connection.exchanges.add_request(request.correlation_id, exchange);
         } else if connection.exchanges.next_expected().is_none() {
             latency::on_exchange_end(&exchange, None, id, pdu.sender, pdu_ref, state);
         }
@@ -158,6 +177,16 @@ struct MessageContext<'a> {
 }
 
 impl<'a> MessageContext<'a> {
+    /// Processes the message, and the one inside it if it is an Envelope. For a request, fills in the data to keep until
+    /// its response.
+    fn process_with_forwarded(&self, pending: &mut PendingRequest, state: &mut State, journal: &mut Journal) {
+        pending.info = self.process(state, journal);
+        if let Some(inner) = self.summary.inner {
+            pending.forwarded = self.forwarded_client(state);
+            pending.info = self.process_forwarded(inner, pending.forwarded, state, journal);
+        }
+    }
+
     /// Applies the rules to the message and updates the state. For a request, returns the data to keep until its
     /// response.
     fn process(&self, state: &mut State, journal: &mut Journal) -> RequestInfo {
@@ -211,9 +240,6 @@ impl<'a> MessageContext<'a> {
         state: &mut State,
         journal: &mut Journal,
     ) -> RequestInfo {
-        if self.summary.direction == Direction::Request {
-            state.pdus.set_forwarded_api(self.new_pdu.id, inner.api);
-        }
         let Some(view) = StructView::nested(self.tape.events(), self.pdu.captured, inner.message.id) else {
             return RequestInfo::Other;
         };

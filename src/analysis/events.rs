@@ -1,6 +1,7 @@
 //! Applies the rules to the TCP, TLS and DNS events around Kafka's messages, and then updates the state.
 
-use std::net::IpAddr;
+use std::iter;
+use std::net::{IpAddr, SocketAddr};
 
 use super::encrypted;
 use super::pdu::Pdu;
@@ -39,35 +40,45 @@ pub struct TlsSegment<'a> {
 /// Processes a TCP frame. `id` is `None` if no Kafka message or TLS record was read on its stream.
 pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &mut State, journal: &mut Journal) {
     state.now = frame.frame_ref.time;
-    let event = state.streams.on_frame(frame);
     if let Some(id) = id {
-        let gaps = &mut state.connection_mut(id).gaps;
-        gaps.on_frame(frame);
-        let is_undecided = gaps.is_undecided();
-        state.streams.watch(frame.stream, is_undecided);
+        let connection = state.connection_mut(id);
+        connection.gaps.stream = Some(frame.gaps);
+        if frame.follows_gap {
+            connection.gaps.has_recent_gap = true;
+        }
     }
 
     let client_side = frame.client.or_else(|| state.connection(id?).client);
-    if let (Some(event), Some(client_side)) = (event, client_side) {
-        if id.is_some() || may_be_kafka_server(frame, client_side, state) {
+    if let (Some(event), Some(client_side)) = (frame.event, client_side) {
+        let is_relevant = match id {
+            Some(id) => !state.connection(id).is_copy(),
+            None => {
+                let server = frame.addresses[client_side.other() as usize];
+                let mut addresses = iter::once(server).chain(frame.translated_server);
+                addresses.any(|address| may_be_kafka_server(address, state))
+            }
+        };
+        if is_relevant {
             on_tcp_event(event, frame, client_side, id, state, journal);
         }
     }
 
     let Some(id) = id else { return };
     let connection = state.connection_mut(id);
-    if frame.seq_analysis.follows_gap() {
+    if frame.follows_gap {
         for status in &mut connection.decryption {
             status.on_gap();
         }
     }
-    match event {
+    match frame.event {
         Some(TcpEvent::DataRetransmitted) => connection.retransmitted_at = Some(frame.frame_ref.time),
         Some(TcpEvent::Closed) => {
             connection.close(frame.sender);
             if let Some((client_side, tls_event)) = connection.tls.on_close() {
                 on_tls_event(tls_event, client_side, id, frame.frame_ref, state, journal);
             }
+            // No further exchange can prove that a proxy has forwarded the last ones.
+            state.clear_suspects(id);
         }
         _ => {}
     }
@@ -75,8 +86,7 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
 
 /// Whether anything suggests Kafka at the server of a stream on which nothing was read. Other servers are not even
 /// stored.
-fn may_be_kafka_server(frame: &TcpFrame, client_side: Side, state: &State) -> bool {
-    let server = frame.addresses[client_side.other() as usize];
+fn may_be_kafka_server(server: SocketAddr, state: &State) -> bool {
     let host = state.names.known_host(server.ip());
     let port = server.port();
     is_common_broker_port(port)
@@ -84,7 +94,10 @@ fn may_be_kafka_server(frame: &TcpFrame, client_side: Side, state: &State) -> bo
         || state.ports.is_tls_only_port(port)
         || resembles_default_port(port)
         || state.advertised.has_port(port)
-        || state.servers.kind(host, port, frame.is_controller_port).is_some()
+        || state
+            .servers
+            .kind(host, port, state.ports.is_controller_port(port))
+            .is_some()
         || host.is_some_and(|host| state.servers.get(Endpoint { host, port }).is_kafka)
 }
 
@@ -180,7 +193,7 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, journal: &mut 
     if has_application_data(&tls.segment) {
         connection.decryption[tls.sender as usize].on_encrypted_data();
     }
-    let is_new_response = count_responses(connection) > responses_before;
+    let is_new_response = count_responses(connection) > responses_before && !connection.is_copy();
 
     if let Some((client_side, event)) = event {
         on_tls_event(event, client_side, id, tls.frame, state, journal);
@@ -201,6 +214,9 @@ fn on_tls_event(
     journal: &mut Journal,
 ) {
     let connection = state.connection(id);
+    if connection.is_copy() {
+        return;
+    }
     let event = NetworkEvent::Tls(event);
     let context = event_context(&event, at, connection.endpoints, client_side, Some(id), state);
     run_rules(&context, Some(id), Site::Frame(at.frame), journal);

@@ -5,6 +5,7 @@
 
 mod classify;
 mod conversation;
+mod copies;
 mod diagnose;
 mod encrypted;
 mod events;
@@ -14,11 +15,13 @@ mod pdu;
 mod read;
 mod resolve;
 mod snapshot;
+mod tcp;
 
 use std::net::IpAddr;
 
 use foldhash::HashSet;
 
+use self::tcp::CurrentSegment;
 use crate::bytes::name::TextSink;
 use crate::bytes::pdu::{ConnectionId, Direction, FrameRef, PduId};
 use crate::bytes::tape::Tape;
@@ -26,14 +29,11 @@ use crate::bytes::time::Timestamp;
 use crate::findings::journal::Journal;
 use crate::findings::problem::{Finding, Site};
 use crate::findings::rule::Evidence;
-use crate::net::dns::DnsResponse;
+use crate::net::dns::{DnsResponse, RecentResponses};
 use crate::net::framing::SnapLength;
-use crate::net::tcp::TcpFrame;
-use crate::net::tcp_timing::TcpHeader;
 use crate::rules::symptoms::requests::owed;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
-use crate::state::update::latency;
 
 pub(crate) use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
 pub use events::TlsSegment;
@@ -50,6 +50,10 @@ pub struct Analysis {
     pub(crate) is_reassembly_off: bool,
     /// The snap length, for a caller that cannot reassemble truncated segments.
     pub(crate) snap: SnapLength,
+    /// The TCP segment of the current frame, in the first pass.
+    segment: Option<CurrentSegment>,
+    /// The last DNS responses, to recognize their duplicates.
+    recent_dns: RecentResponses,
 }
 
 impl Analysis {
@@ -70,22 +74,20 @@ impl Analysis {
         summary
     }
 
-    /// Counts a frame of any protocol. `start` is the time of the first frame in the file.
+    /// Ends a frame of any protocol in the first pass. `start` is the time of the first frame in the file.
     pub fn on_frame(&mut self, at: FrameRef, start: Timestamp) {
-        self.state.now = at.time;
-        self.state.coverage.frames = at.frame;
+        if self.segment.as_ref().is_none_or(CurrentSegment::tells_time) {
+            self.state.clock.tick(at);
+        }
+        self.finish_tcp_segment();
+        self.state.coverage.frames = self.state.coverage.frames.max(at.frame);
         self.state.coverage.start = start;
+        self.catch_up();
     }
 
-    /// Processes the TCP header of a segment in the first pass. Call this before the messages in it are dissected.
-    #[inline]
-    pub fn on_tcp_header(&mut self, connection: ConnectionId, header: &TcpHeader) {
-        latency::on_tcp_header(connection, header, &mut self.state);
-    }
-
-    /// Processes a TCP frame. `connection` is `None` if no Kafka message or TLS record was read on its stream.
-    pub fn on_tcp_frame(&mut self, frame: &TcpFrame, connection: Option<ConnectionId>) {
-        events::on_tcp_frame(frame, connection, &mut self.state, &mut self.journal);
+    /// Returns to the time that the capture has reached, after data from earlier frames was dissected.
+    pub(crate) fn catch_up(&mut self) {
+        self.state.now = self.state.clock.now().unwrap_or(self.state.now);
     }
 
     /// Processes a segment with TLS records. Returns whether later segments of the connection could still reveal
@@ -96,7 +98,10 @@ impl Analysis {
 
     /// Processes a DNS message that is sent to the address `querier`.
     pub(crate) fn on_dns_message(&mut self, message: &[u8], querier: Option<IpAddr>, at: FrameRef) {
-        if let Some(response) = DnsResponse::parse(message) {
+        let Some(response) = DnsResponse::parse(message) else {
+            return;
+        };
+        if !self.recent_dns.is_duplicate(message, querier, at.time) {
             events::on_dns_response(&response, querier, at, &mut self.state, &mut self.journal);
         }
     }
@@ -109,14 +114,9 @@ impl Analysis {
 
     /// Evicts the data that only a later pass would need.
     ///
-    /// A caller that makes no later pass calls this now and then, between two frames. The two predicates say which TCP
-    /// streams and which connections it still tracks.
-    pub(crate) fn evict_history(
-        &mut self,
-        is_stream_active: impl Fn(u32) -> bool,
-        is_connection_active: impl Fn(ConnectionId) -> bool,
-    ) {
-        self.state.streams.retain(is_stream_active);
+    /// A caller that makes no later pass calls this now and then, between two frames. The predicate says which
+    /// connections it still tracks.
+    pub(crate) fn evict_history(&mut self, is_connection_active: impl Fn(ConnectionId) -> bool) {
         self.state.evict_connections(is_connection_active);
 
         let needed = self.needed_pdus();

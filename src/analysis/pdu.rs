@@ -72,6 +72,14 @@ impl Summary {
         Some(schema::api(key)?.name)
     }
 
+    /// The side of the client, given the side that has sent this PDU.
+    pub(crate) fn client_side(&self, sender: Side) -> Side {
+        match self.direction {
+            Direction::Request => sender,
+            Direction::Response => sender.other(),
+        }
+    }
+
     /// The field that contains a SASL token, or `None` if the PDU has no token.
     pub fn sasl_token_field(&self) -> Option<FieldId> {
         const IN_REQUEST: FieldId = SASL_AUTHENTICATE_REQUEST.id_of("AuthBytes");

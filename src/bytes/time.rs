@@ -52,6 +52,11 @@ impl TimeDelta {
         TimeDelta(millis.saturating_mul(NANOS_PER_MILLI))
     }
 
+    /// The duration without its sign.
+    pub(crate) const fn abs(self) -> TimeDelta {
+        TimeDelta(self.0.saturating_abs())
+    }
+
     /// The duration in milliseconds, rounded to the nearest.
     pub(crate) fn rounded_millis(self) -> i32 {
         (self.0 as f64 / NANOS_PER_MILLI as f64).round() as i32

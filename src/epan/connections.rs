@@ -2,15 +2,13 @@
 //! only convert values; the analysis makes the decisions.
 
 use std::ffi::c_int;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::convert::{byte_slice, connection_id, nonzero, sender_side};
 use super::panics::catch_panic;
-use super::plugin::{plugin, with_plugin};
+use super::plugin::with_plugin;
 use super::sys;
 use crate::analysis::{IncomingSegment, SegmentProtocol, TlsSegment, may_start_kafka};
 use crate::bytes::pdu::ConnectionId;
-use crate::net::tcp::{SeqAnalysis, TcpFrame, TcpValues};
 use crate::net::tls::starts_with_record;
 
 /// Adds a connection. Returns its number plus 1, because 0 means "no connection".
@@ -27,64 +25,30 @@ extern "C" fn kraft_add_connection(packet: *const sys::kraft_packet) -> u32 {
     }
 }
 
-/// Whether controllers or brokers use this port, or often do.
+/// Records a TCP segment of any protocol in the first pass. Returns whether it is a SYN to a port that Kafka may use.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_may_be_server_port(port: u16) -> c_int {
-    let may_be_server = with_plugin(|plugin| plugin.analysis.state.ports.may_be_server_port(port));
-    may_be_server.unwrap_or(false).into()
-}
-
-/// Whether the value of `tcp.completeness` after a frame tells the analysis something new about the stream.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_is_completeness_relevant(stream: u32, completeness: u8) -> c_int {
-    // SAFETY: the shim calls this while no other entry point is running.
-    let plugin = unsafe { plugin() };
-    plugin.analysis.state.streams.is_relevant(stream, completeness).into()
-}
-
-/// Records the TCP header of a frame of a Kafka connection, in the first pass.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_on_tcp_header(header: *const sys::kraft_tcp_header) {
-    // SAFETY: the shim passes its own struct.
-    let header = unsafe { &*header };
-    // SAFETY: no other entry point is running.
-    let plugin = unsafe { plugin() };
-    // A panic is a bug in the plugin. It only affects the timing of this connection.
-    let _ = catch_unwind(AssertUnwindSafe(|| {
-        plugin
-            .analysis
-            .on_tcp_header(connection_id(header.connection), &header.to_header());
-    }));
-}
-
-/// Records the state of Wireshark's TCP analysis after a frame, in the first pass.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_on_tcp_frame(packet: *const sys::kraft_packet, tcp: *const sys::kraft_tcp_state) {
+extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -> c_int {
     // SAFETY: the shim passes its own struct.
     let packet = unsafe { &*packet };
-    // SAFETY: as above.
-    let tcp = unsafe { &*tcp };
-    // SAFETY: no other entry point is running.
-    let analysis = unsafe { &mut plugin().analysis };
+    let may_open_kafka = with_plugin(|plugin| {
+        // SAFETY: the addresses and the bytes are those of this packet.
+        let Some(header) = (unsafe { packet.tcp_header() }) else {
+            return false;
+        };
+        let analysis = &mut plugin.analysis;
+        analysis.on_tcp_segment(&header, packet.frame_ref());
+        header.is_syn && analysis.state.ports.may_be_server_port(header.destination.port())
+    });
+    may_open_kafka.unwrap_or(false).into()
+}
 
-    let values = TcpValues {
-        // SAFETY: the addresses are those of this packet.
-        route: unsafe { packet.route() },
-        frame_ref: packet.frame_ref(),
-        stream: tcp.stream,
-        completeness: tcp.completeness,
-        is_tls: tcp.is_tls != 0,
-        seq_analysis: SeqAnalysis {
-            previous_not_captured: tcp.previous_not_captured != 0,
-            acks_unseen: tcp.acks_unseen != 0,
-            is_retransmission: tcp.is_retransmission != 0,
-        },
-        // SAFETY: the lists of segments belong to the TCP analysis, which is not running now.
-        sides: tcp.sides.each_ref().map(|flow| unsafe { flow.sequence_numbers() }),
-    };
-    if let Some(frame) = TcpFrame::new(&values, &analysis.state.ports) {
-        // A panic is a bug in the plugin. It only affects the findings about this frame.
-        let _ = catch_unwind(AssertUnwindSafe(|| analysis.on_tcp_frame(&frame, packet.connection())));
+/// The connection to which the payload of the current segment belongs in the first pass: `connection`, unless that has
+/// had the bytes before.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_route_payload(connection: u32) -> u32 {
+    match with_plugin(|plugin| plugin.analysis.connection_of_payload(connection_id(connection))) {
+        Some(ConnectionId(id)) => id + 1,
+        None => connection,
     }
 }
 

@@ -3,6 +3,8 @@
 use std::ffi::c_int;
 use std::net::IpAddr;
 
+use etherparse::TcpSlice;
+
 use super::frames::FrameNumbers;
 use super::panics::panic_for_test;
 use super::registry::{Registry, registry};
@@ -14,8 +16,8 @@ use crate::decode::message::RecordsWanted;
 use crate::net::framing::Segment;
 use crate::net::recognize::Side;
 use crate::net::route::Route;
-use crate::net::tcp::{SeqRange, SequenceNumbers, lost_segment_size};
-use crate::net::tcp_timing::{TcpHeader, WindowScale};
+use crate::net::sequence::SeqRange;
+use crate::net::tcp::{IpHeader, TcpHeader};
 
 impl sys::kraft_segment {
     /// Converts the segment for the analysis.
@@ -146,7 +148,7 @@ impl sys::kraft_packet {
         self.connection.checked_sub(1).map(ConnectionId)
     }
 
-    /// The addresses and ports of the packet.
+    /// The addresses and ports of the packet. The analysis adds what it knows of the handshake.
     ///
     /// # Safety
     /// The address pointers must be valid for the given lengths.
@@ -161,57 +163,36 @@ impl sys::kraft_packet {
             hosts,
             ports: self.ports,
             sender: sender_side(self.sender_is_b),
-            server_port: nonzero(self.server_port),
+            server_port: None,
         }
     }
 }
 
-impl sys::kraft_tcp_header {
-    pub(super) fn to_header(self) -> TcpHeader {
-        let scale = match u8::try_from(self.scale) {
-            Ok(shift) => WindowScale::Shift(shift),
-            Err(_) if self.scale == -1 => WindowScale::Unknown,
-            Err(_) => WindowScale::Off,
-        };
-        TcpHeader {
+impl sys::kraft_ip_packet {
+    pub(super) fn frame_ref(&self) -> FrameRef {
+        FrameRef {
+            frame: self.frame,
             time: Timestamp(self.time_ns),
-            sender: sender_side(self.sender_is_b),
-            seq_range: if self.begin == self.end {
-                None
-            } else {
-                Some(SeqRange {
-                    start: self.begin,
-                    end: self.end,
-                })
-            },
-            ack: nonzero(self.last_ack),
-            window: self.window,
-            scale,
         }
     }
-}
 
-impl sys::kraft_tcp_flow {
-    /// Converts the sequence numbers of one direction. Wireshark's TCP analysis has 0 for a number that it does not
-    /// know.
+    /// Parses the TCP header. Returns `None` if it is invalid or was not captured completely.
     ///
     /// # Safety
-    /// `unacknowledged` must be null, or the start of a list that does not change during the call.
-    pub(super) unsafe fn sequence_numbers(&self) -> SequenceNumbers {
+    /// The pointers must be valid for the given lengths.
+    pub(super) unsafe fn tcp_header(&self) -> Option<TcpHeader> {
         // SAFETY: as the caller promises.
-        let newest = unsafe { self.unacknowledged.as_ref() };
+        let address = |start| ip_address(unsafe { byte_slice(start, self.address_length) });
+        let ip = IpHeader {
+            source: address(self.source)?,
+            destination: address(self.destination)?,
+            id: self.id,
+        };
         // SAFETY: as the caller promises.
-        let segments = std::iter::successors(newest, |segment| unsafe { segment.next.as_ref() });
-        let ranges = segments.map(|segment| SeqRange {
-            start: segment.seq,
-            end: segment.nextseq,
-        });
-        SequenceNumbers {
-            base: if self.has_base != 0 { Some(self.base) } else { None },
-            next: nonzero(self.next),
-            last_ack: nonzero(self.last_ack),
-            lost_segment_size: lost_segment_size(ranges),
-        }
+        let segment = unsafe { self.payload.as_segment() };
+        let tcp = TcpSlice::from_slice(segment.captured).ok()?;
+        let length = segment.length.checked_sub(tcp.header_len() as u32)?;
+        Some(TcpHeader::new(ip, &tcp, length))
     }
 }
 

@@ -2,7 +2,7 @@
 //! painting (showing a tape in Wireshark).
 //!
 //! The C part consists of `shim.c` (passes PDUs to Rust), `guard.c` (catches epan's exceptions), `ports.c` (finds Kafka
-//! connections), `connections.c` (state of TCP), `tls.c` (failed TLS handshakes), `dns.c` (failed lookups), `topics.c`
+//! connections), `connections.c` (TCP headers), `tls.c` (failed TLS handshakes), `dns.c` (failed lookups), `topics.c`
 //! (passes keys and values to subdissectors), `tables.c` (statistics tables), and `window.c` (the menu *Kafka* and its
 //! window).
 //!

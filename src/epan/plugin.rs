@@ -61,16 +61,6 @@ pub(super) fn with_plugin<T>(body: impl FnOnce(&mut Plugin) -> T) -> Option<T> {
     catch_panic(|| body(PLUGIN.0.borrow_mut().get_or_insert_with(Plugin::new)))
 }
 
-/// Returns the state of the plugin, creating it if necessary. Prefer [`with_plugin`].
-///
-/// # Safety
-/// No other reference to the state may exist.
-pub(super) unsafe fn plugin() -> &'static mut Plugin {
-    // SAFETY: as the caller promises.
-    let state = unsafe { &mut *PLUGIN.0.as_ptr() };
-    state.get_or_insert_with(Plugin::new)
-}
-
 /// Frees the state when the capture file is closed.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_file_closed() {

@@ -175,6 +175,8 @@ pub(crate) struct Registry {
     pub(crate) group_id: HeaderField,
     /// The client id.
     pub(crate) client_id: HeaderField,
+    /// Marks a message that does not count.
+    pub(crate) copy: HeaderField,
     /// The frame of the previous attempt to register.
     pub(crate) retry_of: HeaderField,
     /// The frame of the last accepted registration with the same broker id.

@@ -16,6 +16,7 @@ use super::sys;
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::report::statistics::{PduStats, ROOTS};
 use crate::schema;
+use crate::state::copies::CopyStatus;
 
 // The shim allocates the memory for a `PduStats`, and never drops it.
 const _: () = assert!(size_of::<PduStats>() <= size_of::<sys::kraft_pdu_stats>());
@@ -29,13 +30,17 @@ const SRT_ROWS: i16 = 128;
 const LONG_POLL_ROW: i16 = SRT_ROWS - 1;
 
 /// Writes the statistics of the PDU that `kraft_decode` has dissected last to `out`. Returns false if dissection
-/// failed. If the PDU is a response, its request no longer counts as unanswered in any tree.
+/// failed, or if the PDU is a copy. If the PDU is a response, its request no longer counts as unanswered in any tree.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_collect_pdu_stats(packet: *const sys::kraft_pdu, out: *mut sys::kraft_pdu_stats) -> c_int {
     // SAFETY: the shim passes its own struct.
     let packet = unsafe { &*packet };
     let is_written = with_plugin(|plugin| {
         let Some(summary) = &plugin.summary else { return false };
+        let copies = &plugin.analysis.state.copies;
+        if summary.id.is_some_and(|id| copies.status(id) != CopyStatus::Original) {
+            return false;
+        }
         // SAFETY: `captured` is epan's memory for this packet.
         let pdu = unsafe { packet.as_pdu() };
         let stats = PduStats::new(summary, pdu.connection, pdu.captured, &plugin.tape, &plugin.analysis);

@@ -148,7 +148,7 @@ impl<F> InFlightRequests<F> {
     }
 
     /// The request that the server has to respond to next, given that clients count correlation ids upwards. Returns
-    /// `None` if no request is pending, apart from skipped ones and duplicates.
+    /// `None` if no request is pending, apart from skipped ones and those with a repeated id.
     pub(crate) fn next_expected(&self) -> Option<&Exchange<F>> {
         let Some(last) = self.last_response else {
             return self.pending.values().next();
@@ -158,7 +158,7 @@ impl<F> InFlightRequests<F> {
         let next = match higher_ids.next() {
             Some((_, exchange)) => exchange,
             None => {
-                // A capture on several interfaces may contain duplicates of requests that already have a response.
+                // If a client has used an id twice, the last response may have been meant for either request.
                 let (_, exchange) = self.pending.last_key_value()?;
                 if exchange.request <= last.response {
                     return None;

@@ -1,5 +1,11 @@
 //! Parses DNS responses, to learn whether a host name resolves (RFC 1035, section 4.1).
 
+use std::net::IpAddr;
+
+use super::relay::MessageHash;
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::time::{TimeDelta, Timestamp};
+
 /// The length of the DNS header in bytes.
 const HEADER_LENGTH: usize = 12;
 
@@ -56,6 +62,26 @@ impl DnsResponse {
             return None;
         }
         Some(DnsResponse { name, exists })
+    }
+}
+
+/// The DNS responses that were captured last.
+#[derive(Debug, Default)]
+pub(crate) struct RecentResponses {
+    /// When each message was sent to each host.
+    times: BoundedMap<(MessageHash, Option<IpAddr>), Timestamp, 256>,
+}
+
+impl RecentResponses {
+    /// Records a response to `querier`. Returns whether the same packet was just captured on another interface.
+    pub(crate) fn is_duplicate(&mut self, message: &[u8], querier: Option<IpAddr>, time: Timestamp) -> bool {
+        /// A new query has another id, and a resolver waits much longer than this before it repeats one.
+        const DUPLICATE_WINDOW: TimeDelta = TimeDelta::from_millis(10);
+
+        let key = (MessageHash::of(message), querier);
+        let previous = self.times.get(&key).copied();
+        self.times.insert(key, time);
+        previous.is_some_and(|previous| (time - previous).abs() <= DUPLICATE_WINDOW)
     }
 }
 

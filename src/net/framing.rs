@@ -11,7 +11,7 @@
 use super::recognize::{
     HEADER_TO_CLIENT_ID, RequestLikelihood, client_id_likelihood, find_produce, request_likelihood,
 };
-use super::tcp::{SeqRange, seq_distance};
+use super::sequence::{SeqRange, seq_distance};
 
 /// The default of Kafka's `socket.request.max.bytes`. A larger size prefix is implausible, unless the user raises the
 /// limit.

@@ -2,17 +2,24 @@
 //! connection. These modules only observe. The diagnosis is in `rules`.
 
 pub mod certificate;
+pub(crate) mod clock;
 pub(crate) mod correlation;
 pub(crate) mod dns;
 pub mod framing;
-pub(crate) mod gaps;
+pub mod gaps;
+pub(crate) mod half_stream;
 pub mod pdus;
 pub(crate) mod ports;
 pub(crate) mod proxy;
+pub(crate) mod recent;
 pub mod recognize;
+pub(crate) mod relay;
 pub(crate) mod route;
+pub mod sequence;
 pub(crate) mod snapshots;
+pub(crate) mod streams;
 pub mod tcp;
-pub mod tcp_timing;
+pub(crate) mod tcp_timing;
+pub(crate) mod tcp_tracker;
 pub mod tls;
 pub(crate) mod tls_session;

@@ -46,7 +46,7 @@ const PRODUCE_PREFIX_LENGTH: usize = 1024;
 const ACKS: u16 = PRODUCE_REQUEST.ord("Acks");
 
 /// One end of a connection. It does not matter which end is `A`, as long as it never changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Side {
     /// The first end.
     A = 0,

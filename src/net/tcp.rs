@@ -1,17 +1,18 @@
-//! Connection-level events that TCP reveals: failed connection attempts, retransmissions, and which side closes.
+//! TCP's vocabulary: the header of a segment, the state of a connection after a frame, and the events that rules see.
 //!
-//! The host (Wireshark or the offline reader) passes [`TcpValues`], which correspond to Wireshark's TCP analysis. They
-//! are turned into a [`TcpFrame`], the state of the connection after a frame, and a [`TcpEvent`], the change that the
-//! frame has caused.
+//! Both hosts (Wireshark and the offline reader) pass each [`TcpHeader`] as it was captured. Everything else is derived
+//! from the headers, in [`tcp_tracker`](super::tcp_tracker).
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
-use super::ports::Ports;
+use etherparse::{TcpOptionElement, TcpSlice};
+
+use super::framing::{ForeignProtocol, detect_foreign_protocol};
+use super::gaps::StreamGaps;
 use super::recognize::Side;
-use super::route::Route;
-use crate::bytes::numbered::NumberedList;
+use super::sequence::SeqRange;
 use crate::bytes::pdu::FrameRef;
-use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::bytes::time::TimeDelta;
 
 /// The payload size in bytes from which a segment counts as large. Every network should carry packets of 1280 bytes
 /// (RFC 8200), including the IP and TCP headers.
@@ -23,11 +24,7 @@ pub(crate) const IDLE_THRESHOLD: TimeDelta = TimeDelta::from_secs(2);
 /// A segment that does not arrive within this time counts as lost.
 pub(crate) const LOSS_TIMEOUT: TimeDelta = TimeDelta::from_secs(1);
 
-/// A capture on several interfaces may contain each packet more than once. A second SYN within this time is such a
-/// duplicate, because TCP waits longer before it retransmits a SYN.
-const DUPLICATE_SYN_WINDOW: TimeDelta = TimeDelta::from_millis(100);
-
-/// The bits of Wireshark's `tcp.completeness`, which records what has been seen on a connection.
+/// The bits that record what has been seen on a connection. They have the values of Wireshark's `tcp.completeness`.
 pub mod seen {
     /// The client has sent a SYN.
     pub const SYN: u8 = 1;
@@ -43,130 +40,115 @@ pub mod seen {
     pub const RST: u8 = 32;
 }
 
-/// The number of bytes by which the sequence number `to` is ahead of `from`, allowing for wraparound. The result is
-/// negative if `to` is behind.
-pub(crate) const fn seq_distance(to: u32, from: u32) -> i32 {
-    to.wrapping_sub(from) as i32
-}
-
-/// The sequence numbers of a segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SeqRange {
-    /// The sequence number of the first byte.
-    pub start: u32,
-    /// The sequence number after the last byte. After a wraparound it is smaller than `start`.
-    pub end: u32,
-}
-
-impl SeqRange {
-    /// The number of bytes in the range.
-    pub(crate) const fn length(self) -> u32 {
-        self.end.wrapping_sub(self.start)
-    }
-}
-
-/// The sequence numbers of one side of a connection. Each is `None` until a segment reveals it.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct SequenceNumbers {
-    /// The sequence number of the SYN, which precedes the first byte.
-    pub(crate) base: Option<u32>,
-    /// The sequence number after everything that the side has sent. A FIN counts as one byte.
-    pub(crate) next: Option<u32>,
-    /// The last acknowledgment number that the side has sent.
-    pub(crate) last_ack: Option<u32>,
-    /// The result of [`lost_segment_size`] for this side.
-    pub(crate) lost_segment_size: u32,
-}
-
-impl SequenceNumbers {
-    fn bytes_sent(&self) -> Option<u32> {
-        let first_byte = self.base?.wrapping_add(1);
-        Some(seq_distance(self.next?, first_byte).max(0) as u32)
-    }
-
-    /// Whether `peer` has acknowledged more than was captured of this side.
-    fn has_unseen_data_acked_by(&self, peer: &SequenceNumbers) -> bool {
-        match (self.next, peer.last_ack) {
-            (Some(next), Some(ack)) => seq_distance(ack, next) > 0,
-            _ => false,
-        }
-    }
-
-    /// The number of bytes that `peer` has not acknowledged. Returns `None` unless both sides were captured.
-    fn bytes_unacknowledged_by(&self, peer: &SequenceNumbers) -> Option<u32> {
-        if self.bytes_sent().is_none() || peer.bytes_sent().is_none() {
-            return None;
-        }
-        Some(seq_distance(self.next?, peer.last_ack?).max(0) as u32)
-    }
-}
-
-/// The size in bytes of the first unacknowledged segment, if it was sent at least three times, and 0 otherwise.
-/// `unacknowledged` has one item for each transmission.
-pub(crate) fn lost_segment_size(mut unacknowledged: impl Iterator<Item = SeqRange>) -> u32 {
-    const MIN_TRANSMISSIONS: u32 = 3;
-
-    let Some(mut first) = unacknowledged.next() else {
-        return 0;
-    };
-    let mut transmissions = 1;
-    for segment in unacknowledged {
-        if segment.start == first.start {
-            transmissions += 1;
-        } else if seq_distance(segment.start, first.start) < 0 {
-            first = segment;
-            transmissions = 1;
-        }
-    }
-    if transmissions >= MIN_TRANSMISSIONS {
-        first.length()
-    } else {
-        0
-    }
-}
-
-/// How the sequence numbers of a frame relate to earlier frames, like Wireshark's `tcp.analysis` flags.
+/// The window scale option of a side (RFC 7323).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct SeqAnalysis {
-    /// The frame starts after bytes of its sender that were not captured.
-    pub previous_not_captured: bool,
-    /// The frame acknowledges bytes that were not captured.
-    pub acks_unseen: bool,
-    /// The frame has bytes from before the newest ones of its sender: it is retransmitted or out of order.
-    pub is_retransmission: bool,
+pub enum WindowScale {
+    /// The handshake was not captured.
+    #[default]
+    Unknown,
+    /// One of the sides has not offered scaling, so no window is larger than 64 KiB.
+    Off,
+    /// The window in the header is shifted left by this many bits.
+    Shift(u8),
 }
 
-impl SeqAnalysis {
-    /// Whether the frame shows that earlier segments are missing from the capture, at least so far.
-    pub(crate) const fn follows_gap(self) -> bool {
-        self.previous_not_captured || self.acks_unseen
-    }
-}
-
-/// The host's raw TCP state of a connection, up to and including one frame.
+/// The fields of the IP header that matter for TCP.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TcpValues {
-    /// The addresses and the sender of the frame.
-    pub(crate) route: Route,
-    /// The number and time of the frame.
-    pub(crate) frame_ref: FrameRef,
-    /// The index of the connection (`tcp.stream`).
-    pub(crate) stream: u32,
-    /// The bits of [`seen`].
-    pub(crate) completeness: u8,
-    /// Whether the frame contains TLS.
+pub struct IpHeader {
+    /// The sender's address.
+    pub source: IpAddr,
+    /// The receiver's address.
+    pub destination: IpAddr,
+    /// The identification of an IPv4 packet; 0 for IPv6.
+    pub id: u16,
+}
+
+/// The header of a TCP segment (RFC 9293, section 3.1), with its addresses.
+#[derive(Clone, Copy, Debug)]
+pub struct TcpHeader {
+    /// The sender's address.
+    pub(crate) source: SocketAddr,
+    /// The receiver's address.
+    pub(crate) destination: SocketAddr,
+    /// The identification of the IPv4 packet; 0 for IPv6.
+    pub(crate) ip_id: u16,
+    /// The sequence number.
+    pub(crate) seq: u32,
+    /// The acknowledgment number. `None` if the ACK flag is not set.
+    pub(crate) ack: Option<u32>,
+    /// The SYN flag.
+    pub(crate) is_syn: bool,
+    /// The FIN flag.
+    pub(crate) is_fin: bool,
+    /// The RST flag.
+    pub(crate) is_rst: bool,
+    /// The unscaled receive window.
+    pub(crate) window: u16,
+    /// The window scale option. Only meaningful in a SYN.
+    pub(crate) scale: WindowScale,
+    /// The sender's clock in the timestamps option (`TSval`, RFC 7323), if the segment has that option.
+    pub(crate) tsval: Option<u32>,
+    /// The length of the payload on the wire, in bytes.
+    pub(crate) length: u32,
+    /// Whether the payload starts like a TLS record.
     pub(crate) is_tls: bool,
-    /// How the frame relates to earlier frames.
-    pub(crate) seq_analysis: SeqAnalysis,
-    /// The sequence numbers, indexed by [`Side`].
-    pub(crate) sides: [SequenceNumbers; 2],
+}
+
+impl TcpHeader {
+    /// Reads the header of a segment whose payload has `length` bytes on the wire.
+    pub fn new(ip: IpHeader, tcp: &TcpSlice, length: u32) -> TcpHeader {
+        let mut scale = WindowScale::Off;
+        let mut tsval = None;
+        for option in tcp.options_iterator().map_while(Result::ok) {
+            match option {
+                TcpOptionElement::WindowScale(shift) => scale = WindowScale::Shift(shift),
+                TcpOptionElement::Timestamp(value, _) => tsval = Some(value),
+                _ => {}
+            }
+        }
+        let ack = tcp.acknowledgment_number();
+        TcpHeader {
+            source: SocketAddr::new(ip.source, tcp.source_port()),
+            destination: SocketAddr::new(ip.destination, tcp.destination_port()),
+            ip_id: ip.id,
+            seq: tcp.sequence_number(),
+            ack: if tcp.ack() { Some(ack) } else { None },
+            is_syn: tcp.syn(),
+            is_fin: tcp.fin(),
+            is_rst: tcp.rst(),
+            window: tcp.window_size(),
+            scale,
+            tsval,
+            length,
+            is_tls: detect_foreign_protocol(tcp.payload()) == Some(ForeignProtocol::Tls),
+        }
+    }
+
+    /// The sequence number of the first byte of the payload. A SYN takes up the number before it.
+    pub(crate) const fn payload_seq(&self) -> u32 {
+        if self.is_syn {
+            self.seq.wrapping_add(1)
+        } else {
+            self.seq
+        }
+    }
+
+    /// The sequence numbers of the payload, where a FIN counts as one more byte.
+    pub(crate) const fn payload_range(&self) -> SeqRange {
+        let start = self.payload_seq();
+        let fin_length = if self.is_fin { 1 } else { 0 };
+        SeqRange {
+            start,
+            end: start.wrapping_add(self.length).wrapping_add(fin_length),
+        }
+    }
 }
 
 /// The TCP state of a connection after a frame. Arrays are indexed by [`Side`].
 #[derive(Clone, Copy, Debug)]
 pub struct TcpFrame {
-    /// The index of the connection (`tcp.stream`).
-    pub stream: u32,
+    /// The change that the frame has caused, if any.
+    pub event: Option<TcpEvent>,
     /// The bits of [`seen`], up to and including this frame.
     pub completeness: u8,
     /// The number and time of the frame.
@@ -177,54 +159,25 @@ pub struct TcpFrame {
     pub client: Option<Side>,
     /// The address of each side.
     pub addresses: [SocketAddr; 2],
+    /// The server's address behind a NAT, if the connection was also captured there.
+    pub translated_server: Option<SocketAddr>,
     /// Whether the server's port is configured as a controller port.
     pub is_controller_port: bool,
-    /// Whether the client has started TLS.
+    /// Whether the client's first data was TLS.
     pub is_tls: bool,
-    /// The number of bytes that each side has sent, if TCP's analysis knows it.
+    /// The number of bytes that each side has sent. `None` if no segment of that side was captured.
     pub sent: [Option<u32>; 2],
-    /// The number of each side's bytes that its peer has not acknowledged, if TCP's analysis knows it.
+    /// The number of each side's bytes that its peer has not acknowledged. `None` unless both sides were captured.
     pub unacknowledged: [Option<u32>; 2],
     /// The size in bytes of the segment that each side keeps retransmitting without an acknowledgment, or 0.
     pub lost_segment_size: [u32; 2],
-    /// How the frame relates to earlier frames.
-    pub seq_analysis: SeqAnalysis,
-    /// The last acknowledgment number from the sender of the frame.
-    pub last_ack: Option<u32>,
+    /// Whether the frame shows that earlier segments are missing from the capture, at least so far.
+    pub follows_gap: bool,
+    /// The parts of the connection that the capture lacks.
+    pub gaps: StreamGaps,
 }
 
 impl TcpFrame {
-    /// Interprets the values of a host. Returns `None` if the network layer is not IP.
-    pub(crate) fn new(values: &TcpValues, ports: &Ports) -> Option<TcpFrame> {
-        let route = values.route;
-        let [side_a, side_b] = values.sides;
-        let sender = values.sides[route.sender as usize];
-        let receiver = values.sides[route.sender.other() as usize];
-
-        // The sequence numbers have to confirm the host's flag, so that all hosts count the same gaps.
-        let mut seq_analysis = values.seq_analysis;
-        seq_analysis.acks_unseen &= receiver.has_unseen_data_acked_by(&sender);
-
-        Some(TcpFrame {
-            stream: values.stream,
-            completeness: values.completeness,
-            frame_ref: values.frame_ref,
-            sender: route.sender,
-            client: route.initiator(),
-            addresses: route.socket_addrs()?,
-            is_controller_port: route.server_port.is_some_and(|port| ports.is_controller_port(port)),
-            is_tls: values.is_tls,
-            sent: [side_a.bytes_sent(), side_b.bytes_sent()],
-            unacknowledged: [
-                side_a.bytes_unacknowledged_by(&side_b),
-                side_b.bytes_unacknowledged_by(&side_a),
-            ],
-            lost_segment_size: [side_a.lost_segment_size, side_b.lost_segment_size],
-            seq_analysis,
-            last_ack: sender.last_ack,
-        })
-    }
-
     /// Whether any of these bits of [`seen`] is set.
     pub const fn has(&self, bits: u8) -> bool {
         self.completeness & bits != 0
@@ -248,100 +201,32 @@ pub enum TcpEvent {
     DataRetransmitted,
 }
 
-/// The three bytes that are stored for every TCP connection.
-#[derive(Clone, Copy, Debug, Default)]
-struct TcpStreamFlags {
-    /// The bits of [`seen`] after the last processed frame.
-    completeness: u8,
-    /// Whether the client's first data was TLS.
-    is_tls: bool,
-    /// Whether every frame is relevant, not only those that change `completeness`.
-    is_watched: bool,
-}
-
-/// All TCP connections of a capture, including those of other protocols, by `tcp.stream`.
-#[derive(Debug, Default)]
-pub(crate) struct TcpStreams {
-    streams: NumberedList<TcpStreamFlags>,
-    /// The stream and the time of the last SYN.
-    last_syn: Option<(u32, Timestamp)>,
-}
-
-impl TcpStreams {
-    /// Whether a frame has to be processed: it changes the completeness of its connection, it may be a retransmitted
-    /// SYN, or the connection is [watched](TcpStreams::watch).
-    pub(crate) fn is_relevant(&self, stream: u32, completeness: u8) -> bool {
-        if completeness == seen::SYN {
-            return true;
-        }
-        match self.streams.get(stream) {
-            Some(flags) => flags.completeness != completeness || flags.is_watched,
-            None => true,
-        }
-    }
-
-    /// Whether the client's first data on a connection was TLS.
-    pub(crate) fn is_tls(&self, stream: u32) -> bool {
-        self.streams.get(stream).is_some_and(|flags| flags.is_tls)
-    }
-
-    /// Sets whether every frame of a connection is relevant for now.
-    pub(crate) fn watch(&mut self, stream: u32, is_watched: bool) {
-        if let Some(flags) = self.streams.get_mut(stream) {
-            flags.is_watched = is_watched;
-        }
-    }
-
-    /// Evicts the streams for which `is_live` is false. No more frames of them may follow.
-    pub(crate) fn retain(&mut self, is_live: impl Fn(u32) -> bool) {
-        self.streams.retain(|stream, _| is_live(stream));
-    }
-
-    /// Processes a frame in the first pass. Returns the event that it causes, if any.
-    pub(crate) fn on_frame(&mut self, frame: &TcpFrame) -> Option<TcpEvent> {
+impl TcpEvent {
+    /// The step in opening or closing a connection with which its bits of [`seen`] go from `before` to `after`, if
+    /// there is one.
+    pub fn of_flags(before: u8, after: u8, is_from_client: bool) -> Option<TcpEvent> {
         const CLOSE: u8 = seen::FIN | seen::RST;
 
-        for _ in self.streams.next_number()..=frame.stream {
-            self.streams.push(TcpStreamFlags::default());
+        if after == seen::SYN && is_from_client {
+            let is_first = before == 0;
+            return Some(if is_first {
+                TcpEvent::Syn
+            } else {
+                TcpEvent::SynRetransmitted
+            });
         }
-        let flags = self.streams.get_mut(frame.stream)?;
-        let old_bits = flags.completeness;
-        let new_bits = frame.completeness & !old_bits;
-        let from_client = frame.client == Some(frame.sender);
-        flags.completeness = frame.completeness;
-        flags.is_tls |= frame.is_tls && from_client && new_bits & seen::DATA != 0;
-
-        if frame.completeness == seen::SYN {
-            let event = self.on_syn(frame, old_bits);
-            return if from_client { Some(event) } else { None };
-        }
-        if new_bits & seen::SYN_ACK != 0 && frame.has(seen::SYN) {
+        let new_bits = after & !before;
+        let has_syn = after & seen::SYN != 0;
+        if new_bits & seen::SYN_ACK != 0 && has_syn {
             return Some(TcpEvent::Accepted);
         }
-        let is_connecting = frame.has(seen::SYN) && !frame.has(seen::SYN_ACK | seen::DATA);
+        let is_connecting = has_syn && after & (seen::SYN_ACK | seen::DATA) == 0;
         if new_bits & seen::RST != 0 && is_connecting {
-            return if from_client { None } else { Some(TcpEvent::Refused) };
+            return if is_from_client { None } else { Some(TcpEvent::Refused) };
         }
-        if new_bits == 0 && from_client && frame.lost_segment_size[frame.sender as usize] > 0 {
-            return Some(TcpEvent::DataRetransmitted);
-        }
-        if new_bits & CLOSE != 0 && old_bits & CLOSE == 0 {
+        if new_bits & CLOSE != 0 && before & CLOSE == 0 {
             return Some(TcpEvent::Closed);
         }
         None
-    }
-
-    /// Distinguishes a retransmitted SYN from the first one and from its duplicates in the capture.
-    fn on_syn(&mut self, frame: &TcpFrame, old_bits: u8) -> TcpEvent {
-        let now = frame.frame_ref.time;
-        let is_duplicate = self
-            .last_syn
-            .is_some_and(|(stream, time)| stream == frame.stream && now - time < DUPLICATE_SYN_WINDOW);
-        self.last_syn = Some((frame.stream, now));
-        if old_bits == seen::SYN && !is_duplicate {
-            TcpEvent::SynRetransmitted
-        } else {
-            TcpEvent::Syn
-        }
     }
 }

@@ -1,53 +1,35 @@
 //! Timing from TCP headers: the round trip from the capture point to each side, when the first byte of a message was
 //! sent, and when a direction stalls.
 //!
-//! Only sequence numbers are needed, so this also works where messages cannot be reassembled.
+//! Only the results of the TCP tracker are needed, so this also works where messages cannot be reassembled.
 
-use std::collections::VecDeque;
 use std::ops::AddAssign;
 
+use super::half_stream::PayloadKind;
 use super::recognize::Side;
-use super::tcp::{LARGE_SEGMENT, SeqRange, seq_distance};
+use super::sequence::{SeqRange, seq_distance};
+use super::tcp::{LARGE_SEGMENT, TcpHeader, WindowScale};
+use super::tcp_tracker::SeqAnalysis;
 use crate::bytes::time::{TimeDelta, Timestamp};
 
-/// A segment that appears again or late within this time is a duplicate from another interface, or was reordered.
-const REORDER_WINDOW: TimeDelta = TimeDelta::from_millis(3);
-/// Within this time, a sender also repeats its newest segment if the ACK is merely delayed (tail loss probe, RFC 8985).
-const TAIL_LOSS_PROBE_WINDOW: TimeDelta = TimeDelta::from_millis(190);
 /// A host reacts to an ACK within this time.
 const REACTION_TIME: TimeDelta = TimeDelta::from_millis(2);
-/// The maximum number of unacknowledged segments that are stored for a side. Later ones are merged into the last.
-const MAX_IN_FLIGHT: usize = 256;
 /// The maximum number of stalls that are stored until the next response. Later ones extend the last.
 const MAX_STALLS: usize = 64;
 
-/// The window scale option of a side (RFC 7323).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum WindowScale {
-    /// The handshake was not captured.
-    #[default]
-    Unknown,
-    /// One of the sides has not offered scaling, so no window is larger than 64 KiB.
-    Off,
-    /// The window in the header is shifted left by this many bits.
-    Shift(u8),
-}
-
-/// The TCP header fields of a frame that matter for timing.
+/// A segment, with the results of the TCP tracker that matter for timing.
 #[derive(Clone, Copy, Debug)]
-pub struct TcpHeader {
+pub(crate) struct TimedSegment<'a> {
+    /// The header.
+    pub(crate) header: &'a TcpHeader,
+    /// How the segment relates to earlier segments.
+    pub(crate) analysis: &'a SeqAnalysis,
     /// The time of the frame.
-    pub time: Timestamp,
-    /// The sender of the frame.
-    pub sender: Side,
-    /// The sequence numbers of the payload, where a FIN counts as one byte. `None` if there is no payload.
-    pub seq_range: Option<SeqRange>,
-    /// The acknowledgment number. `None` if the ACK flag is not set.
-    pub ack: Option<u32>,
-    /// The unscaled receive window.
-    pub window: u16,
-    /// The scale of `window`.
-    pub scale: WindowScale,
+    pub(crate) time: Timestamp,
+    /// The sender of the segment.
+    pub(crate) sender: Side,
+    /// The scale of the window in the header.
+    pub(crate) scale: WindowScale,
 }
 
 /// The reason why a direction makes no progress.
@@ -122,7 +104,7 @@ impl AddAssign for SegmentStats {
 #[derive(Debug, Default)]
 pub(crate) struct TcpTiming {
     /// Indexed by the sending [`Side`].
-    halves: [HalfStream; 2],
+    halves: [SenderTiming; 2],
     /// The round trip from the capture point to each side. `None` until that side has acknowledged something.
     pub(crate) round_trips: [Option<TimeDelta>; 2],
     /// The stalls since the last response.
@@ -132,61 +114,71 @@ pub(crate) struct TcpTiming {
 }
 
 impl TcpTiming {
-    /// Processes a frame, before the messages in it are decoded. `continues_message` is true if the sender's previous
+    /// Processes a segment, before the messages in it are decoded. `continues_message` is true if the sender's previous
     /// segment ended inside a message.
-    ///
-    /// Returns how long the sender took to acknowledge a segment, or `None` if the frame is no valid sample of that.
-    pub(crate) fn on_segment(&mut self, header: &TcpHeader, continues_message: bool) -> Option<TimeDelta> {
-        if let Some(range) = header.seq_range {
-            // A keep-alive or a window probe has at most one byte.
-            if seq_distance(range.end, range.start) > 1 {
-                self.on_data(header, range, continues_message);
+    pub(crate) fn on_segment(&mut self, segment: &TimedSegment, continues_message: bool) {
+        // A keep-alive or a window probe has at most one byte.
+        if segment.header.payload_range().length() > 1 {
+            self.on_data(segment, continues_message);
+        }
+        if let Some(ack) = segment.header.ack {
+            if !segment.analysis.ack.is_stale {
+                self.on_ack(segment, ack);
             }
         }
-        self.on_ack(header, header.ack?)
     }
 
-    fn on_data(&mut self, header: &TcpHeader, range: SeqRange, continues_message: bool) {
-        let sender = header.sender as usize;
-        let now = header.time;
+    fn on_data(&mut self, segment: &TimedSegment, continues_message: bool) {
+        let sender = segment.sender as usize;
         let half = &mut self.halves[sender];
+        let payload = segment.analysis.payload;
 
-        let starts_before_next = half.next_seq.is_some_and(|next| seq_distance(range.start, next) < 0);
-        if !starts_before_next {
+        if payload.kind == PayloadKind::New {
+            let range = segment.header.payload_range();
             let round_trips = self.round_trips.map(Option::unwrap_or_default);
             let end_to_end = round_trips[0] + round_trips[1];
-            half.count_new_segment(range.length(), now, continues_message, end_to_end);
-            half.count_small_segment(range.length(), now, round_trips[sender], end_to_end);
-        } else if let Some(lost_since) = half.on_repeated_segment(range, now) {
-            self.add_stall(StallCause::Loss, lost_since, now);
+            half.count_new_segment(range.length(), segment.time, continues_message, end_to_end);
+            half.count_small_segment(range, segment.time, round_trips[sender], end_to_end);
+        } else if let Some(lost_since) = payload.lost_since {
+            half.stats.retransmits = half.stats.retransmits.saturating_add(1);
+            self.add_stall(StallCause::Loss, lost_since, segment.time);
         }
-        self.halves[sender].track_segment(range, now);
     }
 
-    fn on_ack(&mut self, header: &TcpHeader, ack: u32) -> Option<TimeDelta> {
-        let half = &mut self.halves[header.sender.other() as usize];
+    fn on_ack(&mut self, segment: &TimedSegment, ack: u32) {
+        let now = segment.time;
+        let window = segment.header.window;
+        self.has_missing_bytes |= segment.analysis.ack.covers_hole;
+
+        let half = &mut self.halves[segment.sender.other() as usize];
         let max_window = &mut half.stats.max_window;
-        max_window.unscaled = max_window.unscaled.max(header.window);
-        max_window.scale = header.scale;
-
-        let outcome = half.acknowledge(ack, header.time);
-        self.has_missing_bytes |= outcome.covers_missing_bytes;
-
-        if header.window == 0 {
-            half.zero_window_since.get_or_insert(header.time);
-        } else if let Some(since) = half.zero_window_since.take() {
-            self.add_stall(StallCause::ZeroWindow(header.sender), since, header.time);
+        max_window.unscaled = max_window.unscaled.max(window);
+        max_window.scale = segment.scale;
+        if segment.analysis.ack.completes_segment {
+            half.last_ack_at = now;
         }
-        outcome.rtt_sample
+        if let Some(small) = &mut half.last_small {
+            if small.acked_at.is_none() && seq_distance(ack, small.end) >= 0 {
+                small.acked_at = Some(now);
+            }
+        }
+
+        if window == 0 {
+            half.zero_window_since.get_or_insert(now);
+        } else if let Some(since) = half.zero_window_since.take() {
+            self.add_stall(StallCause::ZeroWindow(segment.sender), since, now);
+        }
     }
 
-    /// Whether a frame has a large segment that was sent right after earlier segments were acknowledged. The sender
-    /// has then probably been waiting for that ACK.
-    pub(crate) fn is_released_by_ack(&self, header: &TcpHeader) -> bool {
-        let half = &self.halves[header.sender as usize];
-        let round_trip = self.round_trips[header.sender as usize].unwrap_or_default();
-        let is_large = header.seq_range.is_some_and(|range| range.length() >= LARGE_SEGMENT);
-        is_large && half.last_ack_at > half.last_data_at && header.time - round_trip - half.last_ack_at <= REACTION_TIME
+    /// Whether a segment is large and was sent right after earlier segments were acknowledged. The sender has then
+    /// probably been waiting for that ACK.
+    pub(crate) fn is_released_by_ack(&self, segment: &TimedSegment) -> bool {
+        let half = &self.halves[segment.sender as usize];
+        let round_trip = self.round_trips[segment.sender as usize].unwrap_or_default();
+        let is_large = segment.header.length >= LARGE_SEGMENT;
+        is_large
+            && half.last_ack_at > half.last_data_at
+            && segment.time - round_trip - half.last_ack_at <= REACTION_TIME
     }
 
     fn add_stall(&mut self, cause: StallCause, from: Timestamp, to: Timestamp) {
@@ -232,32 +224,8 @@ impl TcpTiming {
 
     /// Frees unused capacity.
     pub(crate) fn shrink(&mut self) {
-        for half in &mut self.halves {
-            half.in_flight.shrink_to_fit();
-        }
         self.stalls.shrink_to_fit();
     }
-}
-
-/// How unacknowledged bytes have appeared in the capture.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SegmentStatus {
-    /// The bytes were captured once.
-    Sent,
-    /// Later bytes were captured, but these were not.
-    Skipped,
-    /// The bytes were sent again, so their ACK is no round-trip sample (Karn's algorithm).
-    Retransmitted,
-}
-
-/// A segment that is not acknowledged yet.
-#[derive(Clone, Copy, Debug)]
-struct InFlightSegment {
-    /// The sequence number after the last byte.
-    end: u32,
-    /// When the segment was last captured, or found to be missing.
-    time: Timestamp,
-    status: SegmentStatus,
 }
 
 /// A segment with fewer than [`LARGE_SEGMENT`] bytes.
@@ -268,24 +236,9 @@ struct SmallSegment {
     acked_at: Option<Timestamp>,
 }
 
-/// The information that an ACK provides.
-#[derive(Default)]
-struct AckOutcome {
-    /// The time from the newest acknowledged segment to the ACK, unless that segment was retransmitted or missing.
-    rtt_sample: Option<TimeDelta>,
-    /// Whether any of the acknowledged bytes are missing from the capture.
-    covers_missing_bytes: bool,
-}
-
-/// One direction of a connection.
+/// The timing of one direction of a connection.
 #[derive(Debug, Default)]
-struct HalfStream {
-    /// The sequence number after everything that was sent.
-    next_seq: Option<u32>,
-    /// The highest acknowledgment number from the receiver.
-    highest_ack: Option<u32>,
-    /// The segments between `highest_ack` and `next_seq`.
-    in_flight: VecDeque<InFlightSegment>,
+struct SenderTiming {
     /// The time of the first byte of the message that is not complete yet.
     message_started_at: Option<Timestamp>,
     has_messages: bool,
@@ -297,7 +250,7 @@ struct HalfStream {
     stats: SegmentStats,
 }
 
-impl HalfStream {
+impl SenderTiming {
     /// Counts a segment of `length` new bytes. `end_to_end` is the round trip between the two sides.
     fn count_new_segment(&mut self, length: u32, now: Timestamp, continues_message: bool, end_to_end: TimeDelta) {
         let stats = &mut self.stats;
@@ -318,11 +271,15 @@ impl HalfStream {
 
     /// Counts whether a small segment has waited for the ACK of the previous small one. `to_sender` is the round trip
     /// from the capture point to the sender, and `end_to_end` is the round trip between the two sides.
-    fn count_small_segment(&mut self, length: u32, now: Timestamp, to_sender: TimeDelta, end_to_end: TimeDelta) {
-        if length >= LARGE_SEGMENT {
+    fn count_small_segment(&mut self, range: SeqRange, now: Timestamp, to_sender: TimeDelta, end_to_end: TimeDelta) {
+        if range.length() >= LARGE_SEGMENT {
             return;
         }
-        let Some(previous) = self.last_small else {
+        let segment = SmallSegment {
+            end: range.end,
+            acked_at: None,
+        };
+        let Some(previous) = self.last_small.replace(segment) else {
             return;
         };
         let stats = &mut self.stats;
@@ -338,92 +295,6 @@ impl HalfStream {
             }
             _ => stats.small_before_ack = stats.small_before_ack.saturating_add(1),
         }
-    }
-
-    /// Tracks the new bytes of a segment until they are acknowledged.
-    fn track_segment(&mut self, range: SeqRange, now: Timestamp) {
-        let expected = self.next_seq.unwrap_or(range.start);
-        if seq_distance(range.end, expected) <= 0 {
-            return;
-        }
-        self.next_seq = Some(range.end);
-        if range.length() < LARGE_SEGMENT {
-            self.last_small = Some(SmallSegment {
-                end: range.end,
-                acked_at: None,
-            });
-        }
-
-        if seq_distance(range.start, expected) > 0 {
-            self.push_in_flight(range.start, now, SegmentStatus::Skipped);
-        }
-        // In a capture from several queues, the ACK may come before its segment.
-        if self.highest_ack.is_none_or(|ack| seq_distance(range.end, ack) > 0) {
-            self.push_in_flight(range.end, now, SegmentStatus::Sent);
-        }
-    }
-
-    fn push_in_flight(&mut self, end: u32, time: Timestamp, status: SegmentStatus) {
-        if self.in_flight.len() == MAX_IN_FLIGHT {
-            self.in_flight.pop_back();
-        }
-        self.in_flight.push_back(InFlightSegment { end, time, status });
-    }
-
-    /// Processes a segment that starts before the newest bytes. Returns since when its bytes have been lost, or `None`
-    /// if it is a duplicate, a tail loss probe, or merely reordered.
-    fn on_repeated_segment(&mut self, range: SeqRange, now: Timestamp) -> Option<Timestamp> {
-        let is_acknowledged = self.highest_ack.is_some_and(|ack| seq_distance(range.start, ack) < 0);
-        if is_acknowledged {
-            return None;
-        }
-        let original = self
-            .in_flight
-            .iter_mut()
-            .find(|segment| seq_distance(segment.end, range.start) > 0)?;
-
-        let may_be_probe = original.status != SegmentStatus::Skipped && Some(range.end) == self.next_seq;
-        original.status = SegmentStatus::Retransmitted;
-        let tolerance = if may_be_probe {
-            TAIL_LOSS_PROBE_WINDOW
-        } else {
-            REORDER_WINDOW
-        };
-        if now - original.time <= tolerance {
-            return None;
-        }
-
-        let lost_since = original.time;
-        original.time = now;
-        self.stats.retransmits = self.stats.retransmits.saturating_add(1);
-        Some(lost_since)
-    }
-
-    /// Removes the segments that `ack` acknowledges.
-    fn acknowledge(&mut self, ack: u32, now: Timestamp) -> AckOutcome {
-        if self.highest_ack.is_none_or(|highest| seq_distance(highest, ack) <= 0) {
-            self.highest_ack = Some(ack);
-        }
-
-        let mut outcome = AckOutcome::default();
-        while let Some(&segment) = self.in_flight.front() {
-            if seq_distance(ack, segment.end) < 0 {
-                break;
-            }
-            self.in_flight.pop_front();
-            self.last_ack_at = now;
-            let elapsed = now - segment.time;
-            let is_valid_sample = segment.status == SegmentStatus::Sent && elapsed >= TimeDelta::ZERO;
-            outcome.rtt_sample = if is_valid_sample { Some(elapsed) } else { None };
-            outcome.covers_missing_bytes |= segment.status == SegmentStatus::Skipped;
-        }
-
-        if let Some(small) = &mut self.last_small {
-            if small.acked_at.is_none() && seq_distance(ack, small.end) >= 0 {
-                small.acked_at = Some(now);
-            }
-        }
-        outcome
     }
 }
 
@@ -478,106 +349,6 @@ impl RttEstimator {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[derive(Debug, Default, PartialEq)]
-    struct Observed {
-        stalls_ms: Vec<i32>,
-        rtt_samples_ms: Vec<i32>,
-        has_missing_bytes: bool,
-    }
-
-    fn data(ms: i64, start: u32, end: u32) -> TcpHeader {
-        TcpHeader {
-            time: Timestamp::from_millis(ms),
-            sender: Side::A,
-            seq_range: Some(SeqRange { start, end }),
-            ack: None,
-            window: 1000,
-            scale: WindowScale::Unknown,
-        }
-    }
-
-    fn ack(ms: i64, number: u32) -> TcpHeader {
-        TcpHeader {
-            sender: Side::B,
-            seq_range: None,
-            ack: Some(number),
-            ..data(ms, 0, 0)
-        }
-    }
-
-    fn replay(headers: &[TcpHeader]) -> Observed {
-        let mut timing = TcpTiming::default();
-        let mut rtt_samples_ms = Vec::new();
-        for header in headers {
-            if let Some(sample) = timing.on_segment(header, false) {
-                rtt_samples_ms.push(sample.rounded_millis());
-            }
-        }
-        Observed {
-            stalls_ms: timing
-                .stalls
-                .iter()
-                .map(|stall| (stall.to - stall.from).rounded_millis())
-                .collect(),
-            rtt_samples_ms,
-            has_missing_bytes: timing.has_missing_bytes,
-        }
-    }
-
-    #[test]
-    fn an_ack_is_timed_from_the_newest_segment() {
-        let observed = replay(&[data(0, 0, 10), data(20, 10, 20), ack(50, 20)]);
-        assert_eq!(
-            observed,
-            Observed {
-                rtt_samples_ms: vec![30],
-                ..Observed::default()
-            }
-        );
-    }
-
-    #[test]
-    fn a_retransmission_is_a_stall_and_no_rtt_sample() {
-        let observed = replay(&[data(0, 0, 10), data(200, 0, 10), ack(201, 10)]);
-        assert_eq!(
-            observed,
-            Observed {
-                stalls_ms: vec![200],
-                ..Observed::default()
-            }
-        );
-
-        let filled_hole = replay(&[data(0, 0, 10), data(5, 20, 30), data(45, 10, 20), ack(46, 30)]);
-        assert_eq!(filled_hole.stalls_ms, [40]);
-    }
-
-    #[test]
-    fn probes_duplicates_reordering_and_capture_gaps_are_no_loss() {
-        let probe = replay(&[data(0, 0, 10), data(1, 10, 20), data(30, 10, 20)]);
-        assert!(probe.stalls_ms.is_empty());
-
-        let duplicate = replay(&[data(0, 0, 10), data(50, 10, 20), data(50, 10, 20)]);
-        assert!(duplicate.stalls_ms.is_empty());
-
-        let reordered = replay(&[data(0, 0, 10), data(5, 20, 30), data(6, 10, 20), ack(9, 30)]);
-        assert_eq!(
-            reordered,
-            Observed {
-                rtt_samples_ms: vec![4],
-                ..Observed::default()
-            }
-        );
-
-        let capture_gap = replay(&[data(0, 0, 10), data(5, 20, 30), ack(9, 30)]);
-        assert_eq!(
-            capture_gap,
-            Observed {
-                has_missing_bytes: true,
-                ..reordered
-            }
-        );
-    }
 
     #[test]
     fn one_short_outlier_does_not_change_the_rtt() {

@@ -47,6 +47,11 @@ impl Datagram {
         IpPayload {
             source: self.key.source,
             destination: self.key.destination,
+            id: if self.key.source.is_ipv4() {
+                self.key.id as u16
+            } else {
+                0
+            },
             protocol: self.key.protocol,
             captured: &self.captured,
             length: self.length,

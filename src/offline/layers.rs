@@ -56,6 +56,8 @@ pub(super) enum Layer<'a> {
 pub(super) struct IpPayload<'a> {
     pub(super) source: IpAddr,
     pub(super) destination: IpAddr,
+    /// The identification of an IPv4 packet; 0 for IPv6.
+    pub(super) id: u16,
     pub(super) protocol: IpNumber,
     pub(super) captured: &'a [u8],
     /// The length on the wire, in bytes.
@@ -268,6 +270,7 @@ fn after_ipv4(bytes: &[u8], truncated_bytes: usize) -> NextLayer<'_> {
     let payload = IpPayload {
         source: header.source_addr().into(),
         destination: header.destination_addr().into(),
+        id: header.identification(),
         protocol: header.protocol(),
         captured,
         length,
@@ -293,6 +296,7 @@ fn after_ipv6(bytes: &[u8], truncated_bytes: usize) -> NextLayer<'_> {
     Ok(Layer::IpPayload(IpPayload {
         source: header.source_addr().into(),
         destination: header.destination_addr().into(),
+        id: 0,
         protocol: header.next_header(),
         captured,
         length,

@@ -1,7 +1,7 @@
 //! Finds the TCP segment or the DNS message in a packet, also inside tunnels and fragments, and counts the packets that
 //! cannot be read although they may be Kafka's.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
 use etherparse::{IpNumber, TcpSlice};
 use pcap_file::DataLink;
@@ -13,6 +13,7 @@ use crate::bytes::tape::Tape;
 use crate::net::framing::{MAX_SIZE, may_start_request};
 use crate::net::ports::{Ports, resembles_default_port};
 use crate::net::recognize::{SenderRole, is_kafka_connection};
+use crate::net::tcp::{IpHeader, TcpHeader};
 
 /// A TCP payload of this many bytes or more is implausible, even with segmentation offload.
 const PAYLOAD_LIMIT: usize = 1 << 24;
@@ -21,33 +22,30 @@ const MAX_FRAGMENTATIONS: usize = 4;
 /// The maximum length in bytes of all headers before the packet inside an unknown tunnel.
 const MAX_TUNNEL_OVERHEAD: usize = 192;
 
-/// The innermost payload of a packet.
-#[derive(Debug)]
-pub(crate) enum PacketPayload<'a> {
-    /// A TCP segment.
-    Tcp(TcpSegment<'a>),
-    /// A UDP datagram from a DNS server.
-    Dns {
-        /// The DNS message.
-        message: &'a [u8],
-        /// The host that the message is sent to.
-        receiver: Option<IpAddr>,
-    },
+/// The protocol of the innermost payload of a packet.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Transport {
+    /// A TCP segment with this header.
+    Tcp(TcpHeader),
+    /// A UDP datagram from a DNS server to this host.
+    Dns(IpAddr),
     /// Any other protocol, a fragment that completes no datagram, or a packet that cannot be read.
     Other,
 }
 
-/// A TCP segment with its addresses.
-#[derive(Debug)]
-pub(crate) struct TcpSegment<'a> {
-    /// The sender's address.
-    pub(crate) source: SocketAddr,
-    /// The receiver's address.
-    pub(crate) destination: SocketAddr,
-    /// The TCP header, and the captured part of the payload.
-    pub(crate) tcp: TcpSlice<'a>,
-    /// The length of the payload on the wire, in bytes.
-    pub(crate) length: u32,
+/// The innermost payload of a packet.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PacketPayload<'a> {
+    pub(super) transport: Transport,
+    /// The captured bytes after the TCP or UDP header.
+    pub(super) captured: &'a [u8],
+}
+
+impl PacketPayload<'_> {
+    const OTHER: PacketPayload<'static> = PacketPayload {
+        transport: Transport::Other,
+        captured: &[],
+    };
 }
 
 /// Counts of the packets that could not be read, and may have been Kafka's.
@@ -77,7 +75,7 @@ pub(crate) struct PacketParser {
 
 impl PacketParser {
     /// Parses the packet of a frame. `ports` only decide whether a packet that cannot be read is counted.
-    pub(crate) fn parse<'a>(&'a mut self, packet: &Packet<'a>, frame: u32, ports: &Ports) -> PacketPayload<'a> {
+    pub(super) fn parse<'a>(&'a mut self, packet: &Packet<'a>, frame: u32, ports: &Ports) -> PacketPayload<'a> {
         let mut bytes = packet.captured;
         let mut truncated_bytes = (packet.length as usize).saturating_sub(bytes.len());
         let mut innermost = Layer::Link(packet.link, bytes).innermost(truncated_bytes);
@@ -85,7 +83,7 @@ impl PacketParser {
             let datagram = self.reassemble(&fragment, frame);
             self.count_incomplete_datagrams(ports);
             let Some(datagram) = datagram else {
-                return PacketPayload::Other;
+                return PacketPayload::OTHER;
             };
             let datagram = self.reassembled.insert(datagram);
             bytes = datagram.payload().captured;
@@ -96,16 +94,19 @@ impl PacketParser {
         let skipped = &mut self.skipped;
         match innermost {
             Innermost::Tcp(payload) => match tcp_segment(payload) {
-                Some(segment) => return PacketPayload::Tcp(segment),
+                Some((header, captured)) => {
+                    let transport = Transport::Tcp(header);
+                    return PacketPayload { transport, captured };
+                }
                 None if payload.captured.len() < payload.length && may_be_kafka(payload, ports) => {
                     skipped.cut_headers += 1;
                 }
                 None => {}
             },
             Innermost::Dns(payload) => {
-                return PacketPayload::Dns {
-                    message: payload.captured,
-                    receiver: Some(payload.destination),
+                return PacketPayload {
+                    transport: Transport::Dns(payload.destination),
+                    captured: payload.captured,
                 };
             }
             Innermost::EndOfBytes if truncated_bytes > 0 => skipped.cut_headers += 1,
@@ -115,7 +116,7 @@ impl PacketParser {
             }
             Innermost::EndOfBytes | Innermost::UnknownProtocol | Innermost::Fragment(_) | Innermost::Icmp => {}
         }
-        PacketPayload::Other
+        PacketPayload::OTHER
     }
 
     /// Counts the datagrams that are still incomplete. Call this after the last frame.
@@ -167,19 +168,19 @@ fn innermost_of(datagram: &Datagram) -> Innermost<'_> {
     Layer::IpPayload(datagram.payload()).innermost(datagram.truncated_bytes())
 }
 
-/// Returns `None` if the TCP header is truncated or invalid.
-fn tcp_segment(payload: IpPayload<'_>) -> Option<TcpSegment<'_>> {
+/// The header and the captured payload of a segment. Returns `None` if the header is truncated or invalid.
+fn tcp_segment(payload: IpPayload<'_>) -> Option<(TcpHeader, &[u8])> {
     let tcp = TcpSlice::from_slice(payload.captured).ok()?;
     let length = payload.length - tcp.header_len();
     if length >= PAYLOAD_LIMIT {
         return None;
     }
-    Some(TcpSegment {
-        source: SocketAddr::new(payload.source, tcp.source_port()),
-        destination: SocketAddr::new(payload.destination, tcp.destination_port()),
-        length: length as u32,
-        tcp,
-    })
+    let ip = IpHeader {
+        source: payload.source,
+        destination: payload.destination,
+        id: payload.id,
+    };
+    Some((TcpHeader::new(ip, &tcp, length as u32), tcp.payload()))
 }
 
 /// Whether a TCP segment may be Kafka's: it has one of Kafka's ports, begins with a request, or is too short to tell.
@@ -194,11 +195,11 @@ fn may_be_kafka(segment: IpPayload, ports: &Ports) -> bool {
     if is_configured(source) || is_configured(destination) || resembles_default_port(source.min(destination)) {
         return true;
     }
-    let Some(TcpSegment { tcp, length, .. }) = tcp_segment(segment) else {
+    let Some((header, captured)) = tcp_segment(segment) else {
         return false;
     };
-    may_start_request(tcp.payload())
-        && is_kafka_connection(tcp.payload(), length, MAX_SIZE, SenderRole::Client, &mut Tape::new())
+    may_start_request(captured)
+        && is_kafka_connection(captured, header.length, MAX_SIZE, SenderRole::Client, &mut Tape::new())
 }
 
 /// Whether a packet of an unknown protocol ends with an IP packet that may be Kafka's, so that it is likely a tunnel.

@@ -10,6 +10,7 @@ use std::task::Poll;
 
 use super::file::CaptureFile;
 use super::packet::Packet;
+use super::ring::{RingGap, RingWatcher};
 use crate::bytes::time::Timestamp;
 
 /// Where a capture comes from.
@@ -48,6 +49,14 @@ struct DeferredFile {
     path: PathBuf,
 }
 
+/// The next packet of the merge.
+pub(crate) struct MergedPacket<'a> {
+    /// The packet.
+    pub(crate) packet: Packet<'a>,
+    /// Whether a file of a ring buffer seems to be missing before the packet.
+    pub(crate) follows_gap: bool,
+}
+
 /// A cursor over the packets of all captures, in time order.
 #[derive(Default)]
 pub(crate) struct MergedCaptures<'a> {
@@ -62,6 +71,7 @@ pub(crate) struct MergedCaptures<'a> {
     pub(crate) damaged_files: Vec<DamagedFile>,
     /// Whether any file has contained TLS keys so far.
     pub(crate) has_secrets: bool,
+    ring: RingWatcher,
 }
 
 impl<'a> MergedCaptures<'a> {
@@ -120,7 +130,7 @@ impl<'a> MergedCaptures<'a> {
 
     /// Moves to the next packet and returns it. Returns `Ready(None)` after the last packet, and `Pending` if a stream
     /// has no data yet.
-    pub(crate) fn next_packet(&mut self) -> Poll<Option<Packet<'_>>> {
+    pub(crate) fn next_packet(&mut self) -> Poll<Option<MergedPacket<'_>>> {
         loop {
             if self.refill().is_pending() {
                 return Poll::Pending;
@@ -135,10 +145,30 @@ impl<'a> MergedCaptures<'a> {
             let Some(index) = earliest else {
                 return Poll::Ready(None);
             };
-            let capture = &mut self.open[index];
-            capture.has_packet = false;
-            return Poll::Ready(Some(capture.file.packet()));
+            return Poll::Ready(Some(self.take_packet(index)));
         }
+    }
+
+    /// Returns the packet at which the open capture with this index is.
+    fn take_packet(&mut self, index: usize) -> MergedPacket<'_> {
+        // Each open file has read one packet ahead.
+        let is_only_beginning = self.open.iter().all(|capture| capture.packets == 1);
+        let capture = &mut self.open[index];
+        capture.has_packet = false;
+
+        let packet = capture.file.packet();
+        let new_file = if is_only_beginning {
+            Some(capture.name.as_str())
+        } else {
+            None
+        };
+        let follows_gap = self.ring.on_packet(packet.time, new_file);
+        MergedPacket { packet, follows_gap }
+    }
+
+    /// The times between two files that no file covers.
+    pub(crate) fn gaps(&self) -> &[RingGap] {
+        &self.ring.gaps
     }
 
     /// Removes the next deferred file if it starts before `time`. Without a time, it is always removed.
@@ -170,11 +200,13 @@ impl<'a> MergedCaptures<'a> {
                     capture.packets += 1;
                 }
                 Ok(false) => {
-                    self.open.remove(index);
+                    let capture = self.open.remove(index);
+                    self.ring.on_file_end(capture.name);
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return Poll::Pending,
                 Err(error) => {
                     let capture = self.open.remove(index);
+                    self.ring.on_file_end(capture.name.clone());
                     self.damaged_files.push(capture.into_damaged(error));
                 }
             }

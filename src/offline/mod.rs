@@ -4,9 +4,10 @@
 //! ```text
 //! files ────► packets ──► segments ────► connections ──► ordered bytes ──► PDUs ──► Analysis
 //! file.rs     packet.rs   processor.rs   streams.rs      reorder.rs        reassembly.rs
-//! pcapng.rs   merge.rs    link.rs        tcp.rs                            dissect.rs
-//!                         layers.rs
+//! pcapng.rs   merge.rs    link.rs                                          dissect.rs
+//!             ring.rs     layers.rs
 //!                         fragments.rs
+//!                         lookahead.rs
 //! ```
 //!
 //! The public API is in `reader.rs`.
@@ -16,6 +17,7 @@ mod file;
 mod fragments;
 mod layers;
 mod link;
+mod lookahead;
 mod merge;
 mod packet;
 mod pcapng;
@@ -23,5 +25,5 @@ mod processor;
 pub(crate) mod reader;
 mod reassembly;
 mod reorder;
+mod ring;
 mod streams;
-mod tcp;

@@ -1,7 +1,8 @@
 //! Numbers the frames of a capture, dispatches them by protocol, and evicts old state at intervals.
 
 use super::dissect::{PduObserver, PduSink};
-use super::link::{PacketParser, PacketPayload};
+use super::link::{PacketParser, PacketPayload, Transport};
+use super::lookahead::Lookahead;
 use super::packet::Packet;
 use super::streams::StreamTable;
 use crate::analysis::Analysis;
@@ -29,6 +30,7 @@ struct ProcessedFrames {
 pub struct FrameProcessor<O> {
     /// The analysis and its observer.
     pub sink: PduSink<O>,
+    lookahead: Lookahead,
     streams: StreamTable,
     /// `None` before the first frame.
     frames: Option<ProcessedFrames>,
@@ -46,6 +48,7 @@ impl<O: PduObserver> FrameProcessor<O> {
                 tape: Tape::new(),
                 observer,
             },
+            lookahead: Lookahead::default(),
             streams: StreamTable::default(),
             frames: None,
             bytes_since_eviction: 0,
@@ -67,17 +70,40 @@ impl<O: PduObserver> FrameProcessor<O> {
         });
 
         let memory_before = self.estimated_memory();
-        match self.parser.parse(packet, number, &self.sink.analysis.state.ports) {
-            PacketPayload::Tcp(segment) => self.streams.on_segment(&segment, frame, &mut self.sink),
-            PacketPayload::Dns { message, receiver } => self.sink.analysis.on_dns_message(message, receiver, frame),
-            PacketPayload::Other => {}
+        let state = &self.sink.analysis.state;
+        let payload = self.parser.parse(packet, number, &state.ports);
+        if self.lookahead.must_queue(&payload.transport, &state.streams) {
+            self.lookahead.push(frame, payload);
+            self.process_queued_frames(false);
+        } else {
+            dispatch(payload, frame, &mut self.streams, &mut self.sink);
+            self.sink.analysis.on_frame(frame, first_time);
         }
         self.bytes_since_eviction += packet.captured.len() as u64 + self.estimated_memory() - memory_before;
-        self.sink.analysis.on_frame(frame, first_time);
 
         let interval = EVICTION_INTERVAL_BYTES + EXTRA_INTERVAL_PER_CONNECTION * self.streams.len() as u64;
         if self.bytes_since_eviction > interval {
             self.evict_old_state();
+        }
+    }
+
+    /// Records that nothing was captured from the last frame until the next one, which has this time.
+    pub(crate) fn on_missing_file(&mut self, next_time: Timestamp) {
+        let Some(frames) = self.frames else { return };
+        self.process_queued_frames(true);
+        let next = FrameRef {
+            frame: frames.last.frame + 1,
+            time: next_time,
+        };
+        self.sink.analysis.state.clock.on_interruption(frames.last, next);
+    }
+
+    /// Processes the queued frames that need not wait any longer. None has to wait `at_end` of the capture.
+    fn process_queued_frames(&mut self, at_end: bool) {
+        let Some(frames) = self.frames else { return };
+        while let Some(queued) = self.lookahead.pop(&self.sink.analysis.state.streams, at_end) {
+            dispatch(queued.payload(), queued.frame, &mut self.streams, &mut self.sink);
+            self.sink.analysis.on_frame(queued.frame, frames.first_time);
         }
     }
 
@@ -95,7 +121,7 @@ impl<O: PduObserver> FrameProcessor<O> {
         self.bytes_since_eviction = 0;
         if let Some(frames) = self.frames {
             self.streams.evict_old_state(frames.last.time, &mut self.sink);
-            self.sink.analysis.on_frame(frames.last, frames.first_time);
+            self.sink.analysis.catch_up();
         }
     }
 
@@ -107,10 +133,20 @@ impl<O: PduObserver> FrameProcessor<O> {
 
     /// Dissects the data that is still buffered. Call this after the last frame.
     pub(crate) fn finish(&mut self) {
+        self.process_queued_frames(true);
         self.streams.flush(&mut self.sink);
         if let Some(frames) = self.frames {
             self.parser.finish(frames.last.frame, &self.sink.analysis.state.ports);
-            self.sink.analysis.on_frame(frames.last, frames.first_time);
+            self.sink.analysis.catch_up();
         }
+    }
+}
+
+/// Passes the payload of a frame to the consumer of its protocol.
+fn dispatch(payload: PacketPayload, frame: FrameRef, streams: &mut StreamTable, sink: &mut PduSink<impl PduObserver>) {
+    match payload.transport {
+        Transport::Tcp(header) => streams.on_segment(&header, payload.captured, frame, sink),
+        Transport::Dns(receiver) => sink.analysis.on_dns_message(payload.captured, Some(receiver), frame),
+        Transport::Other => {}
     }
 }

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use super::dissect::PduObserver;
 use super::link::SkippedPackets;
-use super::merge::{CaptureSource, DamagedFile, MergedCaptures};
+use super::merge::{CaptureSource, DamagedFile, MergedCaptures, MergedPacket};
 use super::processor::FrameProcessor;
+use super::ring::RingGap;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::name::{NameKind, RedactableText, TextSink};
 use crate::bytes::tape::Tape;
@@ -21,6 +22,7 @@ use crate::report::selection::TappedPdu;
 use crate::report::taps::Tap;
 use crate::report::updates::{ProblemTracker, ProblemUpdate};
 use crate::report::{NotRead, NotReadReason, Report};
+use crate::state::copies::OriginalsOnly;
 
 /// Analyzes a capture file: pcap or pcapng, optionally compressed with gzip.
 ///
@@ -125,7 +127,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// Fails in the same cases as [`report`].
     pub fn messages(self) -> io::Result<Messages<'a>> {
-        self.observe(VecDeque::new()).map(Messages)
+        self.observe(MessageQueue::default()).map(Messages)
     }
 
     /// Starts reading frame by frame, for a progress bar or a live capture.
@@ -178,7 +180,10 @@ impl<O: PduObserver> Pipeline<'_, O> {
             self.captures.abort("there are more frames than can be numbered");
         }
         match self.captures.next_packet() {
-            Poll::Ready(Some(packet)) => {
+            Poll::Ready(Some(MergedPacket { packet, follows_gap })) => {
+                if follows_gap {
+                    self.processor.on_missing_file(packet.time);
+                }
                 self.processor.process(&packet);
                 ReadStep::Frame(packet.time)
             }
@@ -190,10 +195,13 @@ impl<O: PduObserver> Pipeline<'_, O> {
         }
     }
 
-    /// Adds the damaged files and the packets that were skipped to a report.
+    /// Adds the damaged and the missing files, and the packets that were skipped to a report.
     fn add_not_read(&self, report: &mut Report) {
         for file in &self.captures.damaged_files {
             report.add_not_read(describe_damaged_file(file));
+        }
+        if let [first, ..] = self.captures.gaps() {
+            report.add_not_read(describe_gaps(first, self.captures.gaps().len()));
         }
         add_skipped_packets(self.processor.parser.skipped, report);
     }
@@ -213,6 +221,23 @@ fn describe_damaged_file(file: &DamagedFile) -> NotRead {
         text,
         remedy: "Stop the capture with Ctrl+C before you copy its file, and check that the disk is not full".into(),
         count: 1,
+    }
+}
+
+fn describe_gaps(first: &RingGap, count: usize) -> NotRead {
+    let mut text = RedactableText::default();
+    text.text += &format!("No file covers the {:.1} s between ", first.duration.as_secs_f64());
+    text.write_name(NameKind::File, |out| out.push_str(&first.before));
+    text.text += " and ";
+    text.write_name(NameKind::File, |out| out.push_str(&first.after));
+    if count > 1 {
+        text.text += &format!(". The files have {count} such gaps");
+    }
+    NotRead {
+        reason: NotReadReason::PacketsMissing,
+        text,
+        remedy: "If a file of the ring buffer is missing, add it. Read unrelated captures one at a time".into(),
+        count: count as u64,
     }
 }
 
@@ -328,29 +353,50 @@ impl PduObserver for Tap {
 ///
 /// A message may refer to any earlier one as evidence, so 24 bytes are kept for each. Like tshark, the iterator ends
 /// where a file is truncated or corrupt, and skips encrypted data. [`Report::not_read`] lists both.
-pub struct Messages<'a>(Pipeline<'a, VecDeque<Message>>);
+///
+/// A message that was captured twice, as on both sides of a NAT or a TCP proxy, is returned once. One that merely looks
+/// like such a copy at first is returned when that is refuted.
+pub struct Messages<'a>(Pipeline<'a, MessageQueue>);
 
 impl Iterator for Messages<'_> {
     type Item = Message;
 
     fn next(&mut self) -> Option<Message> {
         let pipeline = &mut self.0;
-        while pipeline.processor.sink.observer.is_empty() {
+        while pipeline.processor.sink.observer.ready.is_empty() {
             if pipeline.step() == ReadStep::End {
+                let sink = &mut pipeline.processor.sink;
+                let undecided = sink.observer.originals.release_all(&sink.analysis.state.copies);
+                sink.observer.ready.extend(undecided);
                 break;
             }
         }
-        pipeline.processor.sink.observer.pop_front()
+        pipeline.processor.sink.observer.ready.pop_front()
     }
 }
 
-impl PduObserver for VecDeque<Message> {
+/// The messages that were dissected, but not returned yet.
+#[derive(Default)]
+struct MessageQueue {
+    ready: VecDeque<Message>,
+    originals: OriginalsOnly<Message>,
+}
+
+impl PduObserver for MessageQueue {
     const RECORDS: RecordsWanted = RecordsWanted::All;
     const NEEDS_HISTORY: bool = true;
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if !pdu.is_stray {
-            self.push_back(Message::from_pdu(summary, pdu, tape, analysis));
+        let copies = &analysis.state.copies;
+        while let Some(released) = self.originals.next_released(copies) {
+            self.ready.push_back(released);
+        }
+        let (Some(id), false) = (summary.id, pdu.is_stray) else {
+            return;
+        };
+        let to_message = || Message::from_pdu(summary, pdu, tape, analysis);
+        if self.originals.admits(id, copies, to_message) {
+            self.ready.push_back(to_message());
         }
     }
 }

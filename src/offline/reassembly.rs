@@ -5,7 +5,7 @@
 
 use super::reorder::StreamChunk;
 use crate::bytes::pdu::FrameRef;
-use crate::net::tcp::seq_distance;
+use crate::net::sequence::seq_distance;
 
 /// How many bytes of a PDU are kept when memory is short. They hold its header and its first fields.
 const TRUNCATED_LENGTH: usize = 256;

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use crate::bytes::pdu::FrameRef;
 use crate::bytes::time::TimeDelta;
 use crate::net::framing::{MAX_SIZE, Segment};
-use crate::net::tcp::{SeqRange, seq_distance};
+use crate::net::sequence::{MAX_RETRANSMISSION_DISTANCE, SeqRange, seq_distance};
 
 /// How many segments and bytes may wait behind a hole. Linux's receive window is at most 6 MB.
 const MAX_WAITING_SEGMENTS: usize = 8192;
@@ -16,10 +16,6 @@ const MAX_WAITING_BYTES: usize = 8 << 20;
 
 /// How long segments wait behind a hole if the capture has no ACKs.
 const HOLE_TIMEOUT: TimeDelta = TimeDelta::from_secs(3);
-
-/// A segment that is more than this many bytes behind is no retransmission. The sequence numbers have jumped, or an
-/// earlier one was wrong.
-const MAX_RETRANSMISSION_DISTANCE: i32 = 64 << 20;
 
 /// Consecutive bytes of one direction of a connection.
 #[derive(Clone, Copy, Debug)]

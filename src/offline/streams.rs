@@ -1,21 +1,17 @@
 //! The table of all TCP connections in a capture, whatever their protocol, and the eviction that bounds its memory.
 
 use std::cmp::Reverse;
-use std::net::{IpAddr, SocketAddr};
 
 use foldhash::{HashMap, HashSet};
 
 use super::dissect::{DissectAs, PduObserver, PduSink, StreamDissector};
-use super::link::TcpSegment;
 use super::reorder::{OwnedChunk, StreamChunk};
-use super::tcp::{SegmentAnalysis, TcpTracker};
 use crate::analysis::Analysis;
 use crate::bytes::pdu::{ConnectionId, FrameRef};
 use crate::bytes::time::{TimeDelta, Timestamp};
-use crate::net::framing::{ForeignProtocol, detect_foreign_protocol};
 use crate::net::recognize::Side;
 use crate::net::route::Route;
-use crate::net::tcp::{SeqAnalysis, TcpFrame, TcpValues};
+use crate::net::tcp::TcpHeader;
 use crate::net::tls::starts_with_record;
 
 /// A connection is idle after this time without a segment. Working clients send something every few seconds.
@@ -67,88 +63,42 @@ impl EvictionClass {
     }
 }
 
-/// The addresses of a connection, indexed by [`Side`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct StreamKey {
-    /// IPv4 addresses are mapped to IPv6.
-    hosts: (u128, u128),
-    ports: (u16, u16),
-    /// The `tcp.stream` of the connection, once a newer connection has reused its addresses.
-    replaced: Option<u32>,
-}
-
-impl StreamKey {
-    /// The key and the route of a segment. Side A is the one with the lower port, or else with the lower address.
-    fn with_route(segment: &TcpSegment) -> (StreamKey, Route) {
-        let sort_key = |address: SocketAddr| (address.port(), to_ipv6_bits(address.ip()));
-        let (sender, [side_a, side_b]) = if sort_key(segment.source) > sort_key(segment.destination) {
-            (Side::B, [segment.destination, segment.source])
-        } else {
-            (Side::A, [segment.source, segment.destination])
-        };
-        let key = StreamKey {
-            hosts: (to_ipv6_bits(side_a.ip()), to_ipv6_bits(side_b.ip())),
-            ports: (side_a.port(), side_b.port()),
-            replaced: None,
-        };
-        let route = Route {
-            hosts: Some([side_a.ip(), side_b.ip()]),
-            ports: [side_a.port(), side_b.port()],
-            sender,
-            server_port: None,
-        };
-        (key, route)
-    }
-}
-
-fn to_ipv6_bits(address: IpAddr) -> u128 {
-    match address {
-        IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
-        IpAddr::V6(address) => address.to_bits(),
-    }
-}
-
-/// All TCP connections that have not been evicted.
+/// The payload of all TCP connections that have not been evicted.
 #[derive(Debug, Default)]
 pub(crate) struct StreamTable {
-    streams: HashMap<StreamKey, Box<TrackedStream>>,
-    /// The `tcp.stream` of the next new connection.
-    next_index: u32,
+    /// By the index that the TCP tracker has given to the connection.
+    streams: HashMap<u32, StreamPayload>,
 }
 
 impl StreamTable {
-    /// Passes a segment to its connection, which is created if it is new.
-    pub(crate) fn on_segment(&mut self, segment: &TcpSegment, frame: FrameRef, sink: &mut PduSink<impl PduObserver>) {
-        let (key, route) = StreamKey::with_route(segment);
-        if segment.tcp.syn() {
-            self.retire_if_reopened(key, segment, route.sender);
-        }
-        let stream = self.streams.entry(key).or_insert_with(|| {
-            let index = self.next_index;
-            self.next_index += 1;
-            Box::new(TrackedStream::new(index, frame))
-        });
-        stream.on_segment(segment, frame, route, sink);
-    }
-
-    /// Moves a connection to another key if a SYN opens a new connection with the same addresses.
-    fn retire_if_reopened(&mut self, key: StreamKey, syn: &TcpSegment, sender: Side) {
-        let is_reopened = self
+    /// Passes a segment to the analysis: first its header, and then its payload if that is Kafka.
+    pub(crate) fn on_segment(
+        &mut self,
+        header: &TcpHeader,
+        captured: &[u8],
+        frame: FrameRef,
+        sink: &mut PduSink<impl PduObserver>,
+    ) {
+        let tracked = sink.analysis.on_tcp_segment(header, frame);
+        let stream = self
             .streams
-            .get(&key)
-            .is_some_and(|stream| stream.tcp.is_reopened_by(syn, sender));
-        if !is_reopened {
+            .entry(tracked.stream)
+            .or_insert_with(|| StreamPayload::new(frame));
+        let Some(tcp_stream) = sink.analysis.state.streams.get(tracked.stream) else {
+            return;
+        };
+        if tracked.duplicate.is_some() {
             return;
         }
-        if let Some(old) = self.streams.remove(&key) {
-            self.streams.insert(
-                StreamKey {
-                    replaced: Some(old.index),
-                    ..key
-                },
-                old,
-            );
-        }
+
+        let sides = [Side::A, Side::B];
+        let position = StreamPosition {
+            route: tcp_stream.route(tracked.sender),
+            first_bytes: sides.map(|side| tcp_stream.tcp.first_byte(side)),
+            acks: sides.map(|side| tcp_stream.tcp.ack_for(side)),
+        };
+        stream.last_frame = frame;
+        stream.on_segment(header, payload_of(header, captured, frame), &position, sink);
     }
 
     /// Dissects all segments that still wait behind holes, starting with the connection that was idle longest.
@@ -169,12 +119,14 @@ impl StreamTable {
         if may_exceed_limit {
             self.evict_streams(now, sink);
         }
+        sink.analysis
+            .state
+            .streams
+            .retain(|index| self.streams.contains_key(&index));
 
         if !O::NEEDS_HISTORY {
-            let indexes: HashSet<u32> = self.streams.values().map(|stream| stream.index).collect();
             let connections: HashSet<_> = self.streams.values().filter_map(|stream| stream.connection()).collect();
-            sink.analysis
-                .evict_history(|index| indexes.contains(&index), |id| connections.contains(&id));
+            sink.analysis.evict_history(|id| connections.contains(&id));
         }
     }
 
@@ -268,27 +220,35 @@ impl StreamTable {
     }
 }
 
-/// A TCP connection of any protocol.
+/// What the TCP tracker knows about a connection after a segment. Arrays are indexed by the sending [`Side`].
+struct StreamPosition {
+    /// The addresses and the sender of the segment.
+    route: Route,
+    /// The sequence number of each side's first byte. `None` if its SYN was not captured.
+    first_bytes: [Option<u32>; 2],
+    /// The highest acknowledgment number for each side's data.
+    acks: [Option<u32>; 2],
+}
+
+/// The payload of a TCP connection of any protocol.
 #[derive(Debug)]
-struct TrackedStream {
-    /// The number of the connection, as in `tcp.stream`.
-    index: u32,
+struct StreamPayload {
     last_frame: FrameRef,
-    tcp: TcpTracker,
     /// `None` until the connection is recognized as Kafka or as TLS on a Kafka port.
     dissector: Option<Box<StreamDissector>>,
     /// Until there is a dissector: the segments that overtook the first segment of their sender.
     out_of_order_segments: Vec<(Side, OwnedChunk)>,
+    /// Whether data of a side was left undissected, so that a dissector must not wait for its first byte.
+    has_skipped: [bool; 2],
 }
 
-impl TrackedStream {
-    fn new(index: u32, frame: FrameRef) -> TrackedStream {
-        TrackedStream {
-            index,
+impl StreamPayload {
+    fn new(frame: FrameRef) -> StreamPayload {
+        StreamPayload {
             last_frame: frame,
-            tcp: TcpTracker::default(),
             dissector: None,
             out_of_order_segments: Vec::new(),
+            has_skipped: [false; 2],
         }
     }
 
@@ -297,95 +257,66 @@ impl TrackedStream {
         Some(self.dissector.as_ref()?.connection)
     }
 
-    /// Processes a segment in the same order as the plugin: first its payload, then its effect on the connection.
     fn on_segment(
         &mut self,
-        segment: &TcpSegment,
-        frame: FrameRef,
-        mut route: Route,
+        header: &TcpHeader,
+        payload: Option<StreamChunk>,
+        position: &StreamPosition,
         sink: &mut PduSink<impl PduObserver>,
     ) {
-        self.last_frame = frame;
-        let segment_analysis = self.tcp.on_segment(segment, route.sender);
-        route.server_port = self.tcp.server_port;
-
-        let payload = payload_of(segment, frame);
+        let sender = position.route.sender;
         if let (Some(chunk), None) = (payload, &self.dissector) {
-            self.dissector = self.recognize(chunk, route, sink).map(Box::new);
+            self.dissector = self.recognize(chunk, position, sink).map(Box::new);
         }
-        self.on_header(segment, route.sender, sink);
-        if let Some(chunk) = payload {
-            self.on_payload(chunk, route.sender, sink);
-        }
-        self.report_tcp_state(segment, route, segment_analysis, &mut sink.analysis);
-    }
-
-    /// Passes the timing, a reset or the ACK of a segment to the dissector, if there is one.
-    fn on_header(&mut self, segment: &TcpSegment, sender: Side, sink: &mut PduSink<impl PduObserver>) {
         let Some(dissector) = &mut self.dissector else {
+            if let Some(chunk) = payload {
+                self.skip_payload(chunk, position);
+            }
             return;
         };
-        let header = self.tcp.header(segment, sender, self.last_frame.time);
-        sink.analysis.on_tcp_header(dissector.connection, &header);
 
-        if segment.tcp.rst() {
+        if header.is_rst {
             dissector.flush(sink);
         } else if let Some(ack) = header.ack {
             dissector.on_ack(ack, sender, sink);
-            if segment.length > 0 {
+            if header.length > 0 {
                 dissector.on_ack_with_data(ack, sender, sink);
             }
         }
+
+        let Some(chunk) = payload else { return };
+        for (early_sender, segment) in std::mem::take(&mut self.out_of_order_segments) {
+            dissector.add(
+                segment.chunk(),
+                early_sender,
+                position.acks[early_sender as usize],
+                sink,
+            );
+        }
+        dissector.add(chunk, sender, position.acks[sender as usize], sink);
     }
 
-    fn on_payload(&mut self, chunk: StreamChunk, sender: Side, sink: &mut PduSink<impl PduObserver>) {
-        let Some(dissector) = &mut self.dissector else {
-            self.skip_payload(chunk, sender);
-            return;
-        };
-        let peer_ack = |sender: Side| self.tcp.sides[sender.other() as usize].last_ack;
-        for (early_sender, segment) in std::mem::take(&mut self.out_of_order_segments) {
-            dissector.add(segment.chunk(), early_sender, peer_ack(early_sender), sink);
+    /// The sequence number at which dissection of a side has to start. Returns `None` if it starts with the next segment.
+    fn first_byte(&self, side: Side, position: &StreamPosition) -> Option<u32> {
+        if self.has_skipped[side as usize] {
+            return None;
         }
-        dissector.add(chunk, sender, peer_ack(sender), sink);
+        position.first_bytes[side as usize]
     }
 
     /// Handles payload that was not recognized. If it has overtaken the first segment, it is kept, because the first
     /// segment may still show that the connection is Kafka.
-    fn skip_payload(&mut self, chunk: StreamChunk, sender: Side) {
-        let is_out_of_order = self.tcp.first_byte(sender).is_some_and(|first| first != chunk.sequence);
+    fn skip_payload(&mut self, chunk: StreamChunk, position: &StreamPosition) {
+        let sender = position.route.sender;
+        let is_out_of_order = self
+            .first_byte(sender, position)
+            .is_some_and(|first| first != chunk.sequence);
         if is_out_of_order && self.out_of_order_segments.len() < MAX_EARLY_SEGMENTS {
             self.out_of_order_segments.push((sender, OwnedChunk::new(chunk)));
         } else {
             self.out_of_order_segments
                 .retain(|(early_sender, _)| *early_sender != sender);
-            self.tcp.skip_data(sender);
-        }
-    }
-
-    /// Passes the TCP state after a segment to the analysis, unless nothing of interest has changed.
-    fn report_tcp_state(
-        &self,
-        segment: &TcpSegment,
-        route: Route,
-        segment_analysis: SegmentAnalysis,
-        analysis: &mut Analysis,
-    ) {
-        let is_unusual = segment_analysis.repeats_previous || segment_analysis.seq_analysis != SeqAnalysis::default();
-        if !is_unusual && !analysis.state.streams.is_relevant(self.index, self.tcp.completeness) {
-            return;
-        }
-        let values = TcpValues {
-            route,
-            frame_ref: self.last_frame,
-            stream: self.index,
-            completeness: self.tcp.completeness,
-            is_tls: detect_foreign_protocol(segment.tcp.payload()) == Some(ForeignProtocol::Tls),
-            seq_analysis: segment_analysis.seq_analysis,
-            sides: self.tcp.sequence_numbers(),
-        };
-        if let Some(frame) = TcpFrame::new(&values, &analysis.state.ports) {
-            analysis.on_tcp_frame(&frame, self.connection());
+            self.has_skipped[sender as usize] = true;
         }
     }
 
@@ -394,9 +325,10 @@ impl TrackedStream {
     fn recognize(
         &self,
         chunk: StreamChunk,
-        route: Route,
+        position: &StreamPosition,
         sink: &mut PduSink<impl PduObserver>,
     ) -> Option<StreamDissector> {
+        let route = position.route;
         let PduSink { analysis, tape, .. } = sink;
         let ports = &analysis.state.ports;
         let candidates = [route.server_port, Some(route.ports[0]), Some(route.ports[1])];
@@ -414,7 +346,7 @@ impl TrackedStream {
         } else {
             return None;
         };
-        let first_seqs = [self.tcp.first_byte(Side::A), self.tcp.first_byte(Side::B)];
+        let first_seqs = [Side::A, Side::B].map(|side| self.first_byte(side, position));
         Some(StreamDissector::new(route, dissect_as, first_seqs, analysis))
     }
 
@@ -435,21 +367,14 @@ impl TrackedStream {
 }
 
 /// The payload of a segment, or `None` if it has none. The payload of a reset is not part of the stream.
-fn payload_of<'a>(segment: &TcpSegment<'a>, frame_ref: FrameRef) -> Option<StreamChunk<'a>> {
-    let tcp = &segment.tcp;
-    if segment.length == 0 || tcp.rst() {
+fn payload_of<'a>(header: &TcpHeader, captured: &'a [u8], frame_ref: FrameRef) -> Option<StreamChunk<'a>> {
+    if header.length == 0 || header.is_rst {
         return None;
     }
-    // A SYN takes up the sequence number before its payload.
-    let sequence = if tcp.syn() {
-        tcp.sequence_number().wrapping_add(1)
-    } else {
-        tcp.sequence_number()
-    };
     Some(StreamChunk {
-        sequence,
-        captured: tcp.payload(),
-        length: segment.length,
+        sequence: header.payload_seq(),
+        captured,
+        length: header.length,
         frame_ref,
     })
 }

@@ -96,7 +96,7 @@ pub enum Verdict {
 pub struct CaptureSummary {
     /// The time of the first frame. `None` if there are no frames.
     pub start: Option<Timestamp>,
-    /// The time of the last frame. `None` if there are no frames.
+    /// The time of the latest frame that is no duplicate. `None` if there are no frames.
     pub end: Option<Timestamp>,
     /// The number of frames in the file.
     pub frames: u32,
@@ -284,6 +284,8 @@ pub enum NotReadReason {
     PacketsCut,
     /// Only one direction of some connections was captured.
     OneDirection,
+    /// The clock stepped back, the clocks of two files differ, or packets are not in the order in which they were sent.
+    Clock,
     /// Frames have an unknown link type, or messages have an unknown API or version.
     Undecoded,
     /// State was evicted, because the capture has more of something than can be tracked.

@@ -16,6 +16,8 @@ pub(super) fn collect(analysis: &Analysis, evicted_events: u64, evicted_rows: u6
     list.add_encrypted();
     list.add_decryption_stopped();
     list.add_capture_defects();
+    list.add_clock_faults();
+    list.add_late_segments();
     list.add_unknown_apis();
     list.add_oversized_batches();
 
@@ -135,6 +137,56 @@ impl NotReadList<'_> {
                           If it has several files, is one missing?";
             self.push(NotReadReason::PacketsMissing, defects.gaps, text, remedy);
         }
+    }
+
+    /// Adds the steps back of the clock, and the offset between two clocks.
+    fn add_clock_faults(&mut self) {
+        let clock = self.state.clock;
+        if let Some(steps) = clock.steps_back {
+            let how_often = match steps.count {
+                1 => say!(""),
+                count => say!(" {count} times, first", count = count as i64),
+            };
+            let text = say!(
+                "The clock steps back{how_often} by {size} at frame {frame}, so durations across that frame are unknown",
+                how_often,
+                size = steps.size,
+                frame = i64::from(steps.frame)
+            );
+            let remedy = "If files were concatenated, merge them by time instead (mergecap without -a). If the clock \
+                          was set, split the capture at that frame (editcap -r), and read each part by itself";
+            self.push(NotReadReason::Clock, steps.count, text, remedy);
+        }
+
+        if let Some(offset) = clock.offset() {
+            let text = say!(
+                "The same packets were captured with two clocks that differ by about {offset}, so events from \
+                 different files may be in the wrong order",
+                offset
+            );
+            let remedy = "Shift one file by that time (editcap -t SECONDS), or read each file by itself. Before the \
+                          next capture, synchronize the machines with NTP";
+            self.push(NotReadReason::Clock, 1, text, remedy);
+        }
+    }
+
+    /// Adds the segments that were captured after their acknowledgment.
+    fn add_late_segments(&mut self) {
+        let Some((count, frame)) = self.state.coverage.late_segments else {
+            return;
+        };
+        let frame = i64::from(frame);
+        let which = match count {
+            1 => say!("Frame {frame} comes after its own ACK", frame),
+            _ => say!(
+                "{count} segments come after their own ACKs, first frame {frame}",
+                count = count as i64,
+                frame
+            ),
+        };
+        let text = say!("{which}, so messages may be missing or without their responses", which);
+        let remedy = "Sort the packets by time, and read the result: reordercap FILE SORTED";
+        self.push(NotReadReason::Clock, count, text, remedy);
     }
 
     /// Adds the requests whose API or version is newer than the schema.

@@ -74,10 +74,7 @@ impl TappedPdu {
     pub fn new(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<TappedPdu> {
         let id = summary.id?;
         let connection = state.connection(pdu.connection);
-        let client_side = match summary.direction {
-            Direction::Request => pdu.sender,
-            Direction::Response => pdu.sender.other(),
-        };
+        let client_side = summary.client_side(pdu.sender);
         let traffic = match summary.body {
             Some(message) => {
                 let body = StructView::new(tape.body(), pdu.captured, message.id);

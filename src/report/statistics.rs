@@ -492,6 +492,7 @@ mod tests {
     use super::*;
     use crate::analysis::{Pass, Pdu};
     use crate::bytes::pdu::FrameRef;
+    use crate::net::gaps::StreamGaps;
     use crate::net::recognize::Side;
 
     /// A connection and its statistics tree.
@@ -719,7 +720,13 @@ mod tests {
     #[test]
     fn requests_without_captured_server_are_counted_separately() {
         let mut peer = TestConnection::new();
-        peer.analysis.state.connection_mut(peer.connection).gaps.has_frames = true;
+        let captured = |captured_sides| {
+            Some(StreamGaps {
+                captured_sides,
+                ..StreamGaps::default()
+            })
+        };
+        peer.analysis.state.connection_mut(peer.connection).gaps.stream = captured([true, false]);
         let request = peer.heartbeat(1, 3);
         peer.count(&request);
         let one_sided =
@@ -728,7 +735,7 @@ mod tests {
             (peer.rows(UNANSWERED), peer.rows(ONE_SIDED)),
             (vec![], one_sided(1).to_vec())
         );
-        peer.analysis.state.connection_mut(peer.connection).gaps.captured_sides[Side::B as usize] = true;
+        peer.analysis.state.connection_mut(peer.connection).gaps.stream = captured([true, true]);
         let request = peer.heartbeat(2, 3);
         peer.count(&request);
         let two_pending = ONE_PENDING.map(|row| row.replace(" 1", " 2"));

@@ -8,6 +8,7 @@ use super::tables::TABLES;
 use super::tables::table::Table;
 use super::{DetailCollectors, Report, diagnosis_table};
 use crate::analysis::Analysis;
+use crate::state::copies::OriginalsOnly;
 
 /// The index of the text report. The indexes before it are those of the tables.
 pub const REPORT_TAP: usize = TABLES.len();
@@ -29,6 +30,7 @@ pub struct Tap {
     tables: Vec<Box<dyn Table>>,
     /// `None` unless the tap collects the full report.
     details: Option<DetailCollectors>,
+    originals: OriginalsOnly<TappedPdu>,
 }
 
 impl Tap {
@@ -39,6 +41,7 @@ impl Tap {
             events: None,
             tables: Vec::new(),
             details: None,
+            originals: OriginalsOnly::default(),
         };
         if let Some(new_table) = TABLES.get(index) {
             tap.tables.push(new_table());
@@ -68,8 +71,25 @@ impl Tap {
         }
     }
 
-    /// Adds a PDU that has passed the filter. Adding it again has no effect.
+    /// Adds a PDU that has passed the filter. Adding it again, or adding a copy of another PDU, has no effect.
     pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        let copies = &analysis.state.copies;
+        while let Some(released) = self.originals.next_released(copies) {
+            self.count_pdu(&released, analysis);
+        }
+        if self.originals.admits(pdu.id, copies, || pdu.clone()) {
+            self.count_pdu(pdu, analysis);
+        }
+    }
+
+    /// Counts the PDUs that may be copies, because nothing has proven it.
+    fn count_suspects(&mut self, analysis: &Analysis) {
+        for pdu in self.originals.release_all(&analysis.state.copies) {
+            self.count_pdu(&pdu, analysis);
+        }
+    }
+
+    fn count_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         let is_new = self.selection.add(pdu);
         if !is_new {
             return;
@@ -97,6 +117,7 @@ impl Tap {
 
     /// Builds the report for the PDUs so far.
     pub fn report(&mut self, analysis: &Analysis) -> Report {
+        self.count_suspects(analysis);
         let events = self.events.get_or_insert_default().events(analysis, &self.selection);
         Report::new(
             analysis,
@@ -110,6 +131,7 @@ impl Tap {
     /// Like [`report`](Tap::report), but frees the event log first, so that the report can reuse its memory.
     #[cfg(feature = "plugin")]
     pub(crate) fn into_report(mut self, analysis: &Analysis) -> Report {
+        self.count_suspects(analysis);
         let events = self.events.unwrap_or_default().events(analysis, &self.selection);
         Report::new(
             analysis,
@@ -122,6 +144,7 @@ impl Tap {
 
     /// Renders the tap for Wireshark's statistics window. Only meaningful for a table and for [`REPORT_TAP`].
     pub fn sections(&mut self, analysis: &Analysis) -> Vec<TableSection> {
+        self.count_suspects(analysis);
         match self.tables.first_mut() {
             Some(table) => table.sections(analysis, &self.selection),
             None => diagnosis_table::sections(self.report(analysis)),

@@ -13,6 +13,8 @@ pub(crate) const UUID: &str = "kraft.uuid";
 pub(crate) const RESPONSE_IN: &str = "kraft.response_in";
 /// The frame of the request.
 pub(crate) const RESPONSE_TO: &str = "kraft.response_to";
+/// Marks a message that does not count, because the capture has it twice.
+pub(crate) const COPY: &str = "kraft.copy";
 /// The frame of the previous attempt to register.
 pub(crate) const RETRY_OF: &str = "kraft.retry_of";
 /// The frame of the last accepted registration with the same broker id.

@@ -5,13 +5,14 @@
 
 use smallvec::SmallVec;
 
+use super::copies::ProxyLeg;
 use super::latency::tracker::LatencyTracker;
 use super::process::ProcessId;
 use super::quorum_node::QuorumNodeId;
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::{Endpoint, Name};
 use crate::bytes::numbered::NumberedList;
-use crate::bytes::pdu::PduId;
+use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::{ClientKey, ForwardedClient};
 use crate::facts::fetch::{FetchConfig, FetchPartition, PartitionKey};
@@ -22,6 +23,7 @@ use crate::net::correlation::InFlightRequests;
 use crate::net::framing::{Framer, Segment};
 use crate::net::gaps::CaptureGaps;
 use crate::net::recognize::Side;
+use crate::net::relay::MessageHash;
 use crate::net::tls::TlsReader;
 use crate::net::tls_session::{DecryptionStatus, TlsSession};
 use crate::schema::Direction;
@@ -155,6 +157,8 @@ pub(crate) struct PendingRequest {
     pub(crate) first_byte_at: Timestamp,
     /// Whether the request shared a TCP segment with the previous request.
     pub(crate) shares_segment: bool,
+    /// The hash of the request, if a proxy may be forwarding it.
+    pub(crate) hash: Option<MessageHash>,
 }
 
 /// A TCP connection on which Kafka messages or TLS records were seen.
@@ -168,6 +172,12 @@ pub struct Connection {
     pub client: Option<Side>,
     /// The side that must be the client, according to the TCP handshake or the ports.
     pub expected_client: Option<Side>,
+    /// Whether another connection has the same packets, and counts in its place.
+    pub(crate) is_duplicate: bool,
+    /// The connection that gets the bytes which this one has had before, if a host has passed any.
+    pub(crate) repeats: Option<ConnectionId>,
+    /// What is known about the connection as a leg of a TCP proxy.
+    pub(crate) proxy: ProxyLeg,
     /// The framing state of each direction, indexed by sender.
     pub(crate) flows: [Framer; 2],
     /// Whether the sides are exchanging raw SASL tokens, as they do after SaslHandshake v0.
@@ -190,8 +200,8 @@ pub struct Connection {
     pub(crate) exchanges: InFlightRequests<PendingRequest>,
     /// Whether any data from the server was captured.
     pub(crate) has_server_data: bool,
-    /// Whether any response was matched with its request.
-    has_matched_response: bool,
+    /// The first response that was matched with its request.
+    pub(crate) first_matched_response: Option<PduId>,
     /// Whether the server has responded to anything other than ApiVersions.
     is_served: bool,
     /// The first response after ApiVersions and SASL authentication.
@@ -202,6 +212,8 @@ pub struct Connection {
     pub(crate) activity: Option<Activity>,
     /// The client id over time. A corrupt client id is stored as `None`.
     pub(crate) client_ids: ValueHistory<Option<Name>>,
+    /// The client id under which the connection was last added to its client.
+    pub(crate) recorded_client_id: Option<Name>,
     /// The broker or quorum node that sends the requests, over time.
     pub(crate) requesters: ValueHistory<Requester>,
     /// The quorum node that sends the responses, over time.
@@ -228,6 +240,9 @@ impl Connection {
             is_local,
             client: None,
             expected_client: None,
+            is_duplicate: false,
+            repeats: None,
+            proxy: ProxyLeg::default(),
             flows: Default::default(),
             sasl_tokens: false,
             tls: TlsReader::default(),
@@ -239,12 +254,13 @@ impl Connection {
             closed_by: None,
             exchanges: InFlightRequests::default(),
             has_server_data: false,
-            has_matched_response: false,
+            first_matched_response: None,
             is_served: false,
             first_regular_response: None,
             first_leader_response: None,
             activity: None,
             client_ids: ValueHistory::new(),
+            recorded_client_id: None,
             requesters: ValueHistory::new(),
             nodes: ValueHistory::new(),
             session: Session::default(),
@@ -254,6 +270,11 @@ impl Connection {
             first_request_at: None,
             fetch_offsets: BoundedMap::default(),
         }
+    }
+
+    /// Whether the connection is the far leg of a NAT or of a TCP proxy, so that another one counts in its place.
+    pub(crate) const fn is_copy(&self) -> bool {
+        self.is_duplicate || self.proxy.is_outbound
     }
 
     /// The client id of a request. A request without one inherits that of the previous request.
@@ -347,20 +368,15 @@ impl Connection {
     }
 
     /// Counts a response. `key` is the API key of its request, or `None` if the request was not captured.
-    ///
-    /// Returns whether this is the first response on the connection that has a request.
-    pub(crate) fn count_response(&mut self, response: PduId, key: Option<i16>) -> bool {
+    pub(crate) fn count_response(&mut self, response: PduId, key: Option<i16>) {
         if key != Some(API_VERSIONS_REQUEST.key) {
             self.is_served = true;
         }
-        let Some(key) = key else { return false };
+        let Some(key) = key else { return };
         if self.first_regular_response.is_none() && is_regular_api(key) {
             self.first_regular_response = Some(response);
         }
-
-        let is_first = !self.has_matched_response;
-        self.has_matched_response = true;
-        is_first
+        self.first_matched_response.get_or_insert(response);
     }
 
     /// Whether the server has handled at least one workload request.
@@ -449,7 +465,7 @@ impl Connection {
 
     /// Whether only segments from the client were captured.
     pub(crate) fn is_one_sided(&self) -> bool {
-        self.gaps.has_frames && self.gaps.is_one_sided() && !self.has_server_data
+        self.gaps.is_one_sided() && !self.has_server_data
     }
 }
 

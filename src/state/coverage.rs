@@ -17,6 +17,8 @@ pub(crate) struct Coverage {
     pub(crate) unknown_apis: Option<(u64, (i16, i16))>,
     /// The number of batches that exceed the limits of decompression, and the frame of the first one.
     pub(crate) oversized_batches: Option<(u64, u32)>,
+    /// The number of segments that were captured after their acknowledgment, and the frame of the first one.
+    pub(crate) late_segments: Option<(u64, u32)>,
     /// The capture defects of the connections that were evicted.
     pub(crate) evicted_defects: CaptureDefects,
     /// The number of connections that were evicted while they were in use, or while a request was in flight.
@@ -48,6 +50,9 @@ pub(crate) struct CaptureDefects {
 impl CaptureDefects {
     /// Adds the defects of one connection.
     pub(crate) fn add(&mut self, connection: &Connection) {
+        if connection.is_copy() {
+            return;
+        }
         if connection.first_request_at.is_some() || connection.has_server_data {
             let gaps = connection.gaps;
             self.connections += 1;
@@ -86,6 +91,11 @@ impl Coverage {
         for _ in 0..count {
             count_with_example(&mut self.oversized_batches, frame);
         }
+    }
+
+    /// Counts a segment that was captured after its acknowledgment.
+    pub(crate) fn count_late_segment(&mut self, frame: u32) {
+        count_with_example(&mut self.late_segments, frame);
     }
 
     /// Counts a TLS connection that was not decrypted.

@@ -33,7 +33,7 @@ impl State {
     fn in_flight_limit(&self) -> usize {
         let mut busy_connections = 0;
         let mut busy_requests = 0;
-        for connection in self.connections() {
+        for connection in self.connections.all.values() {
             let in_flight = connection.exchanges.len();
             if in_flight > MIN_IN_FLIGHT_PER_CONNECTION {
                 busy_connections += 1;
@@ -58,15 +58,16 @@ impl State {
             .all
             .values()
             .filter_map(|client| Some(client.rejected_forward?.request));
-        let in_flight = self
-            .connections()
-            .flat_map(|connection| connection.exchanges.requests());
-        of_brokers.chain(log_fetches).chain(forwarded).chain(in_flight)
+        let connections = self.connections.all.values();
+        let in_flight = connections.flat_map(|connection| connection.exchanges.requests());
+        let undecided = in_flight.chain(self.copies.suspects());
+        of_brokers.chain(log_fetches).chain(forwarded).chain(undecided)
     }
 
     /// Evicts all PDUs except `needed`, and all data that is only shown next to a PDU.
     pub(crate) fn evict_pdus(&mut self, needed: &HashSet<PduId>) {
         self.pdus.keep_only(needed);
+        self.copies.keep_only(needed);
         self.lags = FetchLags::default();
         self.latency.timings = Timings::default();
         self.changes.evict_pdus();

@@ -12,6 +12,7 @@ pub mod changes;
 pub(crate) mod client;
 pub(crate) mod cluster;
 pub mod connection;
+pub(crate) mod copies;
 pub(crate) mod coverage;
 pub(crate) mod encrypted;
 mod eviction;
@@ -41,10 +42,12 @@ use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::echoed_secrets::EchoedSecrets;
 use crate::facts::client::ClientKey;
 use crate::facts::library::Library;
+use crate::net::clock::CaptureClock;
 use crate::net::pdus::PduIndex;
 use crate::net::ports::Ports;
+use crate::net::recognize::Side;
 use crate::net::snapshots::SnapshotReassembler;
-use crate::net::tcp::TcpStreams;
+use crate::net::streams::TcpStreams;
 use crate::net::tls_session::TlsSession;
 use crate::state::advertised::AdvertisedListeners;
 use crate::state::broker::{Broker, LogReader, PlaceholderClusters};
@@ -52,12 +55,14 @@ use crate::state::changes::Changes;
 use crate::state::client::{Client, Clients};
 use crate::state::cluster::{Cluster, Controllers};
 use crate::state::connection::{Activity, Connection, Connections, Requester};
+use crate::state::copies::{Copies, CopyStatus, SuspectedPdu};
 use crate::state::coverage::{CaptureDefects, Coverage};
 use crate::state::encrypted::EncryptedClients;
 use crate::state::group::Groups;
-use crate::state::heartbeat::SessionTimeoutBounds;
+use crate::state::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
 use crate::state::lags::FetchLags;
 use crate::state::latency::LatencyState;
+use crate::state::latency::breakdown::{BreakdownKey, ConnectionRole};
 use crate::state::log::MetadataLog;
 use crate::state::partition::{ConsumedPartitions, ProducedPartitions, Truncations};
 use crate::state::process::BrokerProcesses;
@@ -94,14 +99,18 @@ pub struct State {
     pub assumed_timeout: Option<TimeDelta>,
     /// The ports on which the user expects Kafka.
     pub(crate) ports: Ports,
-    /// The time of the last frame.
+    /// The time of the frame that is being dissected. Between frames, the time that the capture has reached.
     pub(crate) now: Timestamp,
+    /// The faults of the capture's clock, and its interruptions.
+    pub(crate) clock: CaptureClock,
     /// The extent of the capture, and the parts that could not be analyzed.
     pub(crate) coverage: Coverage,
     /// The interned names of hosts, clients, topics and so on.
     pub names: NameTable,
     /// The index of all PDUs.
     pub pdus: PduIndex,
+    /// The PDUs that do not count.
+    pub(crate) copies: Copies,
     /// All TCP streams, including those that carry no Kafka message.
     pub(crate) streams: TcpStreams,
     /// The connections with Kafka messages or TLS records.
@@ -206,9 +215,9 @@ impl State {
         (connection, &mut self.latency)
     }
 
-    /// All connections that were not evicted.
+    /// All connections that were not evicted, except copies.
     pub(crate) fn connections(&self) -> impl Iterator<Item = &Connection> {
-        self.connections.all.values()
+        self.connections.all.values().filter(|connection| !connection.is_copy())
     }
 
     /// Returns `server` with the host name from the client's SNI, or unchanged if there is none.
@@ -224,8 +233,18 @@ impl State {
         }
     }
 
-    /// Records that a client has sent its first request on a connection.
-    pub(crate) fn record_client_connection(&mut self, key: ClientKey, id: ConnectionId) {
+    /// Adds a connection to the client on `side` that has sent its last request, unless that has been done before.
+    pub(crate) fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
+        let connection = self.connection_mut(id);
+        let key = ClientKey {
+            host: connection.endpoints[side as usize].host,
+            id: connection.client_ids.last().flatten(),
+        };
+        let previous_id = std::mem::replace(&mut connection.recorded_client_id, key.id);
+        if key.id.is_none() || key.id == previous_id {
+            return;
+        }
+
         let client = self.clients.all.entry(key);
         if client.connections.len() == client::MAX_CONNECTIONS {
             let is_closed = |id: &ConnectionId| self.connections.all.get(id.0).is_none_or(Connection::is_closed);
@@ -243,7 +262,9 @@ impl State {
             Some(client) => &client.connections,
             None => &[],
         };
-        ids.iter().map(|id| self.connection(*id))
+        ids.iter()
+            .map(|id| self.connection(*id))
+            .filter(|connection| !connection.is_copy())
     }
 
     /// The library of a client. An unknown client counts as the Java client.
@@ -260,6 +281,7 @@ impl State {
             .connections
             .iter()
             .map(|id| self.connection(*id))
+            .filter(|connection| !connection.is_copy())
             .filter_map(|connection| Some((connection, connection.activity?)))
     }
 
@@ -270,6 +292,101 @@ impl State {
             defects.add(connection);
         }
         defects
+    }
+}
+
+/// Time.
+impl State {
+    /// For how long nothing has been seen of something that last happened at `time`. The silence only counts from the
+    /// last interruption of the capture.
+    pub(crate) fn silence_since(&self, time: Timestamp) -> TimeDelta {
+        self.clock.observed_time(time, self.now)
+    }
+}
+
+/// Copies.
+impl State {
+    /// Records that an exchange has proven `host` to be a proxy. The PDUs that it was suspected of forwarding are then
+    /// copies.
+    pub(crate) fn confirm_proxy(&mut self, host: Name) {
+        self.copies.proxies.insert(host, ());
+        for suspect in self
+            .copies
+            .decide(CopyStatus::Copy, |suspect| suspect.client.host == host)
+        {
+            self.mark_outbound(suspect.connection);
+            self.retract_client_connection(&suspect);
+        }
+    }
+
+    /// Records that a proxy has forwarded a request to the connection `id`, unless that was evicted.
+    pub(crate) fn mark_outbound(&mut self, id: ConnectionId) {
+        if let Some(connection) = self.connections.all.get_mut(id.0) {
+            connection.proxy.is_proven = true;
+            connection.proxy.is_outbound = true;
+            connection.recorded_client_id = None;
+        }
+    }
+
+    /// Records that a proxy has forwarded a request from the connection `id`, unless that was evicted.
+    pub(crate) fn mark_inbound(&mut self, id: ConnectionId) {
+        if let Some(connection) = self.connections.all.get_mut(id.0) {
+            connection.proxy.is_proven = true;
+        }
+    }
+
+    /// Removes the client that a proxy seemed to be while its connection was opened.
+    fn retract_client_connection(&mut self, copy: &SuspectedPdu) {
+        let key = BreakdownKey {
+            client: copy.client,
+            server: copy.server,
+            role: ConnectionRole::Other,
+        };
+        if self
+            .latency
+            .breakdowns
+            .get(&key)
+            .is_some_and(|breakdown| !breakdown.has_worked)
+        {
+            self.latency.breakdowns.remove(&key);
+        }
+
+        let Some(client) = self.clients.all.get_mut(&copy.client) else {
+            return;
+        };
+        client.connections.retain(|id| *id != copy.connection);
+        if client.connections.is_empty() {
+            self.clients.all.remove(&copy.client);
+        }
+    }
+
+    /// Lets the suspected PDUs of a connection count after all.
+    pub(crate) fn clear_suspects(&mut self, id: ConnectionId) {
+        let cleared = self
+            .copies
+            .decide(CopyStatus::Original, |suspect| suspect.connection == id);
+        let connection = self.connection(id);
+        if let (false, Some(side)) = (cleared.is_empty(), connection.client.or(connection.expected_client)) {
+            self.record_client_connection(id, side);
+        }
+    }
+
+    /// The connection for bytes that the connection `id` has had before. It is added when it is first needed.
+    #[cfg(feature = "plugin")]
+    pub(crate) fn connection_for_repeats(&mut self, id: ConnectionId) -> ConnectionId {
+        let original = self.connection(id);
+        if let Some(repeats) = original.repeats {
+            return repeats;
+        }
+        let mut repeats = Connection::new(original.endpoints, original.is_local);
+        repeats.is_duplicate = true;
+        repeats.client = original.client;
+        repeats.expected_client = original.expected_client;
+        repeats.sasl_tokens = original.sasl_tokens;
+
+        let repeats = ConnectionId(self.connections.all.push(repeats));
+        self.connection_mut(id).repeats = Some(repeats);
+        repeats
     }
 }
 
@@ -385,6 +502,15 @@ impl State {
         match self.timeouts.single_entry() {
             Some((only, bounds)) if self.may_be_same_cluster(cluster, only) => *bounds,
             _ => SessionTimeoutBounds::default(),
+        }
+    }
+
+    /// Why the session of a broker in `cluster` has ended by now. Returns `None` if the capture does not show that.
+    pub(crate) fn session_end(&self, cluster: Name, history: &HeartbeatHistory) -> Option<SessionEnd> {
+        let bounds = self.timeout_bounds(cluster);
+        match history.session_end(self.now, &bounds, self.assumed_session_timeout())? {
+            SessionEnd::TimedOut(timeout) if self.silence_since(history.last.time) < timeout => None,
+            end => Some(end),
         }
     }
 

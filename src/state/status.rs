@@ -88,10 +88,7 @@ impl State {
             return reported;
         }
 
-        let bounds = self.timeout_bounds(cluster);
-        let session_end = heartbeat
-            .history
-            .session_end(self.now, &bounds, self.assumed_session_timeout());
+        let session_end = self.session_end(cluster, &heartbeat.history);
         if let Some(end @ SessionEnd::FencedInLog(_)) = session_end {
             return ProcessStatus::SessionEnded(heartbeat.request, end);
         }

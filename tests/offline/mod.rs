@@ -2,7 +2,9 @@
 
 #[cfg(target_os = "linux")]
 mod capture;
+mod clock;
 mod command;
+mod copies;
 mod encapsulation;
 mod encrypted;
 mod extreme_values;

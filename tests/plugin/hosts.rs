@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use kraft::{NotReadReason, Report};
+use kraft::{NotReadReason, Report, Verdict};
 
 use super::report::read;
 use crate::support::batches::{METADATA_TOPIC, batch_with_payload};
@@ -47,7 +47,12 @@ fn both_hosts_give_the_same_report_unless_there_are_secrets() {
         let has_secrets = reading.has_secrets();
         let offline = reading.report();
         let plugin = report_of_tshark(capture);
-        if MORE_MESSAGES_OFFLINE.contains(&name(capture)) {
+        if name(capture) == "response-first.pcap" {
+            assert_eq!(
+                (offline.verdict, plugin.verdict),
+                (Verdict::Problems, Verdict::Incomplete)
+            );
+        } else if MORE_MESSAGES_OFFLINE.contains(&name(capture)) {
             assert!(offline.capture.messages > plugin.capture.messages);
             assert_eq!(
                 (offline.verdict, offline.problems.len()),
@@ -92,7 +97,7 @@ fn a_batch_that_is_needed_but_too_large_is_listed_as_not_read() {
     );
 }
 
-/// Wireshark and `src/offline` each track sent, retransmitted and lost bytes. The connection rules depend on both.
+/// The connection rules depend on sent, retransmitted and lost bytes, and on how each host reassembles messages.
 #[test]
 fn both_hosts_agree_on_failing_connections() {
     type Scenario = fn(&mut CaptureWriter, u16);

@@ -1,6 +1,7 @@
 //! Tests of the plugin in a real tshark.
 
 mod connect;
+mod copies;
 mod cut_packets;
 mod damaged_batches;
 mod decryption;

@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 use kraft::internals::analysis::Analysis;
 use kraft::internals::bytes::pdu::FrameRef;
 use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::net::gaps::StreamGaps;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tcp::{TcpFrame, seen};
+use kraft::internals::net::tcp::{TcpEvent, TcpFrame, seen};
 use kraft::internals::state::connection::SaslTurn;
 
 use super::MAX_TEXT_LEN;
@@ -31,8 +32,10 @@ const SECOND: &str = "10.0.0.2:9093";
 #[derive(Default)]
 struct OneClient {
     analysis: Analysis,
-    /// The time in tenths of a second. It is also the number of each connection and of its last frame.
+    /// The time in tenths of a second. It is also the number of the last frame.
     tenths: u32,
+    /// Whether a SYN is still without a response.
+    has_sent_syn: bool,
     is_tls: bool,
     sasl_turn: Option<SaslTurn>,
     /// The bytes that the server and the client have sent, unless only the client has sent some.
@@ -80,12 +83,15 @@ impl OneClient {
         let endpoints = socket_addresses(server);
         for _ in 0..times {
             self.tenths += interval;
+            // All SYNs without a response are retransmissions of one.
+            let before = match completeness_flags {
+                seen::SYN if self.has_sent_syn => seen::SYN,
+                flags if flags & seen::DATA != 0 => OPEN,
+                _ => 0,
+            };
+            self.has_sent_syn |= completeness_flags == seen::SYN;
             let last = TcpFrame {
-                stream: if completeness_flags == seen::SYN {
-                    0
-                } else {
-                    self.tenths
-                },
+                event: TcpEvent::of_flags(before, completeness_flags, sender == CLIENT),
                 completeness: completeness_flags,
                 frame_ref: self.now(),
                 sender,
@@ -96,8 +102,12 @@ impl OneClient {
                 sent: self.sent.unwrap_or([0, 100]).map(Some),
                 unacknowledged: [None; 2],
                 lost_segment_size: [0; 2],
-                seq_analysis: Default::default(),
-                last_ack: None,
+                translated_server: None,
+                follows_gap: false,
+                gaps: StreamGaps {
+                    captured_sides: [true; 2],
+                    ..StreamGaps::default()
+                },
             };
             let connection = self.sasl_turn.map(|sasl_turn| {
                 let id = self.analysis.state.add_connection(Some(endpoints));
@@ -107,6 +117,7 @@ impl OneClient {
             if last.has(seen::DATA) {
                 self.analysis.on_tcp_frame(
                     &TcpFrame {
+                        event: Some(TcpEvent::Accepted),
                         completeness: OPEN,
                         sender: CLIENT,
                         ..last
@@ -179,10 +190,6 @@ fn refused_connections_are_one_problem_until_the_server_accepts() {
 fn only_a_repeated_attempt_is_unanswered() {
     let mut client = OneClient::knowing(FIRST);
     assert!(client.connect(FIRST, 1, 10, SYN_ONLY).rules().is_empty());
-    assert!(
-        client.connect(FIRST, 1, 0, SYN_ONLY).rules().is_empty(),
-        "the packet was captured twice"
-    );
     assert_eq!(client.connect(FIRST, 1, 10, SYN_ONLY).rules(), ["syn_unanswered"]);
 }
 

@@ -15,17 +15,7 @@ fn each_function_that_c_calls_catches_panics() {
             let is_guarded = ["with_plugin(", "catch_panic("]
                 .iter()
                 .any(|guard| function.contains(guard));
-            let is_tcp = [
-                "kraft_is_completeness_relevant",
-                "kraft_on_tcp_header",
-                "kraft_on_tcp_frame",
-            ]
-            .contains(&name);
-            assert!(
-                is_guarded || is_tcp || TRIVIAL.contains(&name),
-                "{name} in {}",
-                file.display()
-            );
+            assert!(is_guarded || TRIVIAL.contains(&name), "{name} in {}", file.display());
             count += 1;
         }
     }

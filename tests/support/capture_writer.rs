@@ -11,6 +11,9 @@ use pcap_file::{DataLink, Endianness};
 /// The length of the pcap file header in bytes.
 const PCAP_HEADER: usize = 24;
 
+/// The last bytes of the addresses of the client and the server.
+const DEFAULT_HOSTS: [u8; 2] = [1, 2];
+
 /// One of the two ends of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
@@ -40,6 +43,8 @@ pub struct CaptureWriter {
 
 /// A TCP connection in a [`CaptureWriter`].
 pub struct Connection {
+    /// The last byte of each address, indexed by [`End`].
+    hosts: [u8; 2],
     /// The ports, indexed by [`End`].
     ports: [u16; 2],
     /// The next sequence number of each end, indexed by [`End`].
@@ -65,7 +70,13 @@ impl CaptureWriter {
 
     /// Opens a connection with a three-way handshake.
     pub fn open(&mut self, client: u16, server: u16) -> Connection {
+        self.open_between(DEFAULT_HOSTS, client, server)
+    }
+
+    /// Like [`CaptureWriter::open`], between the hosts whose addresses end with these bytes.
+    pub fn open_between(&mut self, hosts: [u8; 2], client: u16, server: u16) -> Connection {
         let mut connection = Connection::midstream(client, server);
+        connection.hosts = hosts;
         connection.next_seq = [0, 0];
         self.write_packet(&connection, End::Client, 0, &[], Flag::Syn);
         self.write_packet(&connection, End::Server, 0, &[], Flag::Syn);
@@ -103,6 +114,7 @@ impl CaptureWriter {
     /// Writes a refused connection attempt: a SYN, followed by an RST from the server.
     pub fn refuse(&mut self, client: u16, server: u16) {
         let mut connection = Connection {
+            hosts: DEFAULT_HOSTS,
             ports: [client, server],
             next_seq: [0, 0],
         };
@@ -132,7 +144,7 @@ impl CaptureWriter {
     }
 
     fn write_packet(&mut self, connection: &Connection, from: End, sequence: u32, payload: &[u8], flag: Flag) -> u32 {
-        let address = |end: usize| [10, 20, 0, 1 + end as u8];
+        let address = |end: usize| [10, 20, 0, connection.hosts[end]];
         let from = from as usize;
         let to = 1 - from;
         let builder = PacketBuilder::ethernet2([2, 0, 0, 0, 0, from as u8], [2, 0, 0, 0, 0, to as u8]);
@@ -171,6 +183,7 @@ impl Connection {
     /// A connection that began before the capture.
     pub fn midstream(client: u16, server: u16) -> Connection {
         Connection {
+            hosts: DEFAULT_HOSTS,
             ports: [client, server],
             next_seq: [5000, 9000],
         }

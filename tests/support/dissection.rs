@@ -1,6 +1,6 @@
 //! Dissects a whole capture with [`kraft::analysis`] like Wireshark: first every PDU in order, then all of them again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -8,12 +8,11 @@ use std::path::Path;
 use etherparse::{NetSlice, SlicedPacket, TransportSlice};
 use kraft::Reader;
 use kraft::internals::analysis::{Analysis, Pass, Summary};
-use kraft::internals::bytes::pdu::{ConnectionId, PduId};
+use kraft::internals::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tcp::SeqRange;
-use kraft::internals::net::tcp_timing::{TcpHeader, WindowScale};
+use kraft::internals::net::tcp::{IpHeader, TcpHeader};
 
 use super::captured::{CapturedPdu, as_pdu, first_pass, side_of};
 use super::corpus::{PerCapture, name};
@@ -86,23 +85,13 @@ fn each_segment_as_a_pdu(path: &Path) -> (Vec<(CapturedPdu, Option<PduId>)>, Ana
         let bytes = tcp.payload().to_vec();
         let server = Some(Side::A);
         let length = bytes.len() as u32;
-        let seq = tcp.sequence_number();
-        let seq_range = Some(SeqRange {
-            start: seq,
-            end: seq.wrapping_add(length),
-        });
-        let ack = Some(tcp.acknowledgment_number());
-        let header = TcpHeader {
-            time,
-            sender: side_of(source, destination),
-            seq_range,
-            ack,
-            window: 1,
-            scale: WindowScale::Off,
+        let addresses = IpHeader {
+            source: source.ip(),
+            destination: destination.ip(),
+            id: ip.header().identification(),
         };
-        if !tcp.syn() {
-            headers.push((frame, connection, header));
-        }
+        let header = TcpHeader::new(addresses, &tcp, length);
+        headers.push((FrameRef { frame, time }, connection, header));
         if length > 0 {
             pdus.push(CapturedPdu {
                 frame,
@@ -119,9 +108,13 @@ fn each_segment_as_a_pdu(path: &Path) -> (Vec<(CapturedPdu, Option<PduId>)>, Ana
 
     let mut analysis = analysis_with_connections_of(&pdus);
     let mut headers = headers.into_iter().peekable();
+    let mut attached = BTreeSet::new();
     let dissect_first = |captured: &CapturedPdu| {
-        while let Some((_, connection, header)) = headers.next_if(|(frame, ..)| *frame <= captured.frame) {
-            analysis.on_tcp_header(connection, &header);
+        while let Some((frame, connection, header)) = headers.next_if(|(at, ..)| at.frame <= captured.frame) {
+            analysis.on_tcp_segment(&header, frame);
+            if frame.frame == captured.frame && attached.insert(connection.0) {
+                analysis.attach_connection(connection);
+            }
         }
         dissect_pdu(captured, Pass::First, &mut analysis, &mut Tape::new()).id
     };

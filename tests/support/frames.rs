@@ -13,20 +13,26 @@ pub type Frame = (Duration, Vec<u8>);
 /// The length of an Ethernet header in bytes.
 pub const ETHERNET_HEADER_LEN: usize = 14;
 
-/// The frames of a pcap file with the Ethernet link type.
+/// The frames of a pcap file, as Ethernet frames.
 pub fn frames(path: impl AsRef<Path>) -> Vec<Frame> {
     frames_in(&fs::read(path).expect("the capture should exist"))
 }
 
-/// The frames of a pcap file in memory, with the Ethernet link type.
+/// The frames of a pcap file in memory, as Ethernet frames. Linux's cooked headers are replaced.
 pub fn frames_in(capture: &[u8]) -> Vec<Frame> {
     let mut file = PcapReader::new(capture).expect("the capture should be a pcap file");
-    assert_eq!(file.header().datalink, DataLink::ETHERNET);
+    let link = file.header().datalink;
 
     let mut frames = Vec::new();
     while let Some(packet) = file.next_packet() {
         let packet = packet.expect("the pcap file should be complete");
-        frames.push((packet.timestamp, packet.data.into_owned()));
+        let bytes = match link {
+            DataLink::ETHERNET => packet.data.into_owned(),
+            // The header has 20 bytes, and starts with the EtherType.
+            DataLink::LINUX_SLL2 => [&[2; 12], &packet.data[..2], &packet.data[20..]].concat(),
+            other => panic!("unsupported link type {other:?}"),
+        };
+        frames.push((packet.timestamp, bytes));
     }
     frames
 }

@@ -1,5 +1,6 @@
 //! Helpers that the tests share.
 
+pub mod accidents;
 pub mod batches;
 pub mod bombs;
 #[cfg_attr(

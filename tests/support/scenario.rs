@@ -11,8 +11,10 @@ use kraft::internals::bytes::pdu::{ConnectionId, FrameRef};
 use kraft::internals::bytes::tape::{ByteRange, Tape, TapeEvent};
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::framing::Segment;
+use kraft::internals::net::gaps::StreamGaps;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tcp::{SeqAnalysis, SeqRange, TcpFrame, seen};
+use kraft::internals::net::sequence::SeqRange;
+use kraft::internals::net::tcp::{TcpEvent, TcpFrame, seen};
 use kraft::internals::report::selection::TappedPdu;
 
 use super::expert_items::{ExpertItem, pdu_expert_items};
@@ -56,6 +58,8 @@ struct Connection {
     server: Address,
     correlation_id: i32,
     version: i16,
+    /// The [`seen`] bits after the last TCP frame.
+    completeness: u8,
 }
 
 /// One message, with the result of its first pass.
@@ -96,6 +100,7 @@ impl Scenario {
             server,
             correlation_id: -1,
             version: 0,
+            completeness: 0,
         });
         ConnectionHandle(self.connections.len() - 1)
     }
@@ -124,57 +129,59 @@ impl Scenario {
         unacknowledged: u32,
         lost: [u32; 2],
     ) {
-        self.record_tcp_frame(
-            handle,
-            completeness,
-            sender,
-            unacknowledged,
-            lost,
-            SeqAnalysis::default(),
-        );
+        let frame = TcpFrame {
+            unacknowledged: [Some(unacknowledged), Some(0)],
+            lost_segment_size: lost,
+            ..self.next_tcp_frame(handle, completeness, sender)
+        };
+        self.record_tcp_frame(handle, &frame);
     }
 
     /// Adds a frame in which the server acknowledges a request that was not captured.
     pub fn lose_request(&mut self, handle: ConnectionHandle) {
-        let seq_analysis = SeqAnalysis {
-            acks_unseen: true,
-            ..SeqAnalysis::default()
-        };
-        self.record_tcp_frame(handle, seen::DATA, Side::B, 0, [0; 2], seq_analysis);
+        let mut frame = self.next_tcp_frame(handle, seen::DATA, Side::B);
+        frame.follows_gap = true;
+        frame.gaps.missing_places = 1;
+        self.record_tcp_frame(handle, &frame);
     }
 
-    fn record_tcp_frame(
-        &mut self,
-        handle: ConnectionHandle,
-        completeness: u8,
-        sender: Side,
-        unacknowledged: u32,
-        lost: [u32; 2],
-        seq_analysis: SeqAnalysis,
-    ) {
-        let Connection { id, client, server, .. } = self.connections[handle.0];
-        let has_syn = completeness & seen::SYN != 0;
-        let frame = TcpFrame {
-            stream: id.0,
+    /// A frame of a connection on which nothing is lost or missing.
+    fn next_tcp_frame(&self, handle: ConnectionHandle, completeness: u8, sender: Side) -> TcpFrame {
+        let connection = &self.connections[handle.0];
+        let client = if completeness & seen::SYN != 0 {
+            Some(Side::A)
+        } else {
+            None
+        };
+        TcpFrame {
+            event: TcpEvent::of_flags(connection.completeness, completeness, client == Some(sender)),
             completeness,
             frame_ref: FrameRef {
                 frame: self.messages.len() as u32,
                 time: Timestamp(self.time_ns),
             },
             sender,
-            client: if has_syn { Some(Side::A) } else { None },
-            addresses: endpoints(client, server),
+            client,
+            addresses: endpoints(connection.client, connection.server),
+            translated_server: None,
             is_controller_port: false,
             is_tls: false,
-
             sent: [Some(100); 2],
-            unacknowledged: [Some(unacknowledged), Some(0)],
-            lost_segment_size: lost,
-            seq_analysis,
-            last_ack: None,
-        };
+            unacknowledged: [Some(0); 2],
+            lost_segment_size: [0; 2],
+            follows_gap: false,
+            gaps: StreamGaps {
+                captured_sides: [true; 2],
+                ..StreamGaps::default()
+            },
+        }
+    }
+
+    fn record_tcp_frame(&mut self, handle: ConnectionHandle, frame: &TcpFrame) {
+        let connection = &mut self.connections[handle.0];
+        connection.completeness = frame.completeness;
         self.analysis.on_frame(frame.frame_ref, Timestamp(START_NS));
-        self.analysis.on_tcp_frame(&frame, Some(id));
+        self.analysis.on_tcp_frame(frame, Some(connection.id));
     }
 
     /// The last message.

@@ -11,7 +11,7 @@ use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::{DecodeContext, RecordsWanted, decode, decode_with_context};
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tcp::SeqRange;
+use kraft::internals::net::sequence::SeqRange;
 use kraft::internals::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::internals::schema::{self, Direction};
 

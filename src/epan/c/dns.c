@@ -13,7 +13,7 @@ dissect_dns_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data
 {
     if (!PINFO_FD_VISITED(pinfo)) {
         const kraft_segment message = kraft_segment_of(tvb, NULL);
-        const kraft_packet packet = kraft_packet_of(pinfo, NULL);
+        const kraft_packet packet = kraft_packet_of(pinfo);
 
         kraft_on_dns_message(&packet, &message);
     }

@@ -80,41 +80,19 @@ typedef struct {
     const guint8 *addresses[2];
     guint32 address_lengths[2];
     guint16 ports[2];
-    guint16 server_port; /* according to TCP's handshake; 0 if that was not captured */
     guint32 connection;  /* from kraft_add_connection(); 0 if nothing was dissected on it */
 } kraft_packet;
 
-/* The state of one direction in Wireshark's TCP analysis (tcp_flow_t). */
+/* An IP packet with a TCP segment, as it was captured. */
 typedef struct {
-    gboolean has_base;
-    guint32 base;     /* base_seq */
-    guint32 next;     /* nextseq */
-    guint32 last_ack; /* lastack */
-    const tcp_unacked_t *unacknowledged;
-} kraft_tcp_flow;
-
-/* The state of a connection in Wireshark's TCP analysis, after a frame. */
-typedef struct {
-    guint32 stream;                 /* tcp.stream */
-    guint8 completeness;            /* tcp.completeness */
-    gboolean is_tls;                /* the frame contains TLS */
-    gboolean previous_not_captured; /* tcp.analysis.lost_segment */
-    gboolean acks_unseen;           /* tcp.analysis.ack_lost_segment */
-    gboolean is_retransmission;     /* tcp.analysis.retransmission or tcp.analysis.out_of_order */
-    kraft_tcp_flow sides[2];
-} kraft_tcp_state;
-
-/* The fields of a TCP header that the latency breakdown needs. */
-typedef struct {
-    guint32 connection; /* from kraft_add_connection() */
+    guint32 frame;
     gint64 time_ns;
-    gboolean sender_is_b;
-    guint32 begin;      /* the sequence number of the first byte of data */
-    guint32 end;        /* the sequence number after the data; equal to begin if there is none */
-    guint32 last_ack;   /* 0 if nothing is acknowledged */
-    guint16 window;
-    gint16 scale;       /* win_scale: -1 if it is unknown, -2 if there is none */
-} kraft_tcp_header;
+    const guint8 *source;
+    const guint8 *destination;
+    guint32 address_length; /* of both addresses */
+    guint16 id;             /* the identification of IPv4; 0 for IPv6 */
+    kraft_segment payload;  /* starting with the TCP header */
+} kraft_ip_packet;
 
 /* A segment of a connection that is presumed to be Kafka. */
 typedef struct {
@@ -175,10 +153,8 @@ typedef struct {
 
 /* Rust functions, called by C. They neither panic nor throw. */
 guint32 kraft_add_connection(const kraft_packet *packet);
-gboolean kraft_may_be_server_port(guint16 port);
-gboolean kraft_is_completeness_relevant(guint32 stream, guint8 completeness);
-void kraft_on_tcp_header(const kraft_tcp_header *header);
-void kraft_on_tcp_frame(const kraft_packet *packet, const kraft_tcp_state *tcp);
+gboolean kraft_on_tcp_segment(const kraft_ip_packet *packet);
+guint32 kraft_route_payload(guint32 connection);
 gboolean kraft_is_tls_port(guint16 port);
 gboolean kraft_begins_tls_record(const kraft_segment *segment);
 gboolean kraft_on_tls_segment(const kraft_packet *packet, const kraft_segment *segment);

@@ -57,18 +57,19 @@ int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, c
 void kraft_register_gate(void);
 void kraft_register_dissectors(void);
 
-/* connections.c: finds the connection of a packet, and reports the state of Wireshark's TCP analysis */
+/* connections.c: finds the connection of a packet, and passes each TCP header to Rust */
 void kraft_read_controller_ports(void);
 gboolean kraft_is_controller_port(guint32 port);
 gboolean kraft_is_only_controller_port(guint32 port);
 gboolean kraft_source_is_b(packet_info *pinfo);
 guint32 kraft_connection_of(packet_info *pinfo);
+guint32 kraft_connection_of_payload(packet_info *pinfo);
 void kraft_fill_connection(kraft_pdu *pdu);
-kraft_packet kraft_packet_of(packet_info *pinfo, conversation_t *conversation);
+kraft_packet kraft_packet_of(packet_info *pinfo);
 void kraft_enable_postdissector(void);
 void kraft_clear_connection_cache(void);
 void kraft_report_frame(packet_info *pinfo);
-void kraft_register_postdissector(dissector_t postdissector, int protocol);
+void kraft_register_tcp(dissector_t postdissector, int protocol);
 
 /* protocol.c: registers gates */
 dissector_handle_t kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix);

@@ -157,7 +157,7 @@ static gboolean
 starts_kafka(tvbuff_t *tvb, packet_info *pinfo)
 {
     const kraft_segment segment = kraft_segment_of(tvb, NULL);
-    const kraft_packet packet = kraft_packet_of(pinfo, find_conversation_pinfo(pinfo, 0));
+    const kraft_packet packet = kraft_packet_of(pinfo);
 
     if (!kraft_starts_kafka(&packet, &segment))
         return FALSE;
@@ -394,7 +394,7 @@ kraft_register_dissectors(void)
     register_gates();
     kraft_register_tls();
     kraft_register_dns();
-    kraft_register_postdissector(kraft_postdissect_frame, proto_gate);
+    kraft_register_tcp(kraft_postdissect_frame, proto_gate);
     register_init_routine(read_port_preferences);
     kraft_register_formats();
     register_init_routine(kraft_check_subdissectors);

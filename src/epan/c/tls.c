@@ -23,10 +23,10 @@ static int
 dissect_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     if (!PINFO_FD_VISITED(pinfo)) {
-        kraft_packet packet = kraft_packet_of(pinfo, NULL);
+        kraft_packet packet = kraft_packet_of(pinfo);
         const kraft_segment segment = kraft_segment_of(tvb, NULL);
 
-        packet.connection = kraft_connection_of(pinfo);
+        packet.connection = kraft_connection_of_payload(pinfo);
         /* From then on, the connection costs nothing. */
         if (!kraft_on_tls_segment(&packet, &segment))
             hand_over(pinfo, pinfo->num + 1, tls_handle);

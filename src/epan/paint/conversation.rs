@@ -13,6 +13,7 @@ use crate::epan::registry::HeaderField;
 use crate::epan::sys;
 use crate::findings::rule::Evidence;
 use crate::schema::Direction;
+use crate::state::copies::CopyStatus;
 
 impl Painter<'_> {
     /// Adds the link between request and response. A response also gets the API, broker id and client id of its
@@ -29,6 +30,7 @@ impl Painter<'_> {
                 self.add_request_field(id, broker);
             }
             self.add_client_id(summary);
+            self.add_copy_mark();
 
             let Some(counterpart) = summary.counterpart else { return };
             let link = match summary.direction {
@@ -39,6 +41,16 @@ impl Painter<'_> {
             if let Some(response_time) = summary.response_time {
                 self.add_response_time(response_time, summary);
             }
+        }
+    }
+
+    /// Marks a PDU that the counts and the diagnosis ignore.
+    unsafe fn add_copy_mark(&self) {
+        let hf = self.registry.copy;
+        let copies = &self.analysis.state.copies;
+        if self.needs(hf) && self.pdu_id.is_some_and(|id| copies.status(id) == CopyStatus::Copy) {
+            // SAFETY: as the caller promises.
+            unsafe { set_generated(sys::kraft_add_item(self.root, hf.id(), self.tvb, 0, 0)) };
         }
     }
 

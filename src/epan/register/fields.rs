@@ -37,7 +37,7 @@ enum ExtraFieldType {
 }
 
 /// The fields that are registered after those of the schema, in this order.
-const EXTRA_FIELDS: [ExtraField; 16] = [
+const EXTRA_FIELDS: [ExtraField; 17] = [
     ExtraField {
         title: "Null",
         filter: generated::NULL,
@@ -67,6 +67,12 @@ const EXTRA_FIELDS: [ExtraField; 16] = [
         filter: generated::RESPONSE_TO,
         kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_REQUEST),
         description: "Frame of the request",
+    },
+    ExtraField {
+        title: "Copy of another message, not counted",
+        filter: generated::COPY,
+        kind: ExtraFieldType::Plain(FilterType::None),
+        description: "The capture has this message twice, for example on both sides of a NAT or a TCP proxy",
     },
     ExtraField {
         title: "Retry of",
@@ -232,6 +238,7 @@ pub(super) fn build_registry(
         partition_id: from_schema(FieldSubject::Partition.filter_name()),
         group_id: from_schema(FieldSubject::Group.filter_name()),
         client_id: from_schema(FIELDS[field_index(header::CLIENT_ID)].filter_name()),
+        copy: extra(generated::COPY),
         retry_of: extra(generated::RETRY_OF),
         previous_registration: extra(generated::PREVIOUS_REGISTRATION),
         evidence: extra(generated::EVIDENCE),

@@ -124,13 +124,12 @@ fn heartbeat_gap(case: &RuleContext, report: &mut Reporter) {
         return;
     }
     let state = case.state;
-    let now = case.now;
     // A controller that restarts starts new sessions, so no broker is fenced.
     let was_cut_off = state
         .servers
         .cut_off_at
         .is_some_and(|cut_off_at| cut_off_at > pulse.last.time);
-    match pulse.session_end(now, &state.timeout_bounds(cluster), state.assumed_session_timeout()) {
+    match state.session_end(cluster, &pulse) {
         Some(SessionEnd::FencedInLog(_)) => {
             let cause = say!("Broker {id} was fenced, because it sent no heartbeat in time", id);
             report.find(ByteRange::WHOLE_PDU, Some(request), cause, PAUSED);

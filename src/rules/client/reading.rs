@@ -68,7 +68,7 @@ fn no_common_version(case: &RuleContext, report: &mut Reporter) {
             .flat_map(|client| case.state.activity_of(client))
     };
     let has_stopped = work().any(|(connection, work)| {
-        let is_idle = case.now - work.last_request_at >= IDLE && !connection.is_closed();
+        let is_idle = case.state.silence_since(work.last_request_at) >= IDLE && !connection.is_closed();
         work.api == (LIST_OFFSETS_REQUEST.key, 1) && is_idle
     });
     let never_fetches =

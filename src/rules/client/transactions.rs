@@ -69,7 +69,7 @@ fn open(state: &State, are_held_back: bool) -> Vec<Conclusion> {
     let conclude = |((client, target), (open, is_held)): ((ClientKey, TopicPartition), (RepeatedOffset, bool))| {
         let producer = producers.get(&(target, open.offset));
         // A producer that still writes may commit at its next checkpoint.
-        let is_at_work = producer.is_some_and(|(.., at)| state.now - *at < NOTABLE);
+        let is_at_work = producer.is_some_and(|(.., at)| state.silence_since(*at) < NOTABLE);
         ((is_held && !is_at_work) == are_held_back).then_some(())?;
         let whose = producer.map(|(producer, id, _)| {
             say!(

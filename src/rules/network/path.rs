@@ -179,7 +179,7 @@ fn lost(case: &EventContext, report: &mut Reporter) -> Option<()> {
 fn lost_in_part(case: &EventContext, size: u32, report: &mut Reporter) -> Option<()> {
     case.connection
         .filter(|connection| connection.exchanges.has_seen_response() && !connection.is_closed())?;
-    let streak = report.count(case.tcp?.stream, &[Goal::Works(case.server)], goes_on(case));
+    let streak = report.count(case.tcp?.addresses, &[Goal::Works(case.server)], goes_on(case));
     let cause = say!(
         "A request does not reach {server}: TCP keeps retransmitting its first segment",
         server = case.server

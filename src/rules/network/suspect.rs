@@ -30,7 +30,7 @@ impl Suspect {
         let tcp = case.tcp.filter(|tcp| tcp.has(seen::SYN | seen::SYN_ACK))?;
         let servers = &case.state.servers;
         let known = case.known_server();
-        let is_tls = case.state.streams.is_tls(tcp.stream);
+        let is_tls = tcp.is_tls;
         let by_address = servers.kind(Some(case.server.host), case.server.port, tcp.is_controller_port);
         let of_login = case.pending_sasl_step().map(|_| ServerKind::Sasl);
         let of_kafka = (case.asks_versions() || known.is_kafka).then_some(ServerKind::Kafka);

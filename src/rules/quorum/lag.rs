@@ -306,7 +306,7 @@ fn fetch_gap(case: &RuleContext, report: &mut Reporter) {
     let (Some(answered), Some(_)) = (reading.response_at, reading.growth(quorum)) else {
         return;
     };
-    let silent = case.now - answered;
+    let silent = case.state.silence_since(answered);
     if silent >= LONG_FETCH_PAUSE {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
         let remedy = "Was its process paused (garbage collection, SIGSTOP, a frozen machine)?";

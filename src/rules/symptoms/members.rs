@@ -113,6 +113,9 @@ fn pause(member: &GroupMember, state: &State) -> Option<(Occurrences<PduRef>, bo
         signs.into_iter().flatten().max_by_key(|seen| seen.pdu)?,
         member.last_request,
     );
+    if state.clock.is_interrupted_since(pause.first.frame) {
+        return None;
+    }
     // Some consumers take long for each batch.
     let is_unusual =
         pause.duration() >= NOTABLE && client.fetches.is_none_or(|it| pause.duration() >= it.longest_pause * 2);
@@ -185,7 +188,7 @@ fn rebalance_hangs(state: &State, _: &Journal) -> Vec<Conclusion> {
                 && it.exchanges.next_expected().is_some_and(Exchange::waits_for_group)
         });
         let lasts = if waits {
-            state.now - seen.first.time
+            state.silence_since(seen.first.time)
         } else {
             seen.duration()
         };
@@ -254,9 +257,9 @@ fn deserted(state: &State, _: &Journal) -> Vec<Conclusion> {
             .filter(|_| group.live_members(state.now).next().is_none())?;
         let has_ended = state.connection(last.connection).closed_by() == Some(Direction::Request);
         let is_written = |target: &TopicPartition| {
-            writes
-                .get(target)
-                .is_some_and(|(at, host)| *at - last.last_request.time >= LASTING && *host != last.client.host)
+            writes.get(target).is_some_and(|(at, host)| {
+                state.clock.observed_time(last.last_request.time, *at) >= LASTING && *host != last.client.host
+            })
         };
         let target = group
             .partitions

@@ -195,7 +195,8 @@ fn stops(state: &State, _: &Journal) -> Vec<Conclusion> {
                     .any(|member| seen.last.time - member.last_request.time < NOTABLE)
             })
         };
-        (is_regular && seen.duration() >= LASTING.max(longest * 3) && is_heard()).then_some(())?;
+        let without_commit = state.clock.observed_time(seen.first.time, seen.last.time);
+        (is_regular && without_commit >= LASTING.max(longest * 3) && is_heard()).then_some(())?;
         let stuck = stuck(group, target, offset, state.consumed.get(&(client, target)));
         let (cause, remedy) = writers.explain(
             say!("{stuck}: {client} fetches, but no longer commits", stuck, client),

@@ -48,7 +48,7 @@ fn has_dropped_out(absence: &OutOfSyncReplica, state: &State) -> bool {
     absence.is_lost
         && match absence.source {
             IsrSource::AlterPartition => true,
-            IsrSource::Log => state.now - absence.occurrences.first.time >= LASTING,
+            IsrSource::Log => state.silence_since(absence.occurrences.first.time) >= LASTING,
             IsrSource::Metadata => {
                 absence.occurrences.duration() >= LASTING && state.now - absence.occurrences.last.time <= RECENT
             }

@@ -69,6 +69,10 @@ fn is_repeated(call: &Exchange<PendingRequest>, connection: &Connection) -> bool
 
 fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> {
     let call = owed(connection)?;
+    // The response may be in the part that is missing.
+    if state.clock.is_interrupted_since(state.pdus.frame(call.request)?) {
+        return None;
+    }
     let waited = state.now - call.sent_at;
     let wait = connection.max_wait_of(call.api.0);
     let side = connection.client?;
@@ -82,7 +86,12 @@ fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> 
             .filter_map(|other| Some(other.activity?.last_request_at))
             .max()
     };
-    let until = if is_poll { last_heard()? } else { state.now };
+    // If the clock has stepped back, an earlier request seems to be in the future.
+    let until = if is_poll {
+        last_heard()?.min(state.now)
+    } else {
+        state.now
+    };
     (until - call.sent_at >= PATIENCE + wait).then_some(())?;
     let mut others = state
         .clients

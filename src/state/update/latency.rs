@@ -11,7 +11,8 @@ use crate::facts::fetch::{self, FetchConfig};
 use crate::facts::produce;
 use crate::net::correlation::Exchange;
 use crate::net::recognize::Side;
-use crate::net::tcp_timing::{TcpHeader, WindowScale};
+use crate::net::tcp::WindowScale;
+use crate::net::tcp_timing::TimedSegment;
 use crate::schema::messages::*;
 use crate::state::State;
 use crate::state::connection::{Connection, PendingRequest, is_regular_api, is_workload_api};
@@ -40,22 +41,23 @@ fn is_fetch_api(key: i16) -> bool {
 }
 
 /// Applies the TCP header of a segment, before the messages in the segment are read.
-pub(crate) fn on_tcp_header(id: ConnectionId, header: &TcpHeader, state: &mut State) {
+pub(crate) fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &mut State) {
     let (connection, latency) = state.connection_and_latency_mut(id);
-    let sender = header.sender as usize;
-    let receiver = header.sender.other() as usize;
+    let sender = segment.sender as usize;
+    let receiver = segment.sender.other() as usize;
 
     // With acks=0, no response shows that a producer is waiting. If its send buffer is full, it also waits between two
     // requests.
     let is_sending = connection.flows[sender].is_inside_message()
-        || (connection.is_one_way && connection.latency.wire.is_released_by_ack(header));
-    let Some(sample) = connection.latency.wire.on_segment(header, is_sending) else {
+        || (connection.is_one_way && connection.latency.wire.is_released_by_ack(segment));
+    connection.latency.wire.on_segment(segment, is_sending);
+    let Some(sample) = segment.analysis.ack.rtt_sample else {
         return;
     };
 
     let hosts = (connection.endpoints[sender].host, connection.endpoints[receiver].host);
     let estimator = latency.delays.entry(hosts);
-    let has_handshake = header.scale != WindowScale::Unknown;
+    let has_handshake = segment.scale != WindowScale::Unknown;
     connection.latency.wire.round_trips[sender] = Some(estimator.add_sample(sample, has_handshake));
     connection.latency.is_delay_reliable = estimator.is_reliable();
 }

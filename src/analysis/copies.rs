@@ -1,0 +1,131 @@
+//! Decides whether a PDU is a copy of another one.
+//!
+//! The TCP headers show which connections are copies from the other side of a NAT. That a host is a TCP proxy, only a
+//! complete exchange can prove (see [`relay`](crate::net::relay)). Until then, what it forwards is merely suspected.
+
+use super::conversation::NewPdu;
+use super::pdu::{Pdu, Summary};
+use crate::bytes::pdu::PduId;
+use crate::net::correlation::Exchange;
+use crate::net::recognize::Side;
+use crate::net::relay::{MessageHash, RelayOutcome, WatchedRequest};
+use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
+use crate::state::State;
+use crate::state::connection::{Connection, PendingRequest, is_workload_api};
+use crate::state::copies::{CopyStatus, SuspectedPdu};
+
+/// Determines and records the status of a new PDU, and returns whether the PDU has to be diagnosed. If a proxy may
+/// forward the PDU, its hash is stored in `pending`.
+pub(super) fn classify(
+    summary: &Summary,
+    new_pdu: &NewPdu,
+    pdu: &Pdu,
+    expects_response: bool,
+    pending: &mut PendingRequest,
+    state: &mut State,
+) -> bool {
+    let client_side = summary.client_side(pdu.sender);
+    let connection = state.connection_mut(pdu.connection);
+    let is_watched = connection.proxy.is_watched();
+    if new_pdu.exchange.is_some() || !expects_response {
+        connection.proxy.exchanges = connection.proxy.exchanges.saturating_add(1);
+    }
+
+    let status = match (&new_pdu.exchange, new_pdu.correlation_id, summary.api) {
+        _ if connection.is_duplicate => CopyStatus::Copy,
+        (Some(exchange), ..) => classify_response(exchange, pdu, state),
+        (None, Some(_), Some((key, _))) if is_watched => {
+            let hash = MessageHash::of(pdu.captured);
+            let request = watched_request(new_pdu.id, hash, pdu, client_side, connection);
+            pending.hash = Some(hash);
+            classify_request(request, key, expects_response, state)
+        }
+        _ if connection.is_copy() => CopyStatus::Copy,
+        _ => CopyStatus::Original,
+    };
+
+    match status {
+        CopyStatus::Original => true,
+        CopyStatus::Copy => {
+            state.copies.add_copy(new_pdu.id);
+            false
+        }
+        CopyStatus::Suspected => {
+            let connection = state.connection(pdu.connection);
+            state.copies.add_suspect(SuspectedPdu {
+                id: new_pdu.id,
+                connection: pdu.connection,
+                client: connection.client_key(client_side, new_pdu.id),
+                server: connection.endpoints[client_side.other() as usize],
+            });
+            // Diagnosing the copy of a Produce response would find the same offsets twice, and so invent lost records.
+            summary.api.is_some_and(|(key, _)| is_same_for_all_clients(key))
+        }
+    }
+}
+
+/// Whether all clients of one kind open their connections with the same request of this API, and get the same response.
+///
+/// The nodes of a cluster are clients of each other, so such an exchange may be nested in another one by chance. It
+/// proves nothing. Diagnosing it twice does no harm, because it only describes its own connection.
+fn is_same_for_all_clients(key: i16) -> bool {
+    key == API_VERSIONS_REQUEST.key || key == SASL_HANDSHAKE_REQUEST.key
+}
+
+fn watched_request(id: PduId, hash: MessageHash, pdu: &Pdu, client: Side, connection: &Connection) -> WatchedRequest {
+    WatchedRequest {
+        id,
+        hash,
+        connection: pdu.connection,
+        client: connection.endpoints[client as usize].host,
+        server: connection.endpoints[client.other() as usize],
+    }
+}
+
+/// Compares a request, whose API has this `key`, with the requests that its sender has received.
+fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, state: &mut State) -> CopyStatus {
+    let leg = &state.connection(request.connection).proxy;
+    let is_from_proxy = state.copies.proxies.get(&request.client).is_some();
+    let may_be_forwarded = expects_response || state.copies.proxies.get(&request.server.host).is_some();
+
+    let inbound = state.copies.relayed.find_inbound(&request);
+    let status = match inbound {
+        None => CopyStatus::Original,
+        Some(_) if leg.is_outbound => CopyStatus::Copy,
+        // Where everything runs on one host, a client sends the same ApiVersions or Metadata to each broker at once.
+        Some(inbound) if inbound.client == request.client && !is_workload_api(key) => CopyStatus::Original,
+        Some(_) if is_from_proxy => CopyStatus::Copy,
+        Some(_) if expects_response && state.copies.can_suspect() => CopyStatus::Suspected,
+        Some(_) => CopyStatus::Original,
+    };
+
+    if status == CopyStatus::Original {
+        state.connection_mut(request.connection).proxy.is_outbound = false;
+        state.clear_suspects(request.connection);
+    } else {
+        state.copies.relayed.add_outbound(&request);
+    }
+    if let (CopyStatus::Copy, Some(inbound)) = (status, inbound) {
+        state.mark_inbound(inbound.connection);
+        state.mark_outbound(request.connection);
+    }
+    if may_be_forwarded {
+        state.copies.relayed.add_inbound(request);
+    }
+    status
+}
+
+/// Returns the status of a response, which is that of its request. The response may also decide about another leg.
+fn classify_response(exchange: &Exchange<PendingRequest>, pdu: &Pdu, state: &mut State) -> CopyStatus {
+    if let Some(hash) = exchange.fact.hash {
+        let connection = state.connection(pdu.connection);
+        let request = watched_request(exchange.request, hash, pdu, pdu.sender.other(), connection);
+        let (key, _) = exchange.api;
+        match state.copies.relayed.on_response(&request, pdu.captured) {
+            Some(RelayOutcome::Nested) if !is_same_for_all_clients(key) => state.confirm_proxy(request.server.host),
+            Some(RelayOutcome::Refuted(outbound)) => state.clear_suspects(outbound),
+            Some(RelayOutcome::Nested) | None => {}
+        }
+    }
+    state.copies.status(exchange.request)
+}

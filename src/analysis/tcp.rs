@@ -1,0 +1,179 @@
+//! Passes each TCP segment to the tracker, and the results to the connection, the latency breakdown and the rules.
+//!
+//! A host calls [`Analysis::on_tcp_segment`] first, then dissects the payload, and ends with [`Analysis::on_frame`].
+//! The rules for TCP events run at that end, so that they see the messages of the same segment.
+
+use super::{Analysis, events};
+use crate::bytes::pdu::{ConnectionId, FrameRef};
+use crate::net::route::Route;
+use crate::net::streams::{TcpStream, TrackedSegment};
+use crate::net::tcp::{TcpFrame, TcpHeader};
+use crate::net::tcp_timing::TimedSegment;
+use crate::state::State;
+use crate::state::update::latency;
+
+/// The segment whose payload is being dissected.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CurrentSegment {
+    header: TcpHeader,
+    tracked: TrackedSegment,
+}
+
+impl CurrentSegment {
+    /// Whether the same packet was captured before.
+    const fn is_duplicate(&self) -> bool {
+        self.tracked.duplicate.is_some()
+    }
+
+    /// Whether the time of the frame shows how far the capture has come. A duplicate from another machine has another
+    /// clock.
+    pub(super) const fn tells_time(&self) -> bool {
+        !self.is_duplicate() && !self.tracked.analysis.is_old
+    }
+}
+
+impl Analysis {
+    /// Processes the header of a TCP segment of any protocol in the first pass, before its payload is dissected.
+    pub fn on_tcp_segment(&mut self, header: &TcpHeader, frame: FrameRef) -> TrackedSegment {
+        // A frame may have several segments in a tunnel, and Wireshark only reports frames once it has seen Kafka.
+        self.finish_tcp_segment();
+
+        let state = &mut self.state;
+        let tracked = state.streams.on_segment(header, frame, &state.ports);
+        let segment = self.segment.insert(CurrentSegment {
+            header: *header,
+            tracked,
+        });
+        if segment.tells_time() {
+            state.clock.tick(frame);
+        }
+        match tracked.duplicate {
+            Some(duplicate) => state.clock.on_duplicate(tracked.sender, duplicate),
+            None => apply_to_connection(segment, state),
+        }
+        tracked
+    }
+
+    /// Records that the payload of the current segment's stream is dissected as this connection from now on.
+    pub fn attach_connection(&mut self, connection: ConnectionId) {
+        let Some(segment) = &mut self.segment else { return };
+        let state = &mut self.state;
+        state
+            .streams
+            .attach(&segment.header, &mut segment.tracked, connection, &state.ports);
+        apply_to_connection(segment, state);
+    }
+
+    /// The route of the current segment, which knows about the handshake. Returns `None` if a payload with this `route`
+    /// did not come in that segment, as in a file of exported PDUs.
+    pub(super) fn tracked_route(&self, route: &Route) -> Option<Route> {
+        let tracked = self.segment.as_ref()?.tracked;
+        let of_segment = self.state.streams.get(tracked.stream)?.route(route.sender);
+        if of_segment.hosts == route.hosts && of_segment.ports == route.ports {
+            Some(of_segment)
+        } else {
+            None
+        }
+    }
+
+    /// The connection to which the payload of the current segment belongs, for a host that may pass repeated bytes.
+    ///
+    /// Wireshark does that if its TCP analysis or its reassembly is off. Such bytes get a connection of their own, where
+    /// they are decoded without being counted, and cannot disturb the framing of `connection`.
+    #[cfg(feature = "plugin")]
+    pub(crate) fn connection_of_payload(&mut self, connection: ConnectionId) -> ConnectionId {
+        let segment = self.segment.as_ref();
+        if segment.is_some_and(|segment| segment.tracked.is_repeated()) {
+            self.state.connection_for_repeats(connection)
+        } else {
+            connection
+        }
+    }
+
+    /// Applies the rules to the TCP event of the current segment, if there is one, and forgets the segment.
+    pub(super) fn finish_tcp_segment(&mut self) {
+        let Some(segment) = self.segment.take() else { return };
+        let tracked = &segment.tracked;
+        let Some(stream) = self.state.streams.get(tracked.stream) else {
+            return;
+        };
+        if segment.is_duplicate() || !is_news(tracked, stream, &self.state) {
+            return;
+        }
+
+        let connection = stream.connection;
+        let frame = stream.to_frame(tracked, &self.state.ports);
+        if stream.is_copy() && connection.is_none() {
+            return;
+        }
+        if tracked.analysis.payload.is_late && segment.header.length > 1 {
+            count_late_segment(&frame, connection, &mut self.state);
+        }
+        self.on_tcp_frame(&frame, connection);
+    }
+
+    /// Processes the TCP state after a frame. `connection` is `None` if no Kafka message or TLS record was read on its
+    /// stream.
+    pub fn on_tcp_frame(&mut self, frame: &TcpFrame, connection: Option<ConnectionId>) {
+        events::on_tcp_frame(frame, connection, &mut self.state, &mut self.journal);
+    }
+}
+
+/// Updates the connection of a segment before its messages are read, if the stream is dissected.
+fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
+    let tracked = &segment.tracked;
+    if let Some(demoted) = tracked.demoted {
+        state.connection_mut(demoted).is_duplicate = true;
+    }
+    let Some(stream) = state.streams.get(tracked.stream) else {
+        return;
+    };
+    let Some(id) = stream.connection else { return };
+    let scale = stream.window_scale(tracked.sender);
+
+    // A leg that has just become the copy has already had this segment.
+    let is_duplicate = stream.is_copy() || tracked.demoted.is_some();
+    let connection = state.connection_mut(id);
+    connection.is_duplicate = is_duplicate;
+    if connection.is_copy() || segment.is_duplicate() {
+        return;
+    }
+
+    // The network loses packets in one direction at a time. If both have a gap, the capture was not recording.
+    let analysis = &tracked.analysis;
+    if analysis.payload.follows_hole && analysis.ack.acks_unseen {
+        state.clock.on_interruption(tracked.previous_frame, tracked.frame);
+    }
+    let timed = TimedSegment {
+        header: &segment.header,
+        analysis,
+        time: tracked.frame.time,
+        sender: tracked.sender,
+        scale,
+    };
+    latency::on_tcp_segment(id, &timed, state);
+}
+
+/// Whether a segment changes anything that the rules or the report look at. Most segments do not.
+fn is_news(tracked: &TrackedSegment, stream: &TcpStream, state: &State) -> bool {
+    if tracked.analysis.event.is_some() || tracked.analysis.follows_gap() {
+        return true;
+    }
+    stream
+        .connection
+        .is_some_and(|id| state.connection(id).gaps.stream != Some(stream.tcp.gaps()))
+}
+
+/// Counts a segment that was captured after its acknowledgment, if it is likely to be Kafka's.
+fn count_late_segment(frame: &TcpFrame, connection: Option<ConnectionId>, state: &mut State) {
+    let is_kafka = match connection {
+        Some(id) => !state.connection(id).is_copy() && state.connection(id).is_kafka_at(frame.frame_ref.frame),
+        None => frame
+            .addresses
+            .iter()
+            .any(|address| state.ports.is_server_port(address.port())),
+    };
+    if is_kafka {
+        state.coverage.count_late_segment(frame.frame_ref.frame);
+    }
+}

@@ -1,0 +1,152 @@
+//! Finds the requests that a TCP proxy forwards, in a capture that has both of its legs.
+//!
+//! ```text
+//! client ── inbound request ──► proxy ── outbound request ──► broker
+//!        ◄─ response ──────────       ◄─ response ──────────
+//! ```
+//!
+//! The two legs have different sequence numbers, so only the messages can show that they belong together. An outbound
+//! exchange is a copy of an inbound one if the requests have the same bytes, the responses have the same bytes, it
+//! starts at the host at which the inbound one ends, and it is nested within the inbound one in time.
+
+use std::hash::BuildHasher;
+
+use foldhash::fast::FixedState;
+use smallvec::SmallVec;
+
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::{Endpoint, Name};
+use crate::bytes::pdu::{ConnectionId, PduId};
+
+/// The maximum number of different requests that wait for their copy or for their response.
+const MAX_REQUESTS: usize = 20_000;
+/// The maximum number of identical requests that are told apart. Clients of one kind start with the same request.
+const MAX_IDENTICAL: usize = 64;
+
+/// A hash of the bytes of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct MessageHash(u64);
+
+impl MessageHash {
+    /// Hashes the captured bytes of a message, which start with its size.
+    pub(crate) fn of(captured: &[u8]) -> MessageHash {
+        MessageHash(FixedState::default().hash_one(captured))
+    }
+}
+
+/// A request, and the connection on which it was sent.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WatchedRequest {
+    /// The PDU of the request.
+    pub(crate) id: PduId,
+    /// The hash of its bytes.
+    pub(crate) hash: MessageHash,
+    /// Its connection.
+    pub(crate) connection: ConnectionId,
+    /// The host that has sent it.
+    pub(crate) client: Name,
+    /// The address to which it was sent.
+    pub(crate) server: Endpoint,
+}
+
+/// What the response to an inbound request shows about an outbound one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RelayOutcome {
+    /// An outbound exchange was nested in the inbound one, and had the same bytes.
+    Nested,
+    /// The exchange on this connection only looked like a copy at first.
+    Refuted(ConnectionId),
+}
+
+/// A request that may be the copy of an inbound one.
+#[derive(Clone, Copy, Debug)]
+struct OutboundRequest {
+    id: PduId,
+    connection: ConnectionId,
+    /// The hash of the response, once it was captured.
+    response: Option<MessageHash>,
+}
+
+/// The identical requests to and from one host. Any outbound one may belong to any inbound one.
+#[derive(Debug, Default)]
+struct IdenticalRequests {
+    inbound: SmallVec<[WatchedRequest; 1]>,
+    outbound: SmallVec<[OutboundRequest; 1]>,
+}
+
+/// The requests that a proxy may be forwarding.
+#[derive(Debug, Default)]
+pub(crate) struct RelayedRequests {
+    /// By the host that may be a proxy, and the hash of the request.
+    requests: BoundedMap<(Name, MessageHash), IdenticalRequests, MAX_REQUESTS>,
+}
+
+impl RelayedRequests {
+    /// Records a request that its server may forward.
+    pub(crate) fn add_inbound(&mut self, request: WatchedRequest) {
+        let identical = self.requests.entry((request.server.host, request.hash));
+        if identical.inbound.len() < MAX_IDENTICAL {
+            identical.inbound.push(request);
+        }
+    }
+
+    /// The inbound request of which `request` may be the copy: its sender has received the same bytes, and has neither
+    /// forwarded them nor responded. Returns `None` if there is no such request.
+    pub(crate) fn find_inbound(&self, request: &WatchedRequest) -> Option<WatchedRequest> {
+        let identical = self.requests.get(&(request.client, request.hash))?;
+        // Two requests to the same server come from two clients.
+        let mut candidates = identical
+            .inbound
+            .iter()
+            .filter(|inbound| inbound.server != request.server);
+        candidates.nth(identical.outbound.len()).copied()
+    }
+
+    /// Records a request for which [`find_inbound`](Self::find_inbound) has found an inbound one.
+    pub(crate) fn add_outbound(&mut self, request: &WatchedRequest) {
+        let identical = self.requests.entry((request.client, request.hash));
+        identical.outbound.push(OutboundRequest {
+            id: request.id,
+            connection: request.connection,
+            response: None,
+        });
+    }
+
+    /// Processes the response to a watched request. Returns `None` if it shows nothing about any outbound request.
+    pub(crate) fn on_response(&mut self, request: &WatchedRequest, response: &[u8]) -> Option<RelayOutcome> {
+        if let Some(identical) = self.requests.get_mut(&(request.client, request.hash)) {
+            if let Some(outbound) = identical.outbound.iter_mut().find(|outbound| outbound.id == request.id) {
+                outbound.response = Some(MessageHash::of(response));
+            }
+        }
+
+        let key = (request.server.host, request.hash);
+        let identical = self.requests.get_mut(&key)?;
+        let outcome = identical.complete_inbound(request.id, response);
+        if identical.inbound.is_empty() && identical.outbound.is_empty() {
+            self.requests.remove(&key);
+        }
+        outcome
+    }
+}
+
+impl IdenticalRequests {
+    /// Removes an inbound request that has got its response, and the outbound one that this decides.
+    fn complete_inbound(&mut self, request: PduId, response: &[u8]) -> Option<RelayOutcome> {
+        self.inbound.retain(|inbound| inbound.id != request);
+        if self.outbound.is_empty() {
+            return None;
+        }
+
+        let response = Some(MessageHash::of(response));
+        let is_nested = |outbound: &OutboundRequest| outbound.id > request && outbound.response == response;
+        if let Some(index) = self.outbound.iter().position(is_nested) {
+            self.outbound.remove(index);
+            return Some(RelayOutcome::Nested);
+        }
+        if self.outbound.len() > self.inbound.len() {
+            return Some(RelayOutcome::Refuted(self.outbound.pop()?.connection));
+        }
+        None
+    }
+}

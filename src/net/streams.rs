@@ -1,0 +1,438 @@
+//! All TCP connections of a capture, whatever their protocol, and the segments that were captured more than once.
+//!
+//! A *duplicate* has the same addresses and the same header as an earlier segment: the packet has passed two interfaces,
+//! or is in the files of two machines. It changes nothing.
+//!
+//! Behind a NAT, a packet keeps its header but gets other addresses, so a whole connection appears twice. Each of the two
+//! *legs* is tracked on its own, and one of them is marked as the copy. The leg on the client's side counts, because it
+//! has the addresses that the client uses.
+
+use std::net::{IpAddr, SocketAddr};
+
+use foldhash::HashMap;
+
+use super::half_stream::PayloadKind;
+use super::ports::Ports;
+use super::recent::{Fingerprint, RecentPacket, RecentPackets};
+use super::recognize::Side;
+use super::route::Route;
+use super::tcp::{TcpEvent, TcpFrame, TcpHeader, WindowScale};
+use super::tcp_tracker::{SeqAnalysis, TcpTracker};
+use crate::bytes::numbered::NumberedList;
+use crate::bytes::pdu::{ConnectionId, FrameRef};
+use crate::bytes::time::{TimeDelta, Timestamp};
+
+/// If a retransmission would have the same header, a repeated segment is only a duplicate within this time.
+const DUPLICATE_WINDOW: TimeDelta = TimeDelta::from_millis(3);
+/// The time for a repeated SYN. TCP waits much longer before it retransmits one (RFC 6298).
+const DUPLICATE_SYN_WINDOW: TimeDelta = TimeDelta::from_millis(100);
+/// A packet passes both sides of a NAT within this time.
+const NAT_WINDOW: TimeDelta = TimeDelta::from_secs(1);
+/// A host forwards a packet from one interface to the next within this time.
+const FORWARDING_TIME: TimeDelta = TimeDelta(100_000);
+/// Real hosts choose their initial sequence numbers at random (RFC 6528), so equal numbers prove that two connections
+/// are one. Programs that generate captures start all connections with the same small number, below this one.
+const MIN_RANDOM_SEQ: u32 = 1 << 24;
+
+/// The addresses of a connection, indexed by [`Side`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct StreamKey {
+    /// IPv4 addresses are mapped to IPv6.
+    hosts: (u128, u128),
+    ports: (u16, u16),
+}
+
+impl StreamKey {
+    /// The key of a segment's connection, and its sender. Side A has the lower port, or else the lower address.
+    pub(crate) fn of(header: &TcpHeader) -> (StreamKey, Side) {
+        let source = (header.source.port(), to_ipv6_bits(header.source.ip()));
+        let destination = (header.destination.port(), to_ipv6_bits(header.destination.ip()));
+        let sender = if source > destination { Side::B } else { Side::A };
+        let (port_a, host_a) = source.min(destination);
+        let (port_b, host_b) = source.max(destination);
+        let key = StreamKey {
+            hosts: (host_a, host_b),
+            ports: (port_a, port_b),
+        };
+        (key, sender)
+    }
+}
+
+fn to_ipv6_bits(address: IpAddr) -> u128 {
+    match address {
+        IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
+        IpAddr::V6(address) => address.to_bits(),
+    }
+}
+
+/// The role of a stream in a connection that was captured on both sides of a NAT.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum NatLeg {
+    /// No other leg is known.
+    Only,
+    /// The stream counts. `server` is the server's address on the other leg.
+    Original { server: SocketAddr },
+    /// The stream is a copy of the one with this index.
+    Copy { original: u32, lead: Option<Lead> },
+}
+
+/// Data from the client that the copy of a connection has had, and that the original may still lack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Lead {
+    /// The sequence number after the data.
+    end: u32,
+    /// When the data was captured on the copy.
+    since: Timestamp,
+}
+
+/// One TCP connection between two addresses.
+#[derive(Debug)]
+pub(crate) struct TcpStream {
+    /// The sequence numbers and flags.
+    pub(crate) tcp: TcpTracker,
+    /// The connection in the analysis. `None` until the payload is dissected.
+    pub(crate) connection: Option<ConnectionId>,
+    /// The last frame that was no duplicate.
+    pub(crate) last_frame: FrameRef,
+    /// The address of each side.
+    addresses: [SocketAddr; 2],
+    /// Whether the first segment had numbers that look random.
+    has_random_seq: bool,
+    leg: NatLeg,
+}
+
+impl TcpStream {
+    fn new(header: &TcpHeader, sender: Side, frame: FrameRef) -> TcpStream {
+        TcpStream {
+            tcp: TcpTracker::default(),
+            connection: None,
+            last_frame: frame,
+            addresses: match sender {
+                Side::A => [header.source, header.destination],
+                Side::B => [header.destination, header.source],
+            },
+            has_random_seq: header.seq.max(header.ack.unwrap_or(0)) >= MIN_RANDOM_SEQ,
+            leg: NatLeg::Only,
+        }
+    }
+
+    /// Whether the stream is the copy of another one, from the other side of a NAT.
+    pub(crate) const fn is_copy(&self) -> bool {
+        matches!(self.leg, NatLeg::Copy { .. })
+    }
+
+    /// The addresses of a segment from `sender`.
+    pub(crate) fn route(&self, sender: Side) -> Route {
+        let ports = self.addresses.map(|address| address.port());
+        Route {
+            hosts: Some(self.addresses.map(|address| address.ip())),
+            ports,
+            sender,
+            server_port: self.tcp.client.map(|client| ports[client.other() as usize]),
+        }
+    }
+
+    /// The side that is most likely the client. Without any other hint, that is the side with the higher port.
+    fn likely_client(&self, ports: &Ports) -> Side {
+        self.route(Side::A).client(ports).unwrap_or(Side::B)
+    }
+
+    /// The scale of the windows that a side advertises.
+    pub(crate) fn window_scale(&self, side: Side) -> WindowScale {
+        self.tcp.window_scale(side)
+    }
+
+    /// The state of the connection after a segment.
+    pub(crate) fn to_frame(&self, segment: &TrackedSegment, ports: &Ports) -> TcpFrame {
+        let route = self.route(segment.sender);
+        let halves = self.tcp.halves.each_ref();
+        TcpFrame {
+            event: segment.analysis.event,
+            completeness: self.tcp.completeness,
+            frame_ref: segment.frame,
+            sender: segment.sender,
+            client: self.tcp.client,
+            addresses: self.addresses,
+            translated_server: match self.leg {
+                NatLeg::Original { server } => Some(server),
+                NatLeg::Only | NatLeg::Copy { .. } => None,
+            },
+            is_controller_port: route.server_port.is_some_and(|port| ports.is_controller_port(port)),
+            is_tls: self.tcp.is_tls,
+            sent: halves.map(|half| half.bytes_sent()),
+            unacknowledged: halves.map(|half| half.bytes_unacknowledged()),
+            lost_segment_size: halves.map(|half| half.lost_segment_size()),
+            follows_gap: segment.analysis.follows_gap(),
+            gaps: self.tcp.gaps(),
+        }
+    }
+}
+
+/// A segment that was captured before.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Duplicate {
+    /// The time since the first copy.
+    pub(crate) delay: TimeDelta,
+    /// Whether the duplicate is later than the acknowledgment of its payload. With one clock, that is impossible.
+    pub(crate) is_after_its_ack: bool,
+}
+
+/// A segment, and its place in its connection.
+#[derive(Clone, Copy, Debug)]
+pub struct TrackedSegment {
+    /// The index of the connection. Connections are numbered in the order of their first frames.
+    pub(crate) stream: u32,
+    /// The side that has sent the segment.
+    pub(crate) sender: Side,
+    /// The frame of the segment.
+    pub(crate) frame: FrameRef,
+    /// The previous frame of the connection.
+    pub(crate) previous_frame: FrameRef,
+    /// `None` unless the same packet was captured before, with the same addresses.
+    pub(crate) duplicate: Option<Duplicate>,
+    /// How the segment relates to earlier segments. Empty for a duplicate.
+    pub(crate) analysis: SeqAnalysis,
+    /// The connection of the other NAT leg, if that leg has become the copy with this segment.
+    pub(crate) demoted: Option<ConnectionId>,
+}
+
+impl TrackedSegment {
+    /// Whether all bytes of the payload were captured before on the same connection.
+    pub fn is_repeated(&self) -> bool {
+        self.duplicate.is_some() || self.analysis.payload.kind == PayloadKind::Repeated
+    }
+}
+
+/// The TCP connections of a capture.
+#[derive(Debug, Default)]
+pub(crate) struct TcpStreams {
+    streams: NumberedList<TcpStream>,
+    /// The index of the newest connection between each pair of addresses.
+    indexes: HashMap<StreamKey, u32>,
+    recent: RecentPackets,
+}
+
+impl TcpStreams {
+    /// The connection with this index. Returns `None` if it was evicted.
+    pub(crate) fn get(&self, index: u32) -> Option<&TcpStream> {
+        self.streams.get(index)
+    }
+
+    fn stream_mut(&mut self, index: u32) -> &mut TcpStream {
+        self.streams
+            .get_mut(index)
+            .expect("a stream is not evicted during one of its segments")
+    }
+
+    /// Whether a segment acknowledges more than was captured of its receiver so far, which may be nothing.
+    pub(crate) fn acks_unseen(&self, header: &TcpHeader) -> bool {
+        let Some(ack) = header.ack else { return false };
+        let (key, sender) = StreamKey::of(header);
+        match self.indexes.get(&key).and_then(|index| self.get(*index)) {
+            Some(stream) => stream.tcp.halves[sender.other() as usize].is_beyond_capture(ack),
+            None => true,
+        }
+    }
+
+    /// Processes the next segment of the capture.
+    pub(crate) fn on_segment(&mut self, header: &TcpHeader, frame: FrameRef, ports: &Ports) -> TrackedSegment {
+        let (key, sender) = StreamKey::of(header);
+        let index = self.find_or_add(key, header, sender, frame);
+        let mut segment = TrackedSegment {
+            stream: index,
+            sender,
+            frame,
+            previous_frame: self.stream_mut(index).last_frame,
+            duplicate: None,
+            analysis: SeqAnalysis::default(),
+            demoted: None,
+        };
+
+        // Each leg of a NAT may have duplicates of its own, so the second leg is stored under another fingerprint.
+        let fingerprint = fingerprint_of(header);
+        let of_second_leg = fingerprint.with(index.into());
+        let (on_same_stream, on_other_stream) = match self.recent.get(fingerprint) {
+            Some(earlier) if earlier.stream != index => (self.recent.get(of_second_leg), Some(earlier)),
+            earlier => (earlier, None),
+        };
+        segment.duplicate = on_same_stream.and_then(|earlier| self.as_duplicate(header, &segment, earlier));
+        if segment.duplicate.is_some() {
+            return segment;
+        }
+
+        let stream = self.stream_mut(index);
+        stream.last_frame = frame;
+        let is_dissected = stream.connection.is_some();
+        segment.analysis = stream.tcp.on_segment(header, sender, frame.time, is_dissected);
+        if segment.analysis.event == Some(TcpEvent::Closed) {
+            stream.tcp.shrink();
+        }
+
+        let mut is_second_leg = false;
+        if let Some(earlier) = on_other_stream {
+            self.link_legs(header, &mut segment, earlier, ports);
+            is_second_leg = self.stream_mut(index).leg != NatLeg::Only;
+        }
+        self.recent.insert(RecentPacket {
+            fingerprint: if is_second_leg { of_second_leg } else { fingerprint },
+            time: frame.time,
+            stream: index,
+        });
+        self.promote_if_needed(header, &mut segment, ports);
+        segment
+    }
+
+    /// The index of the connection of a segment, which is added if it is new.
+    fn find_or_add(&mut self, key: StreamKey, header: &TcpHeader, sender: Side, frame: FrameRef) -> u32 {
+        if let Some(&index) = self.indexes.get(&key) {
+            if !self.stream_mut(index).tcp.is_reopened_by(header, sender) {
+                return index;
+            }
+        }
+        let index = self.streams.push(TcpStream::new(header, sender, frame));
+        self.indexes.insert(key, index);
+        index
+    }
+
+    /// Compares a segment with an earlier one of its connection that had the same header. Returns `None` if the segment
+    /// may be a retransmission.
+    fn as_duplicate(&self, header: &TcpHeader, segment: &TrackedSegment, earlier: RecentPacket) -> Option<Duplicate> {
+        let tcp = &self.get(segment.stream)?.tcp;
+        let now = segment.frame.time;
+        let delay = (now - earlier.time).abs();
+        let window = if header.is_syn {
+            DUPLICATE_SYN_WINDOW
+        } else {
+            DUPLICATE_WINDOW
+        };
+        if delay > window && !tcp.is_header_unique(header, segment.sender) {
+            return None;
+        }
+
+        let half = &tcp.halves[segment.sender as usize];
+        Some(Duplicate {
+            delay,
+            is_after_its_ack: header.length > 1 && half.was_acknowledged_before(header.payload_range().end, now),
+        })
+    }
+
+    /// Makes two connections the legs of a NAT, if a segment of one has the same header as an `earlier` one of the other.
+    fn link_legs(&mut self, header: &TcpHeader, segment: &mut TrackedSegment, earlier: RecentPacket, ports: &Ports) {
+        // With two translations, a capture may even have three legs.
+        let other_index = match self.get(earlier.stream).map(|stream| stream.leg) {
+            Some(NatLeg::Copy { original, .. }) => original,
+            _ => earlier.stream,
+        };
+        let (Some(this), Some(other)) = (self.get(segment.stream), self.get(other_index)) else {
+            return;
+        };
+        let client = this.likely_client(ports);
+        let other_client = other.likely_client(ports);
+        let ends = [client, client.other()].map(|side| this.addresses[side as usize]);
+        let other_ends = [other_client, other_client.other()].map(|side| other.addresses[side as usize]);
+        let is_distinctive = this.has_random_seq && (header.tsval.is_some() || header.ip_id != 0);
+        let delay = (segment.frame.time - earlier.time).abs();
+        if this.leg != NatLeg::Only || !is_translation(ends, other_ends, delay, is_distinctive) {
+            return;
+        }
+
+        // A packet from the client passes the client's leg first, and a packet from the server passes it last.
+        if other.tcp.halves[other_client as usize].is_captured() {
+            self.make_copy(segment.stream, other_index, ports);
+        } else {
+            segment.demoted = other.connection;
+            self.make_copy(other_index, segment.stream, ports);
+        }
+    }
+
+    fn make_copy(&mut self, copy: u32, original: u32, ports: &Ports) {
+        if copy == original || self.get(original).is_none() {
+            return;
+        }
+        let stream = self.stream_mut(copy);
+        let server = stream.addresses[stream.likely_client(ports).other() as usize];
+        stream.leg = NatLeg::Copy { original, lead: None };
+        self.stream_mut(original).leg = NatLeg::Original { server };
+    }
+
+    /// Lets the copy of a connection count if the original is of no use: it has ended earlier, as the file of another
+    /// machine may, or only the copy is dissected, because only it has a port of Kafka.
+    fn promote_if_needed(&mut self, header: &TcpHeader, segment: &mut TrackedSegment, ports: &Ports) {
+        let Some(copy) = self.get(segment.stream) else { return };
+        let NatLeg::Copy { original: index, lead } = copy.leg else {
+            return;
+        };
+        let Some(original) = self.get(index) else {
+            self.stream_mut(segment.stream).leg = NatLeg::Only;
+            return;
+        };
+        if header.length == 0 || segment.sender != copy.likely_client(ports) {
+            return;
+        }
+
+        let now = segment.frame.time;
+        let requests = &original.tcp.halves[original.likely_client(ports) as usize];
+        let lead = lead.filter(|lead| requests.is_beyond_capture(lead.end));
+        let has_ended = lead.is_some_and(|lead| now - lead.since > NAT_WINDOW);
+        let is_not_dissected = original.connection.is_none() && copy.connection.is_some();
+        if has_ended || is_not_dissected {
+            segment.demoted = original.connection;
+            self.make_copy(index, segment.stream, ports);
+            return;
+        }
+
+        let end = header.payload_range().end;
+        let lead = lead.or(Some(Lead { end, since: now }));
+        self.stream_mut(segment.stream).leg = NatLeg::Copy { original: index, lead };
+    }
+
+    /// Records that the payload of a segment's connection is dissected from now on.
+    pub(crate) fn attach(
+        &mut self,
+        header: &TcpHeader,
+        segment: &mut TrackedSegment,
+        connection: ConnectionId,
+        ports: &Ports,
+    ) {
+        self.stream_mut(segment.stream).connection = Some(connection);
+        self.promote_if_needed(header, segment, ports);
+    }
+
+    /// Evicts the connections for which `is_live` is false. If one resumes, it is treated as a new connection.
+    pub(crate) fn retain(&mut self, is_live: impl Fn(u32) -> bool) {
+        self.indexes.retain(|_, index| is_live(*index));
+        self.streams.retain(|index, stream| {
+            stream.tcp.shrink();
+            is_live(index)
+        });
+    }
+}
+
+/// Whether two segments with the same header, `delay` apart, are one packet before and after a NAT. Each has the
+/// addresses of its client and its server. `is_distinctive` says whether the header has numbers that no other connection
+/// would have.
+fn is_translation(one: [SocketAddr; 2], other: [SocketAddr; 2], delay: TimeDelta, is_distinctive: bool) -> bool {
+    let [client, server] = one;
+    let [other_client, other_server] = other;
+    // A NAT never changes only the client's port.
+    if client.ip() == other_client.ip() && server == other_server {
+        return false;
+    }
+    if is_distinctive {
+        return delay <= NAT_WINDOW;
+    }
+    let has_same_ports = client.port() == other_client.port() && server.port() == other_server.port();
+    let has_common_end = client == other_client || server == other_server;
+    has_same_ports && has_common_end && delay <= FORWARDING_TIME
+}
+
+/// The fields of a header that no router, bridge or NAT changes.
+fn fingerprint_of(header: &TcpHeader) -> Fingerprint {
+    let pair = |high: u32, low: u32| (u64::from(high) << 32) | u64::from(low);
+    let flags = [header.is_syn, header.is_fin, header.is_rst, header.ack.is_some()].map(u8::from);
+    let id_and_window = (u32::from(header.ip_id) << 16) | u32::from(header.window);
+    Fingerprint::default()
+        .with(pair(header.seq, header.ack.unwrap_or(0)))
+        .with(pair(header.length, header.tsval.unwrap_or(0)))
+        .with(pair(u32::from_be_bytes(flags), id_and_window))
+}

@@ -1,0 +1,226 @@
+//! Tracks a TCP connection from the headers of its segments. This is the only model of TCP: the diagnosis, the latency
+//! breakdown and the list of capture defects all use its results, in Wireshark and without it.
+
+use super::gaps::StreamGaps;
+use super::half_stream::{AckAnalysis, HalfStream, PayloadAnalysis, PayloadKind, Transmission};
+use super::recognize::Side;
+use super::sequence::seq_distance;
+use super::tcp::{TcpEvent, TcpHeader, WindowScale, seen};
+use crate::bytes::time::Timestamp;
+
+/// The number of unacknowledged segments that are stored for each direction of a connection that is dissected.
+const CAPACITY_IF_DISSECTED: usize = 256;
+/// The number for other connections. Only their oldest segment matters, and a capture may have very many of them.
+const CAPACITY_IF_FOREIGN: usize = 2;
+
+/// How a segment relates to the earlier segments of its connection, like Wireshark's `tcp.analysis` flags.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct SeqAnalysis {
+    /// The analysis of the sequence numbers.
+    pub(crate) payload: PayloadAnalysis,
+    /// The analysis of the acknowledgment number.
+    pub(crate) ack: AckAnalysis,
+    /// The change in the state of the connection, if there is one.
+    pub(crate) event: Option<TcpEvent>,
+    /// Whether the segment has nothing new, and by its sender's clock was sent no later than an earlier segment. It may
+    /// be a duplicate that was cut differently, or whose first copy has been forgotten.
+    pub(crate) is_old: bool,
+}
+
+impl SeqAnalysis {
+    /// Whether the segment shows that earlier segments are missing from the capture or out of order.
+    pub(crate) const fn follows_gap(&self) -> bool {
+        self.payload.follows_hole || self.payload.is_late || self.ack.acks_unseen
+    }
+}
+
+/// The state of one side that does not depend on sequence numbers.
+#[derive(Clone, Copy, Debug, Default)]
+struct SideState {
+    /// The sequence number of the SYN or SYN-ACK, if the handshake was captured.
+    initial_seq: Option<u32>,
+    /// The window scale option in that segment.
+    scale: WindowScale,
+    /// The IPv4 identification of the first segment.
+    first_ip_id: Option<u16>,
+    /// Whether the side gives its packets different identifications.
+    has_ip_ids: bool,
+    /// The highest value of the side's clock in the timestamps option.
+    newest_tsval: Option<u32>,
+}
+
+/// The state of one TCP connection. Arrays are indexed by the sending [`Side`].
+#[derive(Debug, Default)]
+pub(crate) struct TcpTracker {
+    /// The bits of [`seen`].
+    pub(super) completeness: u8,
+    /// The side that has opened the connection. `None` if the handshake was not captured.
+    pub(super) client: Option<Side>,
+    /// Whether the client's first data was TLS.
+    pub(super) is_tls: bool,
+    /// The sequence numbers of each direction.
+    pub(super) halves: [HalfStream; 2],
+    sides: [SideState; 2],
+    /// Whether a side is known to receive from its peer: it has acknowledged a SYN or new data.
+    peer_responds: bool,
+}
+
+impl TcpTracker {
+    /// Whether a segment is the SYN of a new connection between the same ports.
+    pub(super) fn is_reopened_by(&self, header: &TcpHeader, sender: Side) -> bool {
+        let is_syn = header.is_syn && header.ack.is_none();
+        is_syn && self.sides[sender as usize].initial_seq != Some(header.seq)
+    }
+
+    /// Processes the next segment. `is_dissected` says whether the payload of the connection is read.
+    pub(super) fn on_segment(
+        &mut self,
+        header: &TcpHeader,
+        sender: Side,
+        time: Timestamp,
+        is_dissected: bool,
+    ) -> SeqAnalysis {
+        let flags_before = self.completeness;
+        let ack_before = self.ack_for(sender.other());
+        let is_clock_behind = self.update_tsval(header, sender);
+        self.update_sender(header, sender);
+        self.update_completeness(header, sender);
+
+        let mut analysis = SeqAnalysis::default();
+        let half = &mut self.halves[sender as usize];
+        if header.is_rst {
+            half.on_reset(header.seq);
+        } else {
+            if header.is_syn {
+                half.on_syn(header.payload_seq());
+            }
+            let segment = Transmission {
+                range: header.payload_range(),
+                time,
+                tsval: header.tsval,
+            };
+            let capacity = if is_dissected {
+                CAPACITY_IF_DISSECTED
+            } else {
+                CAPACITY_IF_FOREIGN
+            };
+            analysis.payload = half.on_segment(segment, capacity);
+        }
+
+        if let Some(ack) = header.ack {
+            let peer = &mut self.halves[sender.other() as usize];
+            self.peer_responds |= peer.highest_ack().is_some_and(|previous| previous != ack);
+            analysis.ack = peer.on_ack(ack, time);
+        }
+
+        let has_new_bytes = matches!(analysis.payload.kind, PayloadKind::New | PayloadKind::PartlyNew);
+        let has_new_ack = self.ack_for(sender.other()) != ack_before;
+        analysis.is_old = is_clock_behind && !has_new_bytes && !has_new_ack && self.completeness == flags_before;
+        if !analysis.is_old {
+            analysis.event = self.event_of(flags_before, sender, analysis.payload.kind);
+        }
+        analysis
+    }
+
+    /// Records the sender's clock. Returns whether it had already reached that value.
+    fn update_tsval(&mut self, header: &TcpHeader, sender: Side) -> bool {
+        let Some(tsval) = header.tsval else { return false };
+        let newest = &mut self.sides[sender as usize].newest_tsval;
+        let is_behind = newest.is_some_and(|newest| seq_distance(tsval, newest) <= 0);
+        if !is_behind {
+            *newest = Some(tsval);
+        }
+        is_behind
+    }
+
+    fn update_sender(&mut self, header: &TcpHeader, sender: Side) {
+        let side = &mut self.sides[sender as usize];
+        let first_ip_id = *side.first_ip_id.get_or_insert(header.ip_id);
+        side.has_ip_ids |= header.ip_id != first_ip_id;
+        if !header.is_syn {
+            return;
+        }
+        side.initial_seq = Some(header.seq);
+        side.scale = header.scale;
+        self.client = Some(if header.ack.is_some() { sender.other() } else { sender });
+        // The SYN may be missing from the capture, or come after its SYN-ACK.
+        if let Some(ack) = header.ack {
+            let client = &mut self.sides[sender.other() as usize];
+            client.initial_seq.get_or_insert(ack.wrapping_sub(1));
+        }
+    }
+
+    fn update_completeness(&mut self, header: &TcpHeader, sender: Side) {
+        let has_ack = header.ack.is_some();
+        let mut flags = match (header.is_syn, has_ack) {
+            (true, false) => seen::SYN,
+            (true, true) => seen::SYN_ACK,
+            (false, true) if header.length > 0 => seen::DATA,
+            (false, true) => seen::ACK,
+            (false, false) => 0,
+        };
+        if header.is_fin && has_ack {
+            flags |= seen::FIN;
+        }
+        if header.is_rst {
+            flags |= seen::RST;
+        }
+
+        let is_first_data = flags & !self.completeness & seen::DATA != 0;
+        self.is_tls |= is_first_data && header.is_tls && self.client == Some(sender);
+        self.peer_responds |= is_first_data && self.client.is_some();
+        self.completeness |= flags;
+    }
+
+    fn event_of(&self, flags_before: u8, sender: Side, payload: PayloadKind) -> Option<TcpEvent> {
+        let is_from_client = self.client == Some(sender);
+        let is_retransmission = matches!(payload, PayloadKind::Repeated | PayloadKind::PartlyNew);
+        let is_lost = is_retransmission && self.halves[sender as usize].lost_segment_size() > 0;
+        if is_lost && is_from_client && self.completeness == flags_before {
+            return Some(TcpEvent::DataRetransmitted);
+        }
+        TcpEvent::of_flags(flags_before, self.completeness, is_from_client)
+    }
+
+    /// Whether a retransmission would have another header than this segment: it has the sender's clock, or an IPv4
+    /// identification that the sender counts up.
+    pub(super) fn is_header_unique(&self, header: &TcpHeader, sender: Side) -> bool {
+        header.tsval.is_some() || (header.ip_id != 0 && self.sides[sender as usize].has_ip_ids)
+    }
+
+    /// The sequence number of a side's first byte. Returns `None` if the handshake was not captured.
+    pub(crate) fn first_byte(&self, side: Side) -> Option<u32> {
+        let initial_seq = self.sides[side as usize].initial_seq?;
+        Some(initial_seq.wrapping_add(1))
+    }
+
+    /// The highest acknowledgment number for the data of `sender`, if any was captured.
+    pub(crate) const fn ack_for(&self, sender: Side) -> Option<u32> {
+        self.halves[sender as usize].highest_ack()
+    }
+
+    /// The scale of the windows that a side advertises. Windows are only scaled if both sides offer it.
+    pub(super) fn window_scale(&self, side: Side) -> WindowScale {
+        if self.sides.iter().any(|side| side.scale == WindowScale::Off) {
+            return WindowScale::Off;
+        }
+        self.sides[side as usize].scale
+    }
+
+    /// The parts of the connection that the capture lacks so far.
+    pub(crate) fn gaps(&self) -> StreamGaps {
+        let [half_a, half_b] = &self.halves;
+        StreamGaps {
+            missing_places: half_a.missing_places().saturating_add(half_b.missing_places()),
+            captured_sides: [half_a.is_captured(), half_b.is_captured()],
+            peer_responds: self.peer_responds,
+        }
+    }
+
+    /// Frees unused capacity.
+    pub(super) fn shrink(&mut self) {
+        for half in &mut self.halves {
+            half.shrink();
+        }
+    }
+}

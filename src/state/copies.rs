@@ -1,0 +1,187 @@
+//! The PDUs that are copies of others, from the far side of a NAT or of a TCP proxy. A copy is decoded like any other
+//! PDU, but it is neither counted nor diagnosed.
+
+use std::collections::VecDeque;
+
+use foldhash::{HashMap, HashSet};
+
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::{Endpoint, Name};
+use crate::bytes::pdu::{ConnectionId, PduId};
+use crate::facts::client::ClientKey;
+use crate::net::relay::RelayedRequests;
+
+/// The maximum number of PDUs that are suspected at a time. Further ones count as originals.
+const MAX_SUSPECTS: usize = 1024;
+/// The maximum number of proxies that are remembered. One that was evicted has to be proven again.
+const MAX_PROXIES: usize = 1024;
+
+/// A connection is no longer compared with others after this many exchanges that were not forwarded. A proxy forwards
+/// all of them, so only the start of the capture can hide the first few.
+const MAX_UNRELATED_EXCHANGES: u8 = 16;
+
+/// Whether a PDU counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CopyStatus {
+    /// The PDU counts.
+    Original,
+    /// The PDU looks like one that a proxy has forwarded. The response on the other leg will decide.
+    Suspected,
+    /// Another PDU counts in its place.
+    Copy,
+}
+
+/// What is known about a connection as a leg of a TCP proxy.
+#[derive(Debug, Default)]
+pub(crate) struct ProxyLeg {
+    /// Whether a proxy has ever forwarded a request from this connection, or to it.
+    pub(crate) is_proven: bool,
+    /// Whether the connection comes from a proxy, and the last request on it was a copy.
+    pub(crate) is_outbound: bool,
+    /// The number of completed exchanges, up to 255.
+    pub(crate) exchanges: u8,
+}
+
+impl ProxyLeg {
+    /// Whether the requests on the connection are worth comparing with those on others.
+    pub(crate) const fn is_watched(&self) -> bool {
+        self.is_proven || self.exchanges < MAX_UNRELATED_EXCHANGES
+    }
+}
+
+/// A PDU with the status [`CopyStatus::Suspected`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SuspectedPdu {
+    /// The id of the PDU.
+    pub(crate) id: PduId,
+    /// Its connection.
+    pub(crate) connection: ConnectionId,
+    /// The client of that connection, which may be a proxy.
+    pub(crate) client: ClientKey,
+    /// The server of that connection.
+    pub(crate) server: Endpoint,
+}
+
+/// The status of all PDUs.
+#[derive(Debug, Default)]
+pub(crate) struct Copies {
+    /// The requests that a proxy may be forwarding.
+    pub(crate) relayed: RelayedRequests,
+    /// The hosts that are proven to forward requests.
+    pub(crate) proxies: BoundedMap<Name, (), MAX_PROXIES>,
+    /// The PDUs that are copies, or were ever suspected.
+    statuses: HashMap<PduId, CopyStatus>,
+    /// The PDUs that are suspected now.
+    suspects: Vec<SuspectedPdu>,
+    /// The number of times that suspicions were decided.
+    decisions: u64,
+}
+
+impl Copies {
+    /// Whether a PDU counts, as far as is known.
+    #[inline]
+    pub(crate) fn status(&self, pdu: PduId) -> CopyStatus {
+        self.statuses.get(&pdu).copied().unwrap_or(CopyStatus::Original)
+    }
+
+    /// Whether there is room for another suspected request.
+    pub(crate) fn can_suspect(&self) -> bool {
+        self.suspects.len() < MAX_SUSPECTS
+    }
+
+    /// Records that a new PDU is a copy.
+    pub(crate) fn add_copy(&mut self, pdu: PduId) {
+        self.statuses.insert(pdu, CopyStatus::Copy);
+    }
+
+    /// Records that a new PDU may be a copy.
+    pub(crate) fn add_suspect(&mut self, suspect: SuspectedPdu) {
+        self.statuses.insert(suspect.id, CopyStatus::Suspected);
+        self.suspects.push(suspect);
+    }
+
+    /// Gives the suspected PDUs that `is_decided` selects their final status, and returns them.
+    pub(crate) fn decide(
+        &mut self,
+        status: CopyStatus,
+        is_decided: impl Fn(&SuspectedPdu) -> bool,
+    ) -> Vec<SuspectedPdu> {
+        let decided: Vec<SuspectedPdu> = self.suspects.iter().copied().filter(&is_decided).collect();
+        if decided.is_empty() {
+            return decided;
+        }
+        self.suspects.retain(|suspect| !is_decided(suspect));
+        self.decisions += 1;
+        for suspect in &decided {
+            self.statuses.insert(suspect.id, status);
+        }
+        decided
+    }
+
+    /// The PDUs that are suspected now.
+    pub(crate) fn suspects(&self) -> impl Iterator<Item = PduId> {
+        self.suspects.iter().map(|suspect| suspect.id)
+    }
+
+    /// Evicts the status of all PDUs except `needed`.
+    pub(crate) fn keep_only(&mut self, needed: &HashSet<PduId>) {
+        self.statuses.retain(|pdu, _| needed.contains(pdu));
+    }
+}
+
+/// A filter for something that counts PDUs: it drops the copies, and holds suspected PDUs back until they are decided.
+#[derive(Debug)]
+pub(crate) struct OriginalsOnly<T> {
+    suspected: Vec<(PduId, T)>,
+    /// The PDUs that have turned out to be originals, in capture order.
+    released: VecDeque<T>,
+    /// The value of [`Copies::decisions`] when `suspected` was last checked.
+    decisions: u64,
+}
+
+impl<T> Default for OriginalsOnly<T> {
+    fn default() -> Self {
+        OriginalsOnly {
+            suspected: Vec::new(),
+            released: VecDeque::new(),
+            decisions: 0,
+        }
+    }
+}
+
+impl<T> OriginalsOnly<T> {
+    /// Whether a PDU counts now. If it is suspected, the result of `to_owned` is held back.
+    pub(crate) fn admits(&mut self, pdu: PduId, copies: &Copies, to_owned: impl FnOnce() -> T) -> bool {
+        let status = copies.status(pdu);
+        if status == CopyStatus::Suspected {
+            self.suspected.push((pdu, to_owned()));
+        }
+        status == CopyStatus::Original
+    }
+
+    /// Removes the next PDU that was held back and has turned out to be an original. Returns `None` if there is none.
+    pub(crate) fn next_released(&mut self, copies: &Copies) -> Option<T> {
+        if self.decisions != copies.decisions {
+            self.decisions = copies.decisions;
+            for (pdu, value) in std::mem::take(&mut self.suspected) {
+                match copies.status(pdu) {
+                    CopyStatus::Original => self.released.push_back(value),
+                    CopyStatus::Suspected => self.suspected.push((pdu, value)),
+                    CopyStatus::Copy => {}
+                }
+            }
+        }
+        self.released.pop_front()
+    }
+
+    /// Removes all PDUs that were held back and are not known to be copies. In doubt, a PDU counts.
+    pub(crate) fn release_all(&mut self, copies: &Copies) -> Vec<T> {
+        let mut all = Vec::from(std::mem::take(&mut self.released));
+        for (pdu, value) in std::mem::take(&mut self.suspected) {
+            if copies.status(pdu) != CopyStatus::Copy {
+                all.push(value);
+            }
+        }
+        all
+    }
+}

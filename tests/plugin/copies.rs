@@ -1,0 +1,73 @@
+//! Tests that tshark decodes every copy of a message but counts only one, and that its results do not depend on
+//! Wireshark's own TCP analysis.
+
+use std::path::Path;
+
+use kraft::{NotReadReason, Report, Verdict};
+
+use super::report::read;
+use crate::support::accidents::{substance, through_nat, twice};
+use crate::support::capture_writer::End;
+use crate::support::frames::{frames, pcap};
+use crate::support::tshark::tshark;
+
+fn report_with(file: &str, options: &[&str]) -> Report {
+    read(&[&["-r", file, "-z", "kraft,json"], options].concat())
+}
+
+fn case(name: &str) -> String {
+    tshark().readable_copy(&Path::new("captures/cases").join(name))
+}
+
+/// The number of frames that match a display filter in the second pass.
+fn count_frames(file: &str, filter: &str) -> usize {
+    tshark().run(&["-2", "-r", file, "-Y", filter]).lines().count()
+}
+
+#[test]
+fn duplicates_and_nat_change_no_number() {
+    let once = frames("captures/cases/slow-sync-send.pcap");
+    let expected = substance(&report_with(&case("slow-sync-send.pcap"), &[]));
+    let file = tshark().write("nat-twice.pcap", &pcap(&twice(&through_nat(&once, End::Client))));
+    // Without its analysis, Wireshark's TCP dissector passes duplicates on.
+    for options in [&[][..], &["-2"], &["-o", "tcp.analyze_sequence_numbers:FALSE"]] {
+        assert_eq!(substance(&report_with(&file, options)), expected, "{options:?}");
+    }
+}
+
+#[test]
+fn packet_loss_is_found_without_the_tcp_analysis_of_wireshark() {
+    let file = case("slow-packet-loss.pcap");
+    let report = report_with(&file, &["-o", "tcp.analyze_sequence_numbers:FALSE"]);
+    assert_eq!(report.problems[0].rule, "packet_loss", "{report}");
+}
+
+#[test]
+fn a_copy_is_decoded_and_marked() {
+    for name in ["docker-dnat-far.pcap", "haproxy-both-legs.pcap"] {
+        let file = case(name);
+        let produced = "kraft.api_key == 0 and kraft.response_to and not kraft.undecoded";
+        let copies = count_frames(&file, &format!("{produced} and kraft.copy"));
+        assert!(copies > 10, "{name}: {copies}");
+        assert_eq!(
+            count_frames(&file, &format!("{produced} and not kraft.copy")),
+            copies,
+            "{name}"
+        );
+
+        let statistics = tshark().run(&["-q", "-r", &file, "-z", "kraft,srt"]);
+        let row = statistics.lines().find(|line| line.contains(" Produce "));
+        let calls = row.and_then(|row| row.split_whitespace().nth(2));
+        assert_eq!(calls, Some(copies.to_string().as_str()), "{statistics}");
+    }
+}
+
+#[test]
+fn a_response_before_its_request_makes_the_report_incomplete() {
+    let report = report_with(&case("response-first.pcap"), &[]);
+    let reasons: Vec<_> = report.not_read.iter().map(|entry| entry.reason).collect();
+    assert_eq!(
+        (report.verdict, reasons),
+        (Verdict::Incomplete, vec![NotReadReason::Clock])
+    );
+}
