@@ -30,6 +30,9 @@ const LINKS: [&str; 6] = [
 /// The fields that only a second pass can add, because they come from later frames.
 const FROM_LATER_FRAMES: [&str; 3] = ["kraft.response_in", "kraft.occurrences", "kraft.last_occurrence"];
 
+/// A part of the text for bytes that only a later pass gets.
+const NOT_IN_FIRST_PASS: &str = "the first pass did not see these bytes";
+
 /// A read filter that keeps about half of the frames of any capture, without regard to their messages.
 const ARBITRARY_HALF: &str = "tcp.seq_raw & 2";
 
@@ -110,7 +113,7 @@ fn bytes_that_the_first_pass_has_not_seen_are_not_decoded() {
     assert!(shown("-n").contains(SIZE));
     let text = shown("-2n");
     assert!(
-        text.contains("the first pass did not see these bytes") && text.contains("bytes, not shown"),
+        text.contains(NOT_IN_FIRST_PASS) && text.contains("bytes, not shown"),
         "{text}"
     );
     assert!(!text.contains(SIZE) && !text.contains(PASSWORD), "{text}");
@@ -275,6 +278,10 @@ fn assert_read_filters_change_nothing(file: &str, filters: &[&str]) {
         let last = new_numbers.remove(&(all.len() as u32));
         for tree in &kept {
             let original = by_offset[&tree.offset];
+            // Wireshark 4.6 passes the message of a dropped frame to its retransmission, which has the same number.
+            if original.items.is_empty() && tree.items.iter().any(|item| item.value.contains(NOT_IN_FIRST_PASS)) {
+                continue;
+            }
             let expected = original.renumbered(|target| new_numbers.get(&target).copied());
             let actual = tree.renumbered(|target| if Some(target) == last { None } else { Some(target) });
             let context = format!("{file}, -R '{filter}', frame {}", original.number);
