@@ -111,9 +111,11 @@ fn is_plugin_allocation(record: &str) -> bool {
     (is_in_plugin(caller_of_malloc) || stack_contains(record, "alloc::")) && stack_contains(record, "kraft")
 }
 
-/// Returns whether a block was allocated at registration or on first use of a message version. Such blocks are never freed.
+/// Returns whether a block was allocated at registration or on first use of a static. Such blocks are never freed.
 fn is_one_time_allocation(record: &str) -> bool {
-    stack_contains(record, "kraft_register") || stack_contains(record, "OnceLock")
+    ["kraft_register", "OnceLock", "LazyLock"]
+        .iter()
+        .any(|name| stack_contains(record, name))
 }
 
 /// A request and its response, as they were sent.
