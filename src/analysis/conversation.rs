@@ -175,6 +175,7 @@ fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, connection:
     let tokens_may_follow = schema::api(key).is_some_and(|api| api.quirks.raw_tokens_follow.contains(version));
     if tokens_may_follow && pdu.captured.get(RESPONSE_BODY_AT..RESPONSE_BODY_AT + 2) == Some(&[0, 0]) {
         connection.sasl_tokens = true;
+        connection.has_had_sasl_tokens = true;
     }
 }
 

@@ -91,6 +91,7 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
     let inbound = state.copies.relayed.find_inbound(&request);
     let status = match inbound {
         None => CopyStatus::Original,
+        Some(_) if leg.is_refuted => CopyStatus::Original,
         Some(_) if leg.is_outbound => CopyStatus::Copy,
         // Where everything runs on one host, a client sends the same ApiVersions or Metadata to each broker at once.
         Some(inbound) if inbound.client == request.client && !is_workload_api(key) => CopyStatus::Original,
@@ -121,9 +122,11 @@ fn classify_response(exchange: &Exchange<PendingRequest>, pdu: &Pdu, state: &mut
         let connection = state.connection(pdu.connection);
         let request = watched_request(exchange.request, hash, pdu, pdu.sender.other(), connection);
         let (key, _) = exchange.api;
+        let host = request.server.host;
         match state.copies.relayed.on_response(&request, pdu.captured) {
-            Some(RelayOutcome::Nested) if !is_same_for_all_clients(key) => state.confirm_proxy(request.server.host),
-            Some(RelayOutcome::Refuted(outbound)) => state.clear_suspects(outbound),
+            Some(RelayOutcome::Nested) if !is_same_for_all_clients(key) => state.confirm_proxy(host),
+            Some(RelayOutcome::Unconfirmed(outbound)) => state.doubt_proxy(host, outbound, false),
+            Some(RelayOutcome::Refuted(outbound)) => state.doubt_proxy(host, outbound, true),
             Some(RelayOutcome::Nested) | None => {}
         }
     }

@@ -224,7 +224,8 @@ fn on_tls_event(
     let client = context.client;
     let server = context.server;
     match event {
-        NetworkEvent::Tls(TlsEvent::Established) => {
+        // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
+        NetworkEvent::Tls(TlsEvent::Established) if !connection.gaps.may_hide_response() => {
             journal.resolve((Party::Client(client), None), Goal::Encrypts(server), (at, None));
             state.encrypted.lost_requests.remove(&(client.host, server));
         }

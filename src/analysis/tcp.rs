@@ -28,7 +28,7 @@ impl CurrentSegment {
     /// Whether the time of the frame shows how far the capture has come. A duplicate from another machine has another
     /// clock.
     pub(super) const fn tells_time(&self) -> bool {
-        !self.is_duplicate() && !self.tracked.analysis.is_old
+        !self.is_duplicate() && self.tracked.translated_duplicate.is_none() && !self.tracked.analysis.is_old
     }
 }
 
@@ -47,9 +47,11 @@ impl Analysis {
         if segment.tells_time() {
             state.clock.tick(frame);
         }
-        match tracked.duplicate {
-            Some(duplicate) => state.clock.on_duplicate(tracked.sender, duplicate),
-            None => apply_to_connection(segment, state),
+        if let Some(duplicate) = tracked.duplicate.or(tracked.translated_duplicate) {
+            state.clock.on_duplicate(tracked.sender, duplicate);
+        }
+        if !segment.is_duplicate() {
+            apply_to_connection(segment, state);
         }
         tracked
     }
@@ -161,7 +163,7 @@ fn is_news(tracked: &TrackedSegment, stream: &TcpStream, state: &State) -> bool 
     }
     stream
         .connection
-        .is_some_and(|id| state.connection(id).gaps.stream != Some(stream.tcp.gaps()))
+        .is_some_and(|id| state.connection(id).gaps.stream != Some(stream.gaps()))
 }
 
 /// Counts a segment that was captured after its acknowledgment, if it is likely to be Kafka's.

@@ -37,8 +37,10 @@ extern "C" fn kraft_collect_pdu_stats(packet: *const sys::kraft_pdu, out: *mut s
     let packet = unsafe { &*packet };
     let is_written = with_plugin(|plugin| {
         let Some(summary) = &plugin.summary else { return false };
+        // epan's counters cannot be taken back, and nothing tells them that the capture ends. So a PDU that is only
+        // suspected to be a copy counts, as it does for the filter `not kraft.copy`.
         let copies = &plugin.analysis.state.copies;
-        if summary.id.is_some_and(|id| copies.status(id) != CopyStatus::Original) {
+        if summary.id.is_some_and(|id| copies.status(id) == CopyStatus::Copy) {
             return false;
         }
         // SAFETY: `captured` is epan's memory for this packet.

@@ -12,7 +12,7 @@ use crate::bytes::time::{TimeDelta, Timestamp};
 /// writes the packets of each in batches of about 250 ms.
 pub(crate) const MAX_DISORDER: TimeDelta = TimeDelta::from_secs(1);
 
-/// Clocks that differ by less than this do no harm, and are not reported.
+/// A smaller offset between two clocks is not reported: NTP leaves as much, and a packet may take as long.
 const MIN_OFFSET: TimeDelta = TimeDelta::from_millis(10);
 
 /// The steps back of the clock.
@@ -78,10 +78,15 @@ impl CaptureClock {
         self.resumed_at.is_some_and(|resumed_at| frame < resumed_at.frame)
     }
 
-    /// The time from `since` to `now`, as far as the capture has covered it without an interruption.
+    /// The time from `since` to `now`, as far as the capture has covered it without an interruption. If two clocks
+    /// differ, the two times may come from different ones, so their offset does not count.
     pub(crate) fn observed_time(&self, since: Timestamp, now: Timestamp) -> TimeDelta {
         let start = self.resumed_at.map_or(since, |resumed_at| resumed_at.time.max(since));
-        now - start
+        let elapsed = now - start;
+        match self.offset() {
+            Some(offset) => (elapsed - offset).max(TimeDelta::ZERO),
+            None => elapsed,
+        }
     }
 
     /// Processes a segment from `sender` that was captured before.

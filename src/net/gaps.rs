@@ -1,4 +1,4 @@
-//! What the capture is missing of a connection: packets, the ends of packets, or a whole direction.
+//! The parts of a connection that the capture lacks: packets, the ends of packets, or a whole direction.
 
 use super::recognize::Side;
 

@@ -387,9 +387,14 @@ impl HalfStream {
         self.highest_ack
     }
 
-    /// The number of bytes that were sent since the first captured one. `None` if no segment was captured.
+    /// The number of bytes that were sent since the first captured one, including those of which the capture only has
+    /// the acknowledgment. `None` if no segment was captured.
     pub(super) fn bytes_sent(&self) -> Option<u32> {
-        Some(seq_distance(self.next_seq?, self.first_seq?).max(0) as u32)
+        let end = match self.highest_ack {
+            Some(ack) if self.is_beyond_capture(ack) => ack,
+            _ => self.next_seq?,
+        };
+        Some(seq_distance(end, self.first_seq?).max(0) as u32)
     }
 
     /// The number of bytes that the receiver has not acknowledged. `None` without a segment or without an ACK.

@@ -19,7 +19,7 @@ use crate::bytes::name::{Endpoint, Name};
 use crate::bytes::pdu::{ConnectionId, PduId};
 
 /// The maximum number of different requests that wait for their copy or for their response.
-const MAX_REQUESTS: usize = 20_000;
+const MAX_REQUESTS: usize = 4096;
 /// The maximum number of identical requests that are told apart. Clients of one kind start with the same request.
 const MAX_IDENTICAL: usize = 64;
 
@@ -41,7 +41,7 @@ pub(crate) struct WatchedRequest {
     pub(crate) id: PduId,
     /// The hash of its bytes.
     pub(crate) hash: MessageHash,
-    /// Its connection.
+    /// The connection on which it was sent.
     pub(crate) connection: ConnectionId,
     /// The host that has sent it.
     pub(crate) client: Name,
@@ -49,12 +49,14 @@ pub(crate) struct WatchedRequest {
     pub(crate) server: Endpoint,
 }
 
-/// What the response to an inbound request shows about an outbound one.
+/// The conclusion about an outbound request from the response to an inbound one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RelayOutcome {
     /// An outbound exchange was nested in the inbound one, and had the same bytes.
     Nested,
-    /// The exchange on this connection only looked like a copy at first.
+    /// The inbound exchange has ended while the one on this connection has no response, at least not in the capture.
+    Unconfirmed(ConnectionId),
+    /// The exchange on this connection has got another response, so it only looked like a copy.
     Refuted(ConnectionId),
 }
 
@@ -144,9 +146,14 @@ impl IdenticalRequests {
             self.outbound.remove(index);
             return Some(RelayOutcome::Nested);
         }
-        if self.outbound.len() > self.inbound.len() {
-            return Some(RelayOutcome::Refuted(self.outbound.pop()?.connection));
+        if self.outbound.len() <= self.inbound.len() {
+            return None;
         }
-        None
+        let surplus = self.outbound.pop()?;
+        if surplus.response.is_none() || surplus.response == response {
+            Some(RelayOutcome::Unconfirmed(surplus.connection))
+        } else {
+            Some(RelayOutcome::Refuted(surplus.connection))
+        }
     }
 }

@@ -11,6 +11,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use foldhash::HashMap;
 
+use super::gaps::StreamGaps;
 use super::half_stream::PayloadKind;
 use super::ports::Ports;
 use super::recent::{Fingerprint, RecentPacket, RecentPackets};
@@ -26,13 +27,13 @@ use crate::bytes::time::{TimeDelta, Timestamp};
 const DUPLICATE_WINDOW: TimeDelta = TimeDelta::from_millis(3);
 /// The time for a repeated SYN. TCP waits much longer before it retransmits one (RFC 6298).
 const DUPLICATE_SYN_WINDOW: TimeDelta = TimeDelta::from_millis(100);
-/// A packet passes both sides of a NAT within this time.
+/// If a packet has not appeared on the other side of a NAT after this time, the capture of that side has ended.
 const NAT_WINDOW: TimeDelta = TimeDelta::from_secs(1);
 /// A host forwards a packet from one interface to the next within this time.
 const FORWARDING_TIME: TimeDelta = TimeDelta(100_000);
-/// Real hosts choose their initial sequence numbers at random (RFC 6528), so equal numbers prove that two connections
-/// are one. Programs that generate captures start all connections with the same small number, below this one.
-const MIN_RANDOM_SEQ: u32 = 1 << 24;
+/// Real hosts choose their initial sequence numbers (RFC 6528) and timestamps at random, so equal numbers prove that two
+/// connections are one. Programs that generate captures start all connections with the same numbers, below this one.
+const MIN_RANDOM_NUMBER: u32 = 1 << 24;
 
 /// The addresses of a connection, indexed by [`Side`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -96,8 +97,10 @@ pub(crate) struct TcpStream {
     pub(crate) last_frame: FrameRef,
     /// The address of each side.
     addresses: [SocketAddr; 2],
-    /// Whether the first segment had numbers that look random.
-    has_random_seq: bool,
+    /// Whether the first segment or the handshake had numbers that look random.
+    has_random_numbers: bool,
+    /// Whether the stream has taken over from another leg that has ended. The messages in between count on neither.
+    has_taken_over: bool,
     leg: NatLeg,
 }
 
@@ -111,9 +114,17 @@ impl TcpStream {
                 Side::A => [header.source, header.destination],
                 Side::B => [header.destination, header.source],
             },
-            has_random_seq: header.seq.max(header.ack.unwrap_or(0)) >= MIN_RANDOM_SEQ,
+            has_random_numbers: has_random_number(header),
+            has_taken_over: false,
             leg: NatLeg::Only,
         }
+    }
+
+    /// The parts of the connection that the analysis lacks so far.
+    pub(crate) fn gaps(&self) -> StreamGaps {
+        let mut gaps = self.tcp.gaps();
+        gaps.missing_places = gaps.missing_places.saturating_add(self.has_taken_over.into());
+        gaps
     }
 
     /// Whether the stream is the copy of another one, from the other side of a NAT.
@@ -129,6 +140,15 @@ impl TcpStream {
             ports,
             sender,
             server_port: self.tcp.client.map(|client| ports[client.other() as usize]),
+        }
+    }
+
+    /// Describes a segment from `sender` that was captured at `now`, and at the time `first` on this stream.
+    fn duplicate_of(&self, header: &TcpHeader, sender: Side, first: Timestamp, now: Timestamp) -> Duplicate {
+        let half = &self.tcp.halves[sender as usize];
+        Duplicate {
+            delay: (now - first).abs(),
+            is_after_its_ack: header.length > 1 && half.was_acknowledged_before(header.payload_range().end, now),
         }
     }
 
@@ -163,7 +183,7 @@ impl TcpStream {
             unacknowledged: halves.map(|half| half.bytes_unacknowledged()),
             lost_segment_size: halves.map(|half| half.lost_segment_size()),
             follows_gap: segment.analysis.follows_gap(),
-            gaps: self.tcp.gaps(),
+            gaps: self.gaps(),
         }
     }
 }
@@ -190,6 +210,8 @@ pub struct TrackedSegment {
     pub(crate) previous_frame: FrameRef,
     /// `None` unless the same packet was captured before, with the same addresses.
     pub(crate) duplicate: Option<Duplicate>,
+    /// `None` unless the segment is on the copy of a connection, and was captured on the other side of the NAT before.
+    pub(crate) translated_duplicate: Option<Duplicate>,
     /// How the segment relates to earlier segments. Empty for a duplicate.
     pub(crate) analysis: SeqAnalysis,
     /// The connection of the other NAT leg, if that leg has become the copy with this segment.
@@ -244,6 +266,7 @@ impl TcpStreams {
             frame,
             previous_frame: self.stream_mut(index).last_frame,
             duplicate: None,
+            translated_duplicate: None,
             analysis: SeqAnalysis::default(),
             demoted: None,
         };
@@ -262,6 +285,7 @@ impl TcpStreams {
 
         let stream = self.stream_mut(index);
         stream.last_frame = frame;
+        stream.has_random_numbers |= header.is_syn && has_random_number(header);
         let is_dissected = stream.connection.is_some();
         segment.analysis = stream.tcp.on_segment(header, sender, frame.time, is_dissected);
         if segment.analysis.event == Some(TcpEvent::Closed) {
@@ -272,6 +296,7 @@ impl TcpStreams {
         if let Some(earlier) = on_other_stream {
             self.link_legs(header, &mut segment, earlier, ports);
             is_second_leg = self.stream_mut(index).leg != NatLeg::Only;
+            segment.translated_duplicate = self.as_translated_duplicate(header, &segment, earlier, ports);
         }
         self.recent.insert(RecentPacket {
             fingerprint: if is_second_leg { of_second_leg } else { fingerprint },
@@ -297,32 +322,54 @@ impl TcpStreams {
     /// Compares a segment with an earlier one of its connection that had the same header. Returns `None` if the segment
     /// may be a retransmission.
     fn as_duplicate(&self, header: &TcpHeader, segment: &TrackedSegment, earlier: RecentPacket) -> Option<Duplicate> {
-        let tcp = &self.get(segment.stream)?.tcp;
-        let now = segment.frame.time;
-        let delay = (now - earlier.time).abs();
+        let stream = self.get(segment.stream)?;
+        let duplicate = stream.duplicate_of(header, segment.sender, earlier.time, segment.frame.time);
         let window = if header.is_syn {
             DUPLICATE_SYN_WINDOW
         } else {
             DUPLICATE_WINDOW
         };
-        if delay > window && !tcp.is_header_unique(header, segment.sender) {
+        if duplicate.delay > window && !stream.tcp.is_header_unique(header, segment.sender) {
             return None;
         }
+        Some(duplicate)
+    }
 
-        let half = &tcp.halves[segment.sender as usize];
-        Some(Duplicate {
-            delay,
-            is_after_its_ack: header.length > 1 && half.was_acknowledged_before(header.payload_range().end, now),
-        })
+    /// Compares a segment with an `earlier` one on another connection that had the same header. Returns `None` unless
+    /// the segment's connection is a copy.
+    fn as_translated_duplicate(
+        &self,
+        header: &TcpHeader,
+        segment: &TrackedSegment,
+        earlier: RecentPacket,
+        ports: &Ports,
+    ) -> Option<Duplicate> {
+        let copy = self.get(segment.stream).filter(|stream| stream.is_copy())?;
+        let other = self.get(earlier.stream)?;
+        let sender = if copy.likely_client(ports) == other.likely_client(ports) {
+            segment.sender
+        } else {
+            segment.sender.other()
+        };
+        Some(other.duplicate_of(header, sender, earlier.time, segment.frame.time))
+    }
+
+    /// The index of the stream that counts for the stream `index`. With two translations, a capture has three legs.
+    fn original_of(&mut self, index: u32) -> u32 {
+        let mut root = index;
+        while let Some(NatLeg::Copy { original, .. }) = self.get(root).map(|stream| stream.leg) {
+            root = original;
+        }
+        // The shortcut keeps the next search short.
+        if let Some(NatLeg::Copy { original, .. }) = self.streams.get_mut(index).map(|stream| &mut stream.leg) {
+            *original = root;
+        }
+        root
     }
 
     /// Makes two connections the legs of a NAT, if a segment of one has the same header as an `earlier` one of the other.
     fn link_legs(&mut self, header: &TcpHeader, segment: &mut TrackedSegment, earlier: RecentPacket, ports: &Ports) {
-        // With two translations, a capture may even have three legs.
-        let other_index = match self.get(earlier.stream).map(|stream| stream.leg) {
-            Some(NatLeg::Copy { original, .. }) => original,
-            _ => earlier.stream,
-        };
+        let other_index = self.original_of(earlier.stream);
         let (Some(this), Some(other)) = (self.get(segment.stream), self.get(other_index)) else {
             return;
         };
@@ -330,9 +377,14 @@ impl TcpStreams {
         let other_client = other.likely_client(ports);
         let ends = [client, client.other()].map(|side| this.addresses[side as usize]);
         let other_ends = [other_client, other_client.other()].map(|side| other.addresses[side as usize]);
-        let is_distinctive = this.has_random_seq && (header.tsval.is_some() || header.ip_id != 0);
+        let is_distinctive = this.has_random_numbers && (header.tsval.is_some() || header.ip_id != 0);
+        // If any other connection might have these numbers, the packet must look as if it had just been forwarded.
+        let is_first_segment = segment.previous_frame.frame == segment.frame.frame;
         let delay = (segment.frame.time - earlier.time).abs();
-        if this.leg != NatLeg::Only || !is_translation(ends, other_ends, delay, is_distinctive) {
+        let follows_directly = other.last_frame.time == earlier.time && delay <= FORWARDING_TIME;
+        let looks_forwarded = is_first_segment && follows_directly && differs_in_one_address(ends, other_ends);
+        let is_proven = is_distinctive || looks_forwarded;
+        if this.leg != NatLeg::Only || !is_proven || differs_only_in_client_port(ends, other_ends) {
             return;
         }
 
@@ -358,10 +410,12 @@ impl TcpStreams {
     /// Lets the copy of a connection count if the original is of no use: it has ended earlier, as the file of another
     /// machine may, or only the copy is dissected, because only it has a port of Kafka.
     fn promote_if_needed(&mut self, header: &TcpHeader, segment: &mut TrackedSegment, ports: &Ports) {
-        let Some(copy) = self.get(segment.stream) else { return };
-        let NatLeg::Copy { original: index, lead } = copy.leg else {
+        if !self.stream_mut(segment.stream).is_copy() {
             return;
-        };
+        }
+        let index = self.original_of(segment.stream);
+        let Some(copy) = self.get(segment.stream) else { return };
+        let NatLeg::Copy { lead, .. } = copy.leg else { return };
         let Some(original) = self.get(index) else {
             self.stream_mut(segment.stream).leg = NatLeg::Only;
             return;
@@ -378,6 +432,7 @@ impl TcpStreams {
         if has_ended || is_not_dissected {
             segment.demoted = original.connection;
             self.make_copy(index, segment.stream, ports);
+            self.stream_mut(segment.stream).has_taken_over |= has_ended;
             return;
         }
 
@@ -408,22 +463,24 @@ impl TcpStreams {
     }
 }
 
-/// Whether two segments with the same header, `delay` apart, are one packet before and after a NAT. Each has the
-/// addresses of its client and its server. `is_distinctive` says whether the header has numbers that no other connection
-/// would have.
-fn is_translation(one: [SocketAddr; 2], other: [SocketAddr; 2], delay: TimeDelta, is_distinctive: bool) -> bool {
-    let [client, server] = one;
-    let [other_client, other_server] = other;
-    // A NAT never changes only the client's port.
-    if client.ip() == other_client.ip() && server == other_server {
-        return false;
-    }
-    if is_distinctive {
-        return delay <= NAT_WINDOW;
-    }
+/// Whether the sequence number, the acknowledgment number or the timestamp of a segment looks random.
+fn has_random_number(header: &TcpHeader) -> bool {
+    let numbers = [Some(header.seq), header.ack, header.tsval];
+    numbers.into_iter().flatten().any(|number| number >= MIN_RANDOM_NUMBER)
+}
+
+/// Whether two connections, each given as its client and its server, have the same ports and one host in common.
+fn differs_in_one_address([client, server]: [SocketAddr; 2], [other_client, other_server]: [SocketAddr; 2]) -> bool {
     let has_same_ports = client.port() == other_client.port() && server.port() == other_server.port();
-    let has_common_end = client == other_client || server == other_server;
-    has_same_ports && has_common_end && delay <= FORWARDING_TIME
+    has_same_ports && (client == other_client || server == other_server)
+}
+
+/// Whether two connections go from one host to the same server. No NAT makes one into the other.
+fn differs_only_in_client_port(
+    [client, server]: [SocketAddr; 2],
+    [other_client, other_server]: [SocketAddr; 2],
+) -> bool {
+    client.ip() == other_client.ip() && server == other_server
 }
 
 /// The fields of a header that no router, bridge or NAT changes.

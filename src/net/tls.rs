@@ -302,6 +302,11 @@ impl TlsReader {
         Some((client, event?))
     }
 
+    /// Whether any TLS record was captured on the connection.
+    pub(crate) const fn has_started(&self) -> bool {
+        !matches!(self.state, TlsState::New)
+    }
+
     /// The traffic pattern of the connection. Returns `None` before the first record, if the handshake has failed, and
     /// if the connection carries another protocol.
     pub(crate) fn session(&self) -> Option<&TlsSession> {

@@ -123,7 +123,10 @@ impl Lookahead {
 /// Whether `candidate` was sent before `segment`, which goes in the opposite direction: `segment` acknowledges it, and it
 /// does not acknowledge `segment`.
 fn was_sent_before(candidate: &QueuedFrame, segment: &QueuedFrame) -> bool {
-    let (Transport::Tcp(earlier), Transport::Tcp(later)) = (&candidate.transport, &segment.transport) else {
+    let Transport::Tcp(earlier) = &candidate.transport else {
+        return false;
+    };
+    let Transport::Tcp(later) = &segment.transport else {
         return false;
     };
     let is_acknowledged = later.ack.is_some_and(|ack| seq_distance(ack, earlier.seq) > 0);

@@ -10,7 +10,7 @@ use std::task::Poll;
 
 use super::file::CaptureFile;
 use super::packet::Packet;
-use super::ring::{RingGap, RingWatcher};
+use super::ring::{FileStart, RingGap, RingWatcher};
 use crate::bytes::time::Timestamp;
 
 /// Where a capture comes from.
@@ -22,6 +22,14 @@ pub(crate) enum CaptureSource<'a> {
 }
 
 impl CaptureSource<'_> {
+    /// The path, or the name of the stream.
+    fn name(&self) -> String {
+        match self {
+            CaptureSource::Path(path) => path.display().to_string(),
+            CaptureSource::Stream(name, _) => name.clone(),
+        }
+    }
+
     /// The size in bytes. Returns `None` unless the source is a regular file.
     fn size(&self) -> Option<u64> {
         let CaptureSource::Path(path) = self else {
@@ -91,6 +99,7 @@ impl<'a> MergedCaptures<'a> {
                 (Some(total), Some(size)) => Some(total + size),
                 _ => None,
             };
+            merged.ring.add_file(&source.name());
             match (source, size) {
                 // The newest file of a running ring buffer may still be empty.
                 (CaptureSource::Path(path), Some(0)) if has_several => {
@@ -152,17 +161,18 @@ impl<'a> MergedCaptures<'a> {
     /// Returns the packet at which the open capture with this index is.
     fn take_packet(&mut self, index: usize) -> MergedPacket<'_> {
         // Each open file has read one packet ahead.
-        let is_only_beginning = self.open.iter().all(|capture| capture.packets == 1);
+        let is_alone = self.open.iter().all(|capture| capture.packets == 1);
         let capture = &mut self.open[index];
         capture.has_packet = false;
 
         let packet = capture.file.packet();
-        let new_file = if is_only_beginning {
-            Some(capture.name.as_str())
+        let start = if capture.packets == 1 {
+            let name = &capture.name;
+            Some(FileStart { name, is_alone })
         } else {
             None
         };
-        let follows_gap = self.ring.on_packet(packet.time, new_file);
+        let follows_gap = self.ring.on_packet(packet.time, start);
         MergedPacket { packet, follows_gap }
     }
 
@@ -200,18 +210,25 @@ impl<'a> MergedCaptures<'a> {
                     capture.packets += 1;
                 }
                 Ok(false) => {
-                    let capture = self.open.remove(index);
-                    self.ring.on_file_end(capture.name);
+                    self.close(index);
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return Poll::Pending,
                 Err(error) => {
-                    let capture = self.open.remove(index);
-                    self.ring.on_file_end(capture.name.clone());
+                    let capture = self.close(index);
                     self.damaged_files.push(capture.into_damaged(error));
                 }
             }
         }
         Poll::Ready(())
+    }
+
+    /// Removes the open file with this index.
+    fn close(&mut self, index: usize) -> OpenCapture<'a> {
+        let capture = self.open.remove(index);
+        if capture.packets > 0 {
+            self.ring.on_file_end(&capture.name);
+        }
+        capture
     }
 
     /// Skips the rest of all files, and records the open ones as damaged for this reason.
@@ -240,12 +257,12 @@ struct OpenCapture<'a> {
 impl<'a> OpenCapture<'a> {
     /// Opens a source and reads its header. All bytes that are read are added to `bytes_read`.
     fn new(source: CaptureSource<'a>, bytes_read: Rc<Cell<u64>>) -> io::Result<OpenCapture<'a>> {
-        let (name, file) = match source {
+        let name = source.name();
+        let file = match source {
             CaptureSource::Path(path) => {
-                let file = File::open(&path).and_then(|inner| CaptureFile::open(CountingReader { inner, bytes_read }));
-                (path.display().to_string(), file)
+                File::open(&path).and_then(|inner| CaptureFile::open(CountingReader { inner, bytes_read }))
             }
-            CaptureSource::Stream(name, inner) => (name, CaptureFile::open(CountingReader { inner, bytes_read })),
+            CaptureSource::Stream(_, inner) => CaptureFile::open(CountingReader { inner, bytes_read }),
         };
         match file {
             Ok(file) => Ok(OpenCapture {

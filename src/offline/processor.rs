@@ -16,7 +16,7 @@ const EVICTION_INTERVAL_BYTES: u64 = 16 << 20;
 const EXTRA_INTERVAL_PER_CONNECTION: u64 = 1000;
 /// Estimates of the memory that a PDU and a connection take.
 const BYTES_PER_PDU: u64 = 128;
-const BYTES_PER_CONNECTION: u64 = 3000;
+const BYTES_PER_CONNECTION: u64 = 3500;
 
 /// The frames that were processed so far.
 #[derive(Clone, Copy, Debug)]

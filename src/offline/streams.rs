@@ -220,7 +220,7 @@ impl StreamTable {
     }
 }
 
-/// What the TCP tracker knows about a connection after a segment. Arrays are indexed by the sending [`Side`].
+/// The state of the TCP tracker of a connection after a segment. Arrays are indexed by the sending [`Side`].
 struct StreamPosition {
     /// The addresses and the sender of the segment.
     route: Route,

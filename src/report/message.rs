@@ -242,14 +242,16 @@ impl Display for Message {
     }
 }
 
-/// The generated fields that are known as soon as a message is decoded.
-const GENERATED: [&str; 13] = {
+/// The generated fields that are known as soon as a message is decoded. No message has `COPY`, because the reader skips
+/// copies.
+const GENERATED: [&str; 14] = {
     use generated::*;
     [
         NULL,
         SECRET,
         UUID,
         RESPONSE_TO,
+        COPY,
         RETRY_OF,
         PREVIOUS_REGISTRATION,
         EVIDENCE,

@@ -176,12 +176,14 @@ pub struct Connection {
     pub(crate) is_duplicate: bool,
     /// The connection that gets the bytes which this one has had before, if a host has passed any.
     pub(crate) repeats: Option<ConnectionId>,
-    /// What is known about the connection as a leg of a TCP proxy.
+    /// The role of the connection as a leg of a TCP proxy.
     pub(crate) proxy: ProxyLeg,
     /// The framing state of each direction, indexed by sender.
     pub(crate) flows: [Framer; 2],
     /// Whether the sides are exchanging raw SASL tokens, as they do after SaslHandshake v0.
     pub(crate) sasl_tokens: bool,
+    /// Whether raw SASL tokens were ever exchanged.
+    pub(crate) has_had_sasl_tokens: bool,
     /// The reader of the connection's TLS records.
     pub(crate) tls: TlsReader,
     /// Whether the messages were decrypted from TLS.
@@ -245,6 +247,7 @@ impl Connection {
             proxy: ProxyLeg::default(),
             flows: Default::default(),
             sasl_tokens: false,
+            has_had_sasl_tokens: false,
             tls: TlsReader::default(),
             inside_tls: false,
             decryption: Default::default(),

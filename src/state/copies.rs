@@ -31,13 +31,15 @@ pub(crate) enum CopyStatus {
     Copy,
 }
 
-/// What is known about a connection as a leg of a TCP proxy.
+/// The role of a connection as a leg of a TCP proxy.
 #[derive(Debug, Default)]
 pub(crate) struct ProxyLeg {
     /// Whether a proxy has ever forwarded a request from this connection, or to it.
     pub(crate) is_proven: bool,
     /// Whether the connection comes from a proxy, and the last request on it was a copy.
     pub(crate) is_outbound: bool,
+    /// Whether a request has looked like a copy, but has got another response than its supposed original.
+    pub(crate) is_refuted: bool,
     /// The number of completed exchanges, up to 255.
     pub(crate) exchanges: u8,
 }
@@ -54,7 +56,7 @@ impl ProxyLeg {
 pub(crate) struct SuspectedPdu {
     /// The id of the PDU.
     pub(crate) id: PduId,
-    /// Its connection.
+    /// The connection of the PDU.
     pub(crate) connection: ConnectionId,
     /// The client of that connection, which may be a proxy.
     pub(crate) client: ClientKey,

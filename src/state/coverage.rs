@@ -34,7 +34,7 @@ pub(crate) struct Coverage {
 pub(crate) struct CaptureDefects {
     /// The number of connections that carry messages.
     pub(crate) connections: u64,
-    /// The number of gaps in their TCP streams.
+    /// The number of gaps in their TCP streams, and in those of TLS connections.
     pub(crate) gaps: u64,
     /// The number of connections with truncated packets.
     pub(crate) truncated: u64,
@@ -53,10 +53,14 @@ impl CaptureDefects {
         if connection.is_copy() {
             return;
         }
-        if connection.first_request_at.is_some() || connection.has_server_data {
-            let gaps = connection.gaps;
-            self.connections += 1;
+        let gaps = connection.gaps;
+        let has_messages = connection.first_request_at.is_some() || connection.has_server_data;
+        // The missing packet of a TLS handshake may be its alert.
+        if has_messages || connection.tls.has_started() {
             self.gaps += u64::from(gaps.missing());
+        }
+        if has_messages {
+            self.connections += 1;
             if gaps.is_truncated {
                 self.truncated += 1;
             }

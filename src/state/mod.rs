@@ -319,6 +319,17 @@ impl State {
         }
     }
 
+    /// Records that a request on the connection `id`, which comes from `host`, was not proven to be a copy after all.
+    /// Further requests from that host need a new proof. If `is_refuted`, those on this connection always count.
+    pub(crate) fn doubt_proxy(&mut self, host: Name, id: ConnectionId, is_refuted: bool) {
+        self.copies.proxies.remove(&host);
+        if let Some(connection) = self.connections.all.get_mut(id.0) {
+            connection.proxy.is_outbound = false;
+            connection.proxy.is_refuted |= is_refuted;
+            self.clear_suspects(id);
+        }
+    }
+
     /// Records that a proxy has forwarded a request to the connection `id`, unless that was evicted.
     pub(crate) fn mark_outbound(&mut self, id: ConnectionId) {
         if let Some(connection) = self.connections.all.get_mut(id.0) {
@@ -375,17 +386,20 @@ impl State {
     #[cfg(feature = "plugin")]
     pub(crate) fn connection_for_repeats(&mut self, id: ConnectionId) -> ConnectionId {
         let original = self.connection(id);
-        if let Some(repeats) = original.repeats {
-            return repeats;
-        }
-        let mut repeats = Connection::new(original.endpoints, original.is_local);
-        repeats.is_duplicate = true;
-        repeats.client = original.client;
-        repeats.expected_client = original.expected_client;
-        repeats.sasl_tokens = original.sasl_tokens;
-
-        let repeats = ConnectionId(self.connections.all.push(repeats));
+        let may_be_token = original.has_had_sasl_tokens;
+        let repeats = match original.repeats {
+            Some(repeats) => repeats,
+            None => {
+                let mut repeats = Connection::new(original.endpoints, original.is_local);
+                repeats.is_duplicate = true;
+                repeats.client = original.client;
+                repeats.expected_client = original.expected_client;
+                ConnectionId(self.connections.all.push(repeats))
+            }
+        };
         self.connection_mut(id).repeats = Some(repeats);
+        // A token with a password may be retransmitted at any time, also after later requests.
+        self.connection_mut(repeats).sasl_tokens = may_be_token;
         repeats
     }
 }

@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 
 use super::changes::{Change, ElectionRound};
 use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::Name;
+use crate::bytes::name::{Endpoint, Name};
 use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::quorum::{Vote, VoterChange};
@@ -132,6 +132,8 @@ impl NodeProgress {
 pub(crate) struct LogFetch {
     /// The connection.
     pub(crate) connection: ConnectionId,
+    /// The server of the connection.
+    pub(crate) server: Endpoint,
     /// The correlation id.
     pub(crate) correlation_id: i32,
     /// The request.
@@ -152,13 +154,16 @@ pub(crate) struct LastLogFetches {
 }
 
 impl LastLogFetches {
-    /// The last request of another process, if `fetch` shows that there are two: the connections are used in turn, and
-    /// the correlation id goes back.
+    /// The last request of another process, if `fetch` shows that there are two: two connections to one server are used
+    /// in turn, and the correlation id goes back.
+    ///
+    /// Requests to different servers prove nothing. They may come from the files of two machines, whose clocks are never
+    /// exactly the same.
     fn fetch_of_other_process(&self, fetch: LogFetch) -> Option<LogFetch> {
         let previous = self.on_previous_connection?;
         let last = self.last?;
         let has_switched_back = previous.connection == fetch.connection && last.connection != fetch.connection;
-        if has_switched_back && fetch.correlation_id < last.correlation_id {
+        if has_switched_back && fetch.server == last.server && fetch.correlation_id < last.correlation_id {
             Some(last)
         } else {
             None

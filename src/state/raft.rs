@@ -231,7 +231,7 @@ fn runs_beside_original(facts: &Facts, cluster: Name, node: i32, state: &State) 
         });
     }
 
-    // A packet may be captured twice, with different addresses.
+    // The same request may have passed a proxy that the capture cannot prove.
     if original.correlation_id == fetch.correlation_id {
         return false;
     }
@@ -251,6 +251,7 @@ pub(crate) fn follows_another_leader(message: &QuorumMessage, vote: Vote) -> boo
 pub(crate) fn log_fetch(facts: &Facts) -> Option<LogFetch> {
     Some(LogFetch {
         connection: facts.connection,
+        server: facts.server,
         correlation_id: facts.correlation_id?,
         request: facts.id,
     })

@@ -5,7 +5,7 @@ use std::time::Duration;
 use etherparse::{SlicedPacket, TransportSlice};
 use kraft::{NotReadReason, Reader, Report, Verdict, report_from};
 
-use crate::support::accidents::{addresses, later, on_two_interfaces, substance};
+use crate::support::accidents::{addresses, later, on_two_interfaces, substance, translated};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::frames::{Frame, frames, frames_in, pcap};
 use crate::support::produce_v3::{request, response};
@@ -107,6 +107,37 @@ fn two_clocks_are_reported_with_their_offset() {
     }
 }
 
+#[test]
+fn two_clocks_are_reported_if_there_is_a_nat_between_the_machines() {
+    let one = frames("captures/cases/slow-sync-send.pcap");
+    let behind_nat: Vec<Frame> = one.iter().map(|frame| translated(frame, End::Client)).collect();
+    let other = later(&behind_nat, Duration::from_millis(1500));
+    let report = report_of_files(&[("one", &one), ("other", &other)]);
+    assert_eq!(reasons(&report), [NotReadReason::Clock], "{report}");
+    assert_eq!(report.capture.messages, report_of(&one).capture.messages);
+}
+
+/// After an election, a node fetches from the new leader. With two clocks, it seems to use both leaders for a while.
+#[test]
+fn two_clocks_do_not_make_one_node_into_two() {
+    let cluster = frames("captures/ok/failover-kafka-4.4.pcap");
+    let at_ports = |ports: [u16; 2]| -> Vec<Frame> {
+        let has_port = |frame: &&Frame| {
+            addresses(frame)
+                .into_iter()
+                .flatten()
+                .any(|end| ports.contains(&end.port()))
+        };
+        cluster.iter().filter(has_port).cloned().collect()
+    };
+    for millis in [2, 50, 1500] {
+        let other = later(&at_ports([9094, 9095]), Duration::from_millis(millis));
+        let report = report_of_files(&[("one", &at_ports([9093, 9095])), ("other", &other)]);
+        let mut entries = report.problems.iter().chain(&report.resolved);
+        assert!(entries.all(|entry| !entry.rule.contains("duplicate")), "{report}");
+    }
+}
+
 /// A client whose second request never gets a response, and another one that works every second for a minute.
 fn one_client_waits() -> Vec<Frame> {
     let mut writer = CaptureWriter::new();
@@ -149,6 +180,13 @@ fn the_numbers_in_the_names_of_dumpcap_show_whether_a_file_is_missing() {
     assert_eq!(reasons(&after_long_pause), []);
     let without_pause = report_of_files(&[(&name(1), &whole[..26]), (&name(3), &whole[26..])]);
     assert_eq!(reasons(&without_pause), [NotReadReason::PacketsMissing]);
+
+    let with_empty_file = report_of_files(&[(&name(1), &whole[..26]), (&name(2), &[]), (&name(3), &whole[26..])]);
+    assert_eq!(reasons(&with_empty_file), []);
+    let of_two_rings = report_of_files(&[(&name(1), &whole[..26]), (&format!("other-{}", name(3)), &whole[26..])]);
+    assert_eq!(reasons(&of_two_rings), []);
+    let beside_other_machine = report_of_files(&[(&name(1), &whole[..26]), (&name(3), &whole[26..]), ("b", &whole)]);
+    assert_eq!(reasons(&beside_other_machine), [NotReadReason::PacketsMissing]);
 }
 
 #[test]

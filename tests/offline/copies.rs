@@ -3,11 +3,11 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
-use kraft::{Reader, Report, Verdict, report_from};
+use kraft::{NotReadReason, Reader, Report, Verdict, report_from};
 
 use crate::support::accidents::{addresses, latency_shares, later, substance, through_nat, translated, twice};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
-use crate::support::frames::{Frame, frames, pcap};
+use crate::support::frames::{Frame, frames, frames_in, pcap};
 use crate::support::produce_v3::{request, response};
 
 /// Real recordings: a slow link, a group that is stuck, a full window, and one that begins in the middle.
@@ -74,6 +74,16 @@ fn a_real_docker_host_gives_the_numbers_of_its_client() {
 }
 
 #[test]
+fn three_legs_count_once_wherever_the_capture_begins() {
+    let all = case("docker-hairpin");
+    for start in 100..200 {
+        let capture = report_of(&all[start..]).capture;
+        let records = capture.records_produced.max(capture.records_consumed);
+        assert!(records <= 20, "from frame {start}: {capture:?}");
+    }
+}
+
+#[test]
 fn the_two_sides_of_a_nat_may_be_written_in_batches() {
     let capture = report_of_case("docker-two-interfaces.pcapng").capture;
     assert_eq!(
@@ -93,7 +103,9 @@ fn the_far_side_of_a_nat_counts_when_the_near_side_ends() {
     );
 
     let all = report_of(&once).capture.records_produced;
-    let counted = report_of(&both_sides).capture.records_produced;
+    let report = report_of(&both_sides);
+    assert_eq!(report.not_read[0].reason, NotReadReason::PacketsMissing, "{report}");
+    let counted = report.capture.records_produced;
     assert!((all * 3 / 4..=all).contains(&counted), "{counted} of {all}");
 }
 
@@ -152,6 +164,28 @@ fn both_legs_of_a_real_proxy_give_the_report_of_the_clients_leg() {
     assert_eq!(
         (late.capture.clients, late.verdict),
         (expected.capture.clients, expected.verdict)
+    );
+}
+
+/// A program that generates captures gives all clients the same port and the same sequence numbers.
+#[test]
+fn generated_clients_with_the_same_headers_stay_two() {
+    let mut writer = CaptureWriter::new();
+    for host in [1, 3] {
+        let mut connection = writer.open_between([host, 2], 40_000, 9092);
+        writer.send(&mut connection, End::Client, &request(1));
+        writer.send(&mut connection, End::Server, &response(1, 0));
+    }
+    let mut frames = frames_in(&writer.finish());
+    for (index, (time, _)) in (0..).zip(&mut frames) {
+        *time = Duration::from_micros(10 * index);
+    }
+    assert_eq!(report_of(&frames).capture.messages, 4);
+    assert_eq!(
+        report_of(&through_nat(&later(&frames, Duration::from_secs(1)), End::Server))
+            .capture
+            .messages,
+        4
     );
 }
 
@@ -223,6 +257,29 @@ fn an_exchange_is_only_a_copy_if_the_capture_proves_it() {
         "the responses differ"
     );
     assert_eq!(legs().inner_response(0).counts(), (3, 2), "the proof is missing");
+}
+
+/// On one host, a client that writes the same records to two new clusters looks like a proxy, until they disagree.
+#[test]
+fn a_supposed_proxy_loses_its_proof_if_the_responses_differ() {
+    const ACCESS_DENIED: u8 = 29;
+    let TwoLegs {
+        mut writer,
+        mut outer,
+        mut inner,
+    } = TwoLegs::with_requests(2, 3).inner_response(0).outer_response();
+    for id in 2..10 {
+        writer.pause(Duration::from_secs(1));
+        writer.send(&mut outer, End::Client, &request(id));
+        writer.send(&mut inner, End::Client, &request(id));
+        writer.send(&mut inner, End::Server, &response(id, ACCESS_DENIED));
+        writer.send(&mut outer, End::Server, &response(id, 0));
+    }
+    let report = report_from(&writer.finish()[..]).expect("the capture should be valid");
+    assert!(
+        report.problems.iter().any(|entry| entry.rule == "access_denied"),
+        "{report}"
+    );
 }
 
 /// While they start, controllers send each other the same ApiVersions request for SASL, and some are nested by chance.

@@ -7,6 +7,7 @@ use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use End::{Client, Server};
 use serde_json::Value;
@@ -567,18 +568,45 @@ fn sasl_does_not_disturb_pairing() {
     assert!(!text.contains("not-a-secret"), "a token is shown decoded");
 }
 
+/// Sends a SaslHandshake v0 and its response, after which raw tokens follow. Returns the two frames.
+fn sasl_handshake_v0(writer: &mut CaptureWriter, connection: &mut Connection) -> [u32; 2] {
+    let handshake = [&[0, 17, 0, 0, 0, 0, 0, 1, 0, 3][..], b"b-1", &[0, 5], b"PLAIN"].concat();
+    let accepted = [&[0, 0, 0, 1, 0, 0, 0, 0, 0, 1, 0, 5][..], b"PLAIN"].concat();
+    send_exchange(
+        writer,
+        connection,
+        &with_size_prefix(&handshake),
+        &with_size_prefix(&accepted),
+    )
+}
+
+/// Without its analysis of sequence numbers, Wireshark passes retransmissions on.
+#[test]
+fn a_retransmitted_sasl_token_stays_secret() {
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(EPHEMERAL, UNASSIGNED_PORT);
+    let first_request = api_versions(0, 0);
+    writer.send(&mut connection, Client, &first_request);
+    writer.pause(Duration::from_millis(200));
+    writer.retransmit(&mut connection, Client, first_request.len() as u32, &first_request);
+    writer.send(&mut connection, Server, &unsupported_version_response(0));
+    sasl_handshake_v0(&mut writer, &mut connection);
+    let token = with_size_prefix(b"\0alice\0open-sesame");
+    writer.send(&mut connection, Client, &token);
+    writer.pause(Duration::from_millis(200));
+    writer.retransmit(&mut connection, Client, token.len() as u32, &token);
+
+    let file = tshark().write("token-twice.pcap", &writer.finish());
+    let text = tshark().run(&["-r", &file, "-O", "kraft", "-o", "tcp.analyze_sequence_numbers:FALSE"]);
+    assert_eq!(text.matches(": alice").count(), 2, "{text}");
+    assert!(!text.contains("sesame") && !text.contains("736573616d65"), "{text}");
+}
+
 #[test]
 fn raw_sasl_tokens_are_not_read_as_kafka() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(EPHEMERAL, UNASSIGNED_PORT);
-    let handshake = [&[0, 17, 0, 0, 0, 0, 0, 1, 0, 3][..], b"b-1", &[0, 5], b"PLAIN"].concat();
-    let accepted = [&[0, 0, 0, 1, 0, 0, 0, 0, 0, 1, 0, 5][..], b"PLAIN"].concat();
-    let handshake = send_exchange(
-        &mut writer,
-        &mut connection,
-        &with_size_prefix(&handshake),
-        &with_size_prefix(&accepted),
-    );
+    let handshake = sasl_handshake_v0(&mut writer, &mut connection);
     let tokens = [
         (Client, &b"\0alice\0open-sesame"[..]),
         (Server, &b"\x01\x02challenge"[..]),

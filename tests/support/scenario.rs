@@ -129,11 +129,12 @@ impl Scenario {
         unacknowledged: u32,
         lost: [u32; 2],
     ) {
-        let frame = TcpFrame {
-            unacknowledged: [Some(unacknowledged), Some(0)],
-            lost_segment_size: lost,
-            ..self.next_tcp_frame(handle, completeness, sender)
-        };
+        let mut frame = self.next_tcp_frame(handle, completeness, sender);
+        frame.unacknowledged = [Some(unacknowledged), Some(0)];
+        frame.lost_segment_size = lost;
+        if sender == Side::A && lost[0] > 0 && completeness & (seen::FIN | seen::RST) == 0 {
+            frame.event = Some(TcpEvent::DataRetransmitted);
+        }
         self.record_tcp_frame(handle, &frame);
     }
 

@@ -92,7 +92,9 @@ fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> 
     } else {
         state.now
     };
-    (until - call.sent_at >= PATIENCE + wait).then_some(())?;
+    if state.clock.observed_time(call.sent_at, until) < PATIENCE + wait {
+        return None;
+    }
     let mut others = state
         .clients
         .get(client)
