@@ -1,5 +1,8 @@
 //! A list with stable numbers, for things of which a capture has unboundedly many: PDUs and connections.
 
+/// The maximum number of values for which an eviction reserves room. Of the many PDUs, only a few are kept.
+const MAX_RESERVED: usize = 16_384;
+
 /// Values that are numbered in insertion order. The Wireshark plugin keeps all of them, because the user may look at
 /// any packet again. The offline reader [retains](NumberedList::retain) only those that it still needs; their numbers
 /// do not change.
@@ -70,6 +73,8 @@ impl<T> NumberedList<T> {
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(u32, &mut T) -> bool) {
         let next_number = self.next_number();
         self.retained.retain_mut(|(number, value)| keep(*number, value));
+        // Doubling the capacity would waste too much memory: a connection has more than a kilobyte.
+        self.retained.reserve_exact(self.recent.len().min(MAX_RESERVED));
         for (number, mut value) in (self.first_recent..).zip(self.recent.drain(..)) {
             if keep(number, &mut value) {
                 self.retained.push((number, value));

@@ -113,9 +113,7 @@ fn is_plugin_allocation(record: &str) -> bool {
 
 /// Returns whether a block was allocated at registration or on first use of a static. Such blocks are never freed.
 fn is_one_time_allocation(record: &str) -> bool {
-    ["kraft_register", "OnceLock", "LazyLock"]
-        .iter()
-        .any(|name| stack_contains(record, name))
+    stack_contains(record, "kraft_register") || stack_contains(record, "Once::call_once_force")
 }
 
 /// A request and its response, as they were sent.
