@@ -113,7 +113,7 @@ fn is_plugin_allocation(record: &str) -> bool {
 
 /// Returns whether a block was allocated at registration or on first use of a static. Such blocks are never freed.
 fn is_one_time_allocation(record: &str) -> bool {
-    stack_contains(record, "kraft_register") || stack_contains(record, "Once::call_once_force")
+    stack_contains(record, "kraft_register") || stack_contains(record, "call_once_force")
 }
 
 /// A request and its response, as they were sent.
