@@ -11,6 +11,7 @@ use super::status::Status;
 use crate::bytes::expert::ExpertGroup;
 use crate::bytes::name::{Endpoint, Name, NameKind};
 use crate::facts::errors::TopicPartition;
+use crate::findings::rule::Until;
 use crate::findings::sentence::{Argument, Certainty};
 use crate::state::State;
 
@@ -89,7 +90,19 @@ impl<'a> EntryGroup<'a> {
         &self.members[0]
     }
 
-    /// The first and the last frame. A problem that goes on has no last frame.
+    /// Whether two entries are about different brokers with the same symptom. Neither follows from the other.
+    fn is_peer_of(&self, other: &EntryGroup) -> bool {
+        let own = self.main();
+        let other = other.main();
+        let are_brokers =
+            own.component.kind() == ComponentKind::Broker && other.component.kind() == ComponentKind::Broker;
+        are_brokers
+            && own.component != other.component
+            && own.headline.explanation.rule == other.headline.explanation.rule
+    }
+
+    /// The first and the last frame. A problem that goes on has no last frame, unless it only does so because nothing
+    /// can end it: a wrong setting that was seen once is not the reason for all that happens later.
     fn frames(&self) -> std::ops::RangeInclusive<u32> {
         let mut first = u32::MAX;
         let mut last = 0;
@@ -99,7 +112,13 @@ impl<'a> EntryGroup<'a> {
                 .resolved_at
                 .map_or(problem.occurrences.last.frame, |(at, _)| at.frame);
             first = first.min(problem.occurrences.first.frame);
-            last = last.max(if member.is_ongoing { u32::MAX } else { ended_at });
+            let is_permanent =
+                member.symptom.is_none() && matches!(member.headline.explanation.rule.until, Until::Never);
+            last = last.max(if member.is_ongoing && !is_permanent {
+                u32::MAX
+            } else {
+                ended_at
+            });
         }
         first..=last
     }
@@ -166,11 +185,13 @@ fn fold<'a>(mut groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a
         for member in &group.members {
             add_entities(member, has_several_clusters, state, &mut entities);
         }
-        let overlaps = |index: &usize| {
-            culprit_frames[*index].start() <= frames.end() && frames.start() <= culprit_frames[*index].end()
+        let may_follow_from = |index: &usize| {
+            let overlaps =
+                culprit_frames[*index].start() <= frames.end() && frames.start() <= culprit_frames[*index].end();
+            overlaps && !group.is_peer_of(&culprits[*index])
         };
         let sharing = entities.iter().filter_map(|entity| by_entity.get(entity)).flatten();
-        if let Some(index) = sharing.copied().filter(overlaps).min() {
+        if let Some(index) = sharing.copied().filter(may_follow_from).min() {
             culprits[index].related.push(group);
             continue;
         }

@@ -174,22 +174,24 @@ impl Rules {
     }
 
     /// Whether any of the rules may apply to a message.
-    pub(crate) fn may_apply(&self, case: &RuleContext) -> bool {
-        !(self.only_on_errors && case.errors.is_empty()) && self.gate.is_none_or(|gate| gate(case))
+    pub(crate) fn may_apply(&self, context: &RuleContext) -> bool {
+        !(self.only_on_errors && context.errors.is_empty()) && self.gate.is_none_or(|gate| gate(context))
     }
 
     /// Checks the rules for a message.
-    pub(crate) fn run(&'static self, case: &RuleContext, report: &mut Reporter) {
-        let error = case.main_error().map(|(code, _)| code);
+    pub(crate) fn run(&'static self, context: &RuleContext, report: &mut Reporter) {
+        let error = context.main_error().map(|(code, _)| code);
         for check in self.checks {
             let applies = match check.scope {
                 CheckScope::All => true,
                 CheckScope::Error(code) => error == Some(code),
-                CheckScope::OtherErrors => error.is_some_and(|code| code != 0 && !report.has_finding_for(code)),
+                CheckScope::OtherErrors => {
+                    error.is_some_and(|code| code != 0 && !report.codes_with_finding().contains(&code))
+                }
             };
             if applies {
                 report.check(&check.rule);
-                (check.look)(case, report);
+                (check.look)(context, report);
             }
         }
     }
@@ -333,10 +335,10 @@ pub struct EventCheck {
 
 impl EventCheck {
     /// Checks an event, up to the first rule that counts it: one event has one cause.
-    pub fn run_all(all: &[&EventCheck], case: &EventContext, report: &mut Reporter) {
+    pub fn run_all(all: &[&EventCheck], context: &EventContext, report: &mut Reporter) {
         for check in all {
             report.check(check.rules[0]);
-            (check.look)(case, report);
+            (check.look)(context, report);
             if report.has_counted() {
                 return;
             }

@@ -100,12 +100,7 @@ impl<'a> Reporter<'a> {
         self.voter = None;
     }
 
-    /// Whether an earlier rule has a finding at an error with this code. An error gets only one expert item.
-    pub(crate) fn has_finding_for(&self, code: i64) -> bool {
-        self.codes_with_finding.contains(&code)
-    }
-
-    /// The error codes at which the rules so far have a finding.
+    /// The error codes at which the rules so far have a finding. An error gets only one expert item.
     pub(crate) fn codes_with_finding(&self) -> &[i64] {
         &self.codes_with_finding
     }
@@ -119,7 +114,7 @@ impl<'a> Reporter<'a> {
     }
 
     fn record_finding_for(&mut self, error: Option<i64>) {
-        if let Some(code) = error.filter(|code| !self.has_finding_for(*code)) {
+        if let Some(code) = error.filter(|code| !self.codes_with_finding.contains(code)) {
             self.codes_with_finding.push(code);
         }
     }

@@ -43,6 +43,9 @@ pub struct Entry {
     pub text: RedactableText,
     /// The cause of the observation, if the capture shows one that `text` does not name.
     pub cause: Option<Cause>,
+    /// Whether the entry still holds at the end of the capture. A warning may be about episodes that have ended.
+    #[serde(default)]
+    pub ongoing: bool,
     /// The suggested fix. May be empty.
     pub remedy: RedactableText,
     /// All affected clients, brokers and nodes.
@@ -191,6 +194,7 @@ impl<'a> EntryBuilder<'a> {
             certainty: explanation.certainty(),
             text,
             cause,
+            ongoing: group.members.iter().any(|member| member.is_ongoing),
             remedy: self.remedy(&main.headline),
             who: affected_parties(&headlines)
                 .iter()

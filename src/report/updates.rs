@@ -17,8 +17,12 @@ use crate::diagnosis::status::Status;
 pub struct ProblemUpdate {
     /// The problem.
     pub problem: Entry,
-    /// When the problem was resolved, or `None` if it has started. Each resolution follows an update for the start.
+    /// When the problem was resolved, or `None` if it has started. An episode that was over before it was
+    /// seen as a problem only has the update for its end.
     pub resolved_at: Option<Timestamp>,
+    /// Whether the component was seen working again. If not, it has only stopped showing the problem, for example because
+    /// the client has exited.
+    pub has_recovered: bool,
 }
 
 impl ProblemUpdate {
@@ -26,13 +30,16 @@ impl ProblemUpdate {
         ProblemUpdate {
             problem,
             resolved_at: None,
+            has_recovered: false,
         }
     }
 
-    fn resolved(problem: Entry, time: Timestamp) -> ProblemUpdate {
+    /// The end of a problem: at the time of its `recovery`, or else `now`.
+    fn ended(problem: Entry, recovery: Option<Timestamp>, now: Timestamp) -> ProblemUpdate {
         ProblemUpdate {
             problem,
-            resolved_at: Some(time),
+            resolved_at: Some(recovery.unwrap_or(now)),
+            has_recovered: recovery.is_some(),
         }
     }
 
@@ -60,6 +67,8 @@ pub(crate) struct ProblemTracker {
     open: BTreeMap<u64, OpenProblem>,
     /// The number of the open problem to which each key belongs.
     numbers: HashMap<ProblemKey, u64>,
+    /// The number of the open problem with each wording. Its component may only be identified later.
+    wordings: HashMap<u64, u64>,
     next_number: u64,
     /// The last frame at the time of the previous call.
     last_frame: u32,
@@ -74,7 +83,8 @@ impl ProblemTracker {
         let builder = EntryBuilder::new(std::iter::empty(), state);
         let is_news = |problem: &&Diagnosed| {
             let end = problem.recovery.unwrap_or(problem.headline.problem.occurrences.last);
-            problem.status == Status::Recovered && end.frame > self.last_frame
+            let has_recovered = problem.recovery.is_some() && !problem.is_ongoing;
+            has_recovered && problem.status != Status::Unsure && end.frame > self.last_frame
         };
         let recovered = group_by_cause(problems.iter().filter(is_news));
 
@@ -89,8 +99,7 @@ impl ProblemTracker {
                 .iter()
                 .filter_map(|member| member.recovery)
                 .map(|at| at.time);
-            updates.push(ProblemUpdate::started(entry.clone()));
-            updates.push(ProblemUpdate::resolved(entry, ends.max().unwrap_or(state.now)));
+            updates.push(ProblemUpdate::ended(entry, ends.max(), state.now));
         }
         for group in &failing {
             updates.extend(self.open(group, builder.entry(group), last_frame));
@@ -99,12 +108,13 @@ impl ProblemTracker {
         self.open.retain(|number, problem| {
             let is_over = problem.confirmed_at != last_frame;
             if is_over {
-                let resolved_at = recoveries.get(number).copied().unwrap_or(state.now);
-                updates.push(ProblemUpdate::resolved(problem.entry.clone(), resolved_at));
+                let recovery = recoveries.get(number).copied();
+                updates.push(ProblemUpdate::ended(problem.entry.clone(), recovery, state.now));
             }
             !is_over
         });
         self.numbers.retain(|_, number| self.open.contains_key(number));
+        self.wordings.retain(|_, number| self.open.contains_key(number));
         self.last_frame = last_frame;
         updates.sort_by_key(ProblemUpdate::time);
         updates
@@ -134,8 +144,10 @@ impl ProblemTracker {
 
     /// Records a group of failing components. Returns an update unless one of them was reported before.
     fn open(&mut self, group: &EntryGroup, entry: Entry, last_frame: u32) -> Option<ProblemUpdate> {
-        let known = self.number_of(group);
+        let wording = group.main().headline.explanation.cause.wording();
+        let known = self.number_of(group).or_else(|| self.wordings.get(&wording).copied());
         let number = known.unwrap_or(self.next_number);
+        self.wordings.insert(wording, number);
         self.next_number += 1;
         for key in group.members.iter().flat_map(Diagnosed::keys) {
             self.numbers.entry(key).or_insert(number);

@@ -45,7 +45,7 @@ pub(crate) static ERRORS: Rules = Rules::of_each(&[
     BEGIN_QUORUM_EPOCH_RESPONSE.id,
     END_QUORUM_EPOCH_RESPONSE.id,
 ])
-.only_if(|case| case.quorum_message.is_some() || case.kind.id != FETCH_RESPONSE.id)
+.only_if(|context| context.quorum_message.is_some() || context.kind.id != FETCH_RESPONSE.id)
 .checks(&[
     Check::new(ACCESS_DENIED, access_denied).on_error(code("CLUSTER_AUTHORIZATION_FAILED")),
     Check::new(WRONG_CLUSTER, wrong_cluster).on_error(code("INCONSISTENT_CLUSTER_ID")),
@@ -98,48 +98,54 @@ pub(crate) fn is_late_vote(response: &Facts) -> bool {
 /// Adds a finding at the error. Each rejected registration shows its reason. Other requests are retried many times per
 /// second, so their finding is shown once and then counted.
 fn report_error(
-    case: &RuleContext,
+    context: &RuleContext,
     report: &mut Reporter,
     evidence: Option<PduId>,
     cause: Sentence,
     remedy: impl Into<Sentence>,
 ) {
-    let Some((_, range)) = case.main_error() else { return };
-    if case.kind.id == BROKER_REGISTRATION_RESPONSE.id {
+    let Some((_, range)) = context.main_error() else { return };
+    if context.kind.id == BROKER_REGISTRATION_RESPONSE.id {
         report.find(range, evidence, cause, remedy);
-    } else if report.is_new((case.server, case.kind.key, &cause)) {
+    } else if report.is_new((context.server, context.kind.key, &cause)) {
         report.say(range, evidence, cause, remedy);
     }
 }
 
-fn access_denied(case: &RuleContext, report: &mut Reporter) {
-    let is_voter_change = [ADD_RAFT_VOTER_RESPONSE.id, REMOVE_RAFT_VOTER_RESPONSE.id].contains(&case.kind.id);
+fn access_denied(context: &RuleContext, report: &mut Reporter) {
+    let is_voter_change = [ADD_RAFT_VOTER_RESPONSE.id, REMOVE_RAFT_VOTER_RESPONSE.id].contains(&context.kind.id);
     let right = if is_voter_change { "Alter" } else { "ClusterAction" };
-    match case.user {
+    match context.user {
         Some(user) => {
             let cause = say!(
                 "SASL user {user} is not authorized for {right} on the cluster",
                 user,
                 right
             );
-            report_error(case, report, None, cause, "Check the controller's ACLs and super.users");
+            report_error(
+                context,
+                report,
+                None,
+                cause,
+                "Check the controller's ACLs and super.users",
+            );
         }
         None => {
             let cause = say!("The sender is not authorized for {right} on the cluster", right);
             let remedy = "Check the controller's ACLs and super.users, and the sender's SASL or TLS identity";
-            report_error(case, report, None, cause, remedy);
+            report_error(context, report, None, cause, remedy);
         }
     }
 }
 
-fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
+fn wrong_cluster(context: &RuleContext, report: &mut Reporter) {
     const COMPARE: &str = "Compare cluster.id in meta.properties on both, and check the address of the controller";
-    let server = case.server;
-    let requested = match case.request_info {
+    let server = context.server;
+    let requested = match context.request_info {
         RequestInfo::Registration(registration) => Some(registration.cluster),
         other => other.quorum_request().and_then(|request| request.cluster),
     };
-    let accepted = case.state.servers.get(server).cluster;
+    let accepted = context.state.servers.get(server).cluster;
 
     let (cause, remedy) = match (requested, accepted) {
         (Some(cluster), Some((known, _))) if cluster == known => (
@@ -169,74 +175,77 @@ fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
         ),
         (None, _) => (say!("Controller {server} belongs to another cluster", server), COMPARE),
     };
-    report_error(case, report, accepted.map(|(_, pdu)| pdu), cause, remedy);
+    report_error(context, report, accepted.map(|(_, pdu)| pdu), cause, remedy);
 }
 
-fn not_controller(case: &RuleContext, report: &mut Reporter) {
-    let server = case.server;
-    let cluster = case.subject.map(|(cluster, _)| cluster);
-    let rejecting = cluster.and_then(|cluster| case.state.controllers.get(&cluster)?.all_not_controller(server));
+fn not_controller(context: &RuleContext, report: &mut Reporter) {
+    let server = context.server;
+    let cluster = context.subject.map(|(cluster, _)| cluster);
+    let rejecting = cluster.and_then(|cluster| context.state.controllers.get(&cluster)?.all_not_controller(server));
     if let Some((nodes, first)) = rejecting {
         let cause = say!(
             "There is likely no active controller: all {nodes} controllers in the capture responded with NOT_CONTROLLER",
             nodes
         );
-        return report_error(case, report, Some(first), cause.likely(), "Check the quorum");
+        return report_error(context, report, Some(first), cause.likely(), "Check the quorum");
     }
 
     let cause = say!("{server} is not the active controller", server);
-    match cluster.and_then(|cluster| case.state.last_leader(cluster)) {
+    match cluster.and_then(|cluster| context.state.last_leader(cluster)) {
         Some(Leader { node, pdu, .. }) => {
             let remedy = say!("The last leader seen here was node {node}", node);
-            report_error(case, report, Some(pdu), cause, remedy);
+            report_error(context, report, Some(pdu), cause, remedy);
         }
-        None => report_error(case, report, None, cause, "The sender will try another one"),
+        None => report_error(context, report, None, cause, "The sender will try another one"),
     }
 }
 
 /// This error is normal during an election, when all nodes look for the leader.
-fn not_leader(case: &RuleContext, report: &mut Reporter) {
-    let claim = case.quorum_message.and_then(|(message, _)| message.leader);
+fn not_leader(context: &RuleContext, report: &mut Reporter) {
+    let claim = context.quorum_message.and_then(|(message, _)| message.leader);
     let detail = claim.map(|claim| match claim.node {
         Some(leader) => say!(": node {leader} is", leader),
         None => say!(", and knows none"),
     });
-    let cause = say!("{server} is not the leader{detail}", server = case.server, detail);
-    report_error(case, report, None, cause, "");
+    let cause = say!("{server} is not the leader{detail}", server = context.server, detail);
+    report_error(context, report, None, cause, "");
 }
 
 /// The requests of the Raft protocol and the registrations of controllers time out in any election.
-fn timed_out(case: &RuleContext, report: &mut Reporter) {
-    if !BROKERS_AND_VOTERS.contains(&case.kind.id) {
+fn timed_out(context: &RuleContext, report: &mut Reporter) {
+    if !BROKERS_AND_VOTERS.contains(&context.kind.id) {
         return;
     }
     let cause = say!(
         "Controller {server} did not process the {api} request in time",
-        server = case.server,
-        api = api_name(case.kind.key)
+        server = context.server,
+        api = api_name(context.kind.key)
     );
     let remedy = "It may still take effect. Is the controller overloaded, or does it lack a majority of voters that have caught up?";
-    report_error(case, report, None, cause, remedy);
+    report_error(context, report, None, cause, remedy);
 }
 
-fn rejected(case: &RuleContext, report: &mut Reporter) {
-    let Some((code, _)) = case.main_error() else { return };
-    if code == REQUEST_TIMED_OUT || is_late_vote(case) {
+fn rejected(context: &RuleContext, report: &mut Reporter) {
+    let Some((code, _)) = context.main_error() else { return };
+    if code == REQUEST_TIMED_OUT || is_late_vote(context) {
         return;
     }
-    let message = case
+    let message = context
         .kind
         .top_level("ErrorMessage")
-        .and_then(|ord| case.message.text(ord));
+        .and_then(|ord| context.message.text(ord));
     let remedy = match message.filter(|message| !message.is_empty()) {
-        Some(message) => say!("It says: {words}", words = case.name(NameKind::ServerMessage, message)),
+        Some(message) => say!(
+            "It says: {words}",
+            words = context.name(NameKind::ServerMessage, message)
+        ),
         None => say!("See its log for the reason"),
     };
     let cause = say!(
         "Controller {server} rejected the {api} request with {error}",
-        server = case.server,
-        api = api_name(case.kind.key),
+        server = context.server,
+        api = api_name(context.kind.key),
         error = Argument::Error(code)
     );
-    report_error(case, report, None, cause, remedy);
+    report_error(context, report, None, cause, remedy);
 }

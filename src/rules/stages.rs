@@ -16,14 +16,14 @@ pub(crate) const fn first_sign(name: &'static str, summary: &'static str) -> Rul
 }
 
 /// Tells whether an event belongs to the failures before it.
-pub(crate) fn goes_on(case: &EventContext) -> impl Fn(&Occurrences) -> bool + use<> {
-    let now = case.at.time;
+pub(crate) fn goes_on(context: &EventContext) -> impl Fn(&Occurrences) -> bool + use<> {
+    let now = context.at.time;
     move |streak| now - streak.last.time <= EPISODE_GAP
 }
 
 /// Tells whether an error belongs to the errors before it.
-pub(crate) fn still_refused(case: &RuleContext) -> impl Fn(&Occurrences) -> bool + use<> {
-    let now = case.now;
+pub(crate) fn still_refused(context: &RuleContext) -> impl Fn(&Occurrences) -> bool + use<> {
+    let now = context.now;
     move |streak| now - streak.last.time <= EPISODE_GAP
 }
 
@@ -33,12 +33,13 @@ pub(crate) fn has_lasted(streak: &Occurrences) -> bool {
 }
 
 /// Whether a message is not one between a node and a controller. The rules for those have words for each error.
-pub(crate) fn is_of_clients(case: &RuleContext) -> bool {
+pub(crate) fn is_of_clients(context: &RuleContext) -> bool {
     const OF_TOOLS: [u16; 4] = [
         DESCRIBE_QUORUM_RESPONSE.id,
         ADD_RAFT_VOTER_RESPONSE.id,
         REMOVE_RAFT_VOTER_RESPONSE.id,
         UPDATE_RAFT_VOTER_RESPONSE.id,
     ];
-    OF_TOOLS.contains(&case.kind.id) || (case.quorum_message.is_none() && !case.request_info.is_controller_request())
+    OF_TOOLS.contains(&context.kind.id)
+        || (context.quorum_message.is_none() && !context.request_info.is_controller_request())
 }

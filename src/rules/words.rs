@@ -10,8 +10,8 @@ use crate::schema::error_codes::code;
 use crate::schema::messages::{ALTER_CONFIGS_REQUEST, INCREMENTAL_ALTER_CONFIGS_REQUEST};
 
 /// The SASL user, or else the client: `User alice`.
-pub(crate) fn user_or_client(case: &RuleContext) -> Sentence {
-    match (case.user, case.client) {
+pub(crate) fn user_or_client(context: &RuleContext) -> Sentence {
+    match (context.user, context.client) {
         (Some(user), _) => say!("User {user}", user),
         (None, client) => the_client(client),
     }
@@ -35,11 +35,11 @@ pub(crate) fn topic(topic: Option<Name>) -> Sentence {
 ///
 /// Of a config that it does not accept, it repeats the value. That may be a password, so only the end is shown:
 /// `segment.bytes: Not a number of type INT`.
-pub(crate) fn error_message<'a>(key: i16, refusal: &ResponseError<'a>) -> Option<&'a [u8]> {
+pub(crate) fn error_message<'a>(key: i16, rejection: &ResponseError<'a>) -> Option<&'a [u8]> {
     const CHANGE_CONFIGS: [i16; 2] = [ALTER_CONFIGS_REQUEST.key, INCREMENTAL_ALTER_CONFIGS_REQUEST.key];
     const BEHIND_VALUE: &str = " for configuration ";
-    let said = std::str::from_utf8(refusal.message?).ok()?;
-    let said = if CHANGE_CONFIGS.contains(&key) || refusal.code == code("INVALID_CONFIG") {
+    let said = std::str::from_utf8(rejection.message?).ok()?;
+    let said = if CHANGE_CONFIGS.contains(&key) || rejection.code == code("INVALID_CONFIG") {
         said.rsplit_once(BEHIND_VALUE)?.1
     } else {
         said
@@ -48,8 +48,8 @@ pub(crate) fn error_message<'a>(key: i16, refusal: &ResponseError<'a>) -> Option
 }
 
 /// The whole of a server's message, as a name.
-pub(crate) fn said(case: &RuleContext, words: &[u8]) -> Name {
-    case.name(NameKind::ServerMessage, words)
+pub(crate) fn said(context: &RuleContext, words: &[u8]) -> Name {
+    context.name(NameKind::ServerMessage, words)
 }
 
 /// `Consumer worker-2`.

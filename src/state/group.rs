@@ -564,6 +564,11 @@ impl ConsumerGroup {
             .filter(move |member| !member.is_session_expired(now))
     }
 
+    /// The member with the latest request, even if its session has expired since. `None` if all members have left.
+    pub(crate) fn last_active_member(&self) -> Option<&GroupMember> {
+        self.members.all().values().max_by_key(|member| member.last_request.pdu)
+    }
+
     /// The state of the group at `now`.
     pub(crate) fn state(&self, now: Timestamp) -> GroupState {
         if !self.members.is_any_live(now) {

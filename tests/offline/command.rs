@@ -1,7 +1,7 @@
 //! Tests the command `kraftshark` on a machine without tshark.
 
 use std::fs;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
 
 use kraft::{NotReadReason, Report, Verdict};
@@ -182,13 +182,13 @@ fn follow_prints_a_problem_during_the_capture_and_ctrl_c_prints_the_report() {
     let mut capture = child.stdin.take().expect("the stream should be piped");
     capture.write_all(&[0; 7]).expect("the command should read its input");
     let mut stdout = BufReader::new(child.stdout.take().expect("the stream should be piped"));
-    let is_printed = stdout
-        .by_ref()
-        .lines()
-        .map_while(Result::ok)
-        // The problem is printed once, with the words that it has when it begins.
-        .any(|line| line.starts_with("Problem since"));
-    assert!(is_printed);
+    let mut first_line = String::new();
+    stdout.read_line(&mut first_line).expect("the text should be UTF-8");
+    // The problem is printed once, with the words that it has when it begins.
+    assert!(
+        first_line.starts_with("Problem since") && first_line.contains("node.id 1"),
+        "{first_line}"
+    );
     let interrupted = Command::new("sh")
         .args(["-c", &format!("kill -INT {}", child.id())])
         .status();

@@ -18,16 +18,13 @@ fn report(write_packets: impl FnOnce(&mut CaptureWriter)) -> Report {
     report_from(&writer.finish()[..]).expect("the capture should be valid")
 }
 
-/// The rules of all problems and warnings, including resolved ones.
+/// The rules of the problems, then those of the warnings in brackets, and those of resolved problems in parentheses.
 fn problem_rules(write_packets: impl FnOnce(&mut CaptureWriter)) -> Vec<String> {
     let report = report(write_packets);
-    report
-        .problems
-        .iter()
-        .chain(&report.warnings)
-        .chain(&report.resolved)
-        .map(|entry| entry.rule.to_string())
-        .collect()
+    let problems = report.problems.iter().map(|entry| entry.rule.clone());
+    let warnings = report.warnings.iter().map(|entry| format!("[{}]", entry.rule));
+    let resolved = report.resolved.iter().map(|entry| format!("({})", entry.rule));
+    problems.chain(warnings).chain(resolved).collect()
 }
 
 /// Opens a connection and exchanges `requests` short requests and responses on it, two per second.
@@ -80,10 +77,13 @@ fn problems_detected_without_secrets_are_not_proven_and_name_the_server() {
         let [problem] = entries[..] else {
             panic!("{name}: {report}")
         };
-        assert!(
-            problem.headline().contains(expected_text) && problem.certainty != Certainty::Proven,
-            "{name}: {report}"
-        );
+        assert!(problem.headline().contains(expected_text), "{name}: {report}");
+        let certainty = if expected_text.contains("likely") {
+            Certainty::Likely
+        } else {
+            Certainty::Symptom
+        };
+        assert_eq!(problem.certainty, certainty, "{name}: {report}");
     }
 }
 
@@ -95,7 +95,7 @@ fn a_long_hang_is_only_a_warning_if_the_broker_responds_again() {
             report
                 .warnings
                 .iter()
-                .any(|entry| entry.rule == "broker_hangs" && entry.text.contains("works again")),
+                .any(|entry| entry.rule == "broker_hangs" && !entry.ongoing),
             "{report}"
         );
     }
@@ -186,7 +186,7 @@ fn requests_that_need_no_response_are_not_a_hang() {
         })
     };
     assert_eq!(after_responses(7), NONE, "acks=0 after SASL authentication");
-    assert_eq!(after_responses(20), ["broker_hangs"]);
+    assert_eq!(after_responses(20), ["[broker_hangs]"]);
 }
 
 #[test]
@@ -233,7 +233,8 @@ fn a_broker_restart_is_not_a_problem() {
         })
     };
     assert_eq!(down_for(4), NONE);
-    assert_eq!(down_for(15), ["broker_unreachable"]);
+    assert_eq!(down_for(15), ["[broker_unreachable]"]);
+    assert_eq!(down_for(25), ["broker_unreachable"]);
 }
 
 #[test]
@@ -250,6 +251,6 @@ fn a_reset_after_a_pause_shows_a_dropped_connection_unless_the_broker_was_down()
             healthy_connection(writer, 40_002, 8);
         })
     };
-    assert_eq!(reset(false), ["idle_connection_dropped"]);
+    assert_eq!(reset(false), ["[idle_connection_dropped]"]);
     assert_eq!(reset(true), NONE);
 }

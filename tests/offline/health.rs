@@ -349,3 +349,28 @@ fn lag_goes_on_growing_when_the_name_of_its_topic_is_inferred() {
     let report = report_of(&frames("captures/cases/slow-lag.pcap")[16..]);
     assert!(report.problems[0].text.contains("from 147 to 326"), "{report}");
 }
+
+#[test]
+fn a_wrong_setting_does_not_hide_that_a_broker_is_dead() {
+    let report = report_of_case("dead-broker-and-duplicate-listener");
+    let problems: BTreeSet<&str> = report.problems.iter().map(|entry| entry.rule.as_str()).collect();
+    assert_eq!(
+        problems,
+        ["duplicate_listener", "heartbeats_stopped"].into(),
+        "{report}"
+    );
+}
+
+#[test]
+fn a_stuck_group_has_not_recovered_when_its_members_fall_silent() {
+    for name in ["symptom-hang-in-the-middle", "symptom-added-partitions"] {
+        let stuck = relocated(name, 0);
+        let expected = report_of(&stuck);
+        let mut later = relocated("healthy-cli-loop", 1);
+        for (time, _) in &mut later {
+            *time += Duration::from_secs(200);
+        }
+        let report = report_of(&[stuck, later].concat());
+        assert!(rules(&report).contains(&*expected.problems[0].rule), "{name}: {report}");
+    }
+}

@@ -47,6 +47,14 @@ fn a_problem_has_an_update_each_time_it_begins_or_is_resolved() {
 }
 
 #[test]
+fn a_long_episode_that_has_ended_between_two_polls_has_an_update() {
+    let (updates, report) = follow(Path::new("captures/cases/tls-hangs-sarama.pcap"), usize::MAX);
+    assert!(report.problems.is_empty() && !report.warnings.is_empty(), "{report}");
+    let recoveries: Vec<bool> = updates.iter().map(|update| update.has_recovered).collect();
+    assert_eq!(recoveries, [true]);
+}
+
+#[test]
 fn updates_agree_with_the_report_however_rarely_they_are_polled() {
     for (path, frames) in captures().iter().flat_map(|path| [(path, 50), (path, usize::MAX)]) {
         let (updates, report) = follow(path, frames);
@@ -73,12 +81,23 @@ fn updates_agree_with_the_report_however_rarely_they_are_polled() {
             .iter()
             .all(|entry| resolved.contains(&*entry.component.name.text));
         assert!(has_all_resolutions || frames < usize::MAX, "{}", name(path));
-        let open = updates
+        // An episode that was never seen as a problem only has an update for its end.
+        let mut open = Vec::new();
+        for update in &updates {
+            let component = &update.problem.component;
+            if update.resolved_at.is_none() {
+                open.push(component);
+            } else if let Some(index) = open.iter().position(|other| *other == component) {
+                open.remove(index);
+            }
+        }
+        let failing: BTreeSet<&str> = report
+            .problems
             .iter()
-            .map(|update| if update.resolved_at.is_some() { -1 } else { 1 })
-            .sum::<i32>();
+            .map(|entry| &*entry.component.name.text)
+            .collect();
         assert!(
-            open >= report.problems.len() as i32 && (open == 0) == report.problems.is_empty(),
+            open.len() >= failing.len() && open.is_empty() == report.problems.is_empty(),
             "{}",
             name(path)
         );

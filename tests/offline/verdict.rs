@@ -92,7 +92,7 @@ const UNRESOLVED: [(&str, &str, &str); 14] = [
     (
         "two-topic-ids.pcap",
         "not_enough_replicas",
-        "cannot produce to topic AQIDBAUGBwgJCgsMDQ4PEA",
+        "cannot produce to AQIDBAUGBwgJCgsMDQ4PEA",
     ),
     ("twin-logs-in.pcap", "sasl_required", "likely requires SASL"),
     (
@@ -151,7 +151,6 @@ fn frames_until_recovery(name: &str, rule: &str) -> (Vec<Frame>, usize) {
     let resolved = report
         .resolved
         .iter()
-        .chain(&report.warnings)
         .find(|entry| entry.rule == rule)
         .unwrap_or_else(|| panic!("{rule} should be over in {name}: {report}"));
     (frames(format!("captures/{name}")), resolved.last_frame as usize)
@@ -183,7 +182,7 @@ fn report_of_file(name: &str) -> Report {
 /// The problems and warnings that last until the end.
 fn open_entries(report: &Report) -> impl Iterator<Item = &Entry> {
     let all = report.problems.iter().chain(&report.warnings);
-    all.filter(|entry| !entry.text.contains("works again"))
+    all.filter(|entry| entry.ongoing)
 }
 
 /// The rules of the unresolved problems.

@@ -179,6 +179,7 @@ fn updates_show_when_a_problem_begins_and_is_resolved() {
     let update = [None, Some(problem.last_time)].map(|resolved_at| kraft::ProblemUpdate {
         problem: problem.clone(),
         resolved_at,
+        has_recovered: resolved_at.is_some(),
     });
     let update = update.map(|update| written(|out| update.write_text(Style::PLAIN, out)));
     assert_eq!(
@@ -206,6 +207,7 @@ fn control_characters_in_json_do_not_reach_the_terminal() {
             kraft::ProblemUpdate {
                 problem: report.problems[0].clone(),
                 resolved_at: None,
+                has_recovered: false,
             }
             .write_text(style, out)
         });

@@ -198,7 +198,7 @@ const RECORDS: &[Pair] = &[
         does_not_trigger: |scenario| produce(scenario, 5, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(3),
-        text: "shop cannot produce to topic orders: it has too few in-sync replicas (ISR). Start the brokers that are down. If none is, min.insync.replicas may exceed the replication factor. Lowering it risks data loss",
+        text: "shop cannot produce to orders-0: it has too few in-sync replicas (ISR). Start the brokers that are down. If none is, min.insync.replicas may exceed the replication factor. Lowering it risks data loss",
     },
     Pair {
         rule: "request_failed",

@@ -217,6 +217,14 @@ fn a_member_that_does_not_fetch_is_idle() {
         ["[member_idle]"]
     );
     assert_eq!(
+        rules_after(|consumer| consumer
+            .discover_brokers(1)
+            .fetch(0, records(0..9), 9)
+            .heartbeat_after(29)),
+        ["(member_idle)"],
+        "it may still be processing these records"
+    );
+    assert_eq!(
         rules_after(|consumer| consumer.discover_brokers(1).heartbeat_after(9)),
         [""; 0]
     );

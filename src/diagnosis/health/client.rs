@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{MarksAtEnd, SeenMessage};
+use super::{MarksAtEnd, SeenMessage, pdu_ref};
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::{Endpoint, Name};
 use crate::bytes::pdu::PduRef;
@@ -21,7 +21,7 @@ use crate::net::framing::Framer;
 use crate::rules::client::advertised::unused_address;
 use crate::rules::network::brokers::unfinished_request_size;
 use crate::rules::network::cut::{abandoned_request, is_closed_after_records};
-use crate::rules::network::waiting::call_of_client;
+use crate::rules::network::waiting::request_of_client;
 use crate::schema::Direction;
 use crate::schema::error_codes::{ClientReaction, code};
 use crate::schema::errors::client_reaction;
@@ -180,7 +180,7 @@ fn late_response(
     if latency < LATE_RESPONSE || request.waits_for_group() || !connection.is_complete() {
         return None;
     }
-    let sent = PduRef::new(request.request, state.pdus.frame_ref(request.request)?);
+    let sent = pdu_ref(request.request, state)?;
     if state.clock.is_interrupted_since(sent.frame) {
         return None;
     }
@@ -228,7 +228,7 @@ fn given_up(event: &EventContext) -> Option<(i16, Failure)> {
 fn disconnected(event: &EventContext) -> Option<(i16, Failure)> {
     event.closed_by_server()?;
     let is_served = event.connection?.first_regular_response.is_some();
-    let api = match call_of_client(event) {
+    let api = match request_of_client(event) {
         _ if event.may_lack_answer() => return None,
         Some(request) if is_served || is_workload_api(request.api.0) => request.api.0,
         None if is_closed_after_records(event) || unfinished_request_size(event).is_some() => PRODUCE_REQUEST.key,
@@ -595,7 +595,7 @@ pub(crate) fn outstanding_request(connection: &Connection) -> Option<&Exchange<P
 /// The mark for the oldest request of a connection, if it is overdue.
 fn missing_response(connection: &Connection, state: &State) -> Option<(Component, Failure)> {
     let request = outstanding_request(connection)?;
-    let sent = PduRef::new(request.request, state.pdus.frame_ref(request.request)?);
+    let sent = pdu_ref(request.request, state)?;
     let side = connection.client?;
     let client = connection.client_key(side, request.request);
     let server = connection.endpoints[side.other() as usize];

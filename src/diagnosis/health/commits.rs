@@ -21,7 +21,7 @@ struct Progress<'a> {
     group: &'a ConsumerGroup,
     target: TopicPartition,
     progress: &'a GroupProgress,
-    /// The last request of any live member.
+    /// The last request of any member that has not left.
     last_heard: Option<PduRef>,
     state: &'a State,
 }
@@ -30,8 +30,8 @@ struct Progress<'a> {
 pub(super) fn at_end(end: &mut MarksAtEnd, readers: &Readers) {
     let state = end.state;
     for (name, group) in state.groups.iter() {
-        let requests = group.live_members(state.now).map(|member| member.last_request);
-        let last_heard = requests.max_by_key(|request| request.pdu);
+        // A group that was stuck until its members fell silent has not recovered.
+        let last_heard = group.last_active_member().map(|member| member.last_request);
         for (target, progress) in group.partitions.all().iter() {
             let partition = Progress {
                 group,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::{HashMap, HashSet};
 
-use super::{MarksAtEnd, SeenMessage};
+use super::{MarksAtEnd, SeenMessage, pdu_ref};
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::{Name, NameKind};
 use crate::bytes::pdu::{ConnectionId, PduId, PduRef};
@@ -210,11 +210,9 @@ impl GroupWatcher {
         group: &ConsumerGroup,
         assignment: &Assignment,
         written: &WrittenPartitions,
-        state: &State,
+        _state: &State,
     ) -> Option<Vec<(TopicPartition, Failure)>> {
-        let member = group
-            .live_members(state.now)
-            .max_by_key(|member| member.last_request.pdu)?;
+        let member = group.last_active_member()?;
         let (_, assigned_at) = assignment.by;
         let assigned_topics: HashSet<Name> = assignment.partitions.iter().map(|target| target.topic).collect();
         let is_left_out = |(target, _): &(TopicPartition, PduRef)| !assignment.partitions.contains(target);
@@ -244,11 +242,9 @@ impl GroupWatcher {
         &self,
         name: Name,
         group: &ConsumerGroup,
-        state: &State,
+        _state: &State,
     ) -> Option<Vec<(TopicPartition, Failure)>> {
-        let member = group
-            .live_members(state.now)
-            .max_by_key(|member| member.last_request.pdu)?;
+        let member = group.last_active_member()?;
         let known_since = self
             .rebalanced_at
             .get(&name)
@@ -315,9 +311,7 @@ fn unassigned_since(since: PduRef, is_topic_assigned: bool, member: &GroupMember
 /// Records a JoinGroup request that has waited for long, and the members that the coordinator has dropped.
 fn on_joined(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, marks: &mut Marks, state: &State) {
     let group = Component::Group(request.group);
-    let sent = facts
-        .request
-        .and_then(|pdu| Some(PduRef::new(pdu, state.pdus.frame_ref(pdu)?)));
+    let sent = facts.request.and_then(|pdu| pdu_ref(pdu, state));
     if let Some(sent) = sent.filter(|sent| facts.now - sent.time >= LONG) {
         let failure = Failure::new(Symptom::RebalanceStuck { is_waiting: true }, facts.pdu_ref());
         marks.episode(group, failure.since(sent).of_client(facts.client), &state.clock);
@@ -435,11 +429,7 @@ impl WrittenPartitions {
 /// The mark for a group whose last member has exited without leaving. On the machine of a consumer, nobody sees who takes
 /// its place, so the capture must have the Produce requests of another machine.
 fn abandoned(group: &ConsumerGroup, written: &WrittenPartitions, state: &State) -> Option<Failure> {
-    let last = group
-        .members
-        .all()
-        .values()
-        .max_by_key(|member| member.last_request.pdu)?;
+    let last = group.last_active_member()?;
     let has_exited = state.connection(last.connection).closed_by() == Some(Direction::Request);
     if !has_exited || group.live_members(state.now).next().is_some() {
         return None;

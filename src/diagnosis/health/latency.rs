@@ -86,7 +86,7 @@ fn bottleneck(breakdown: &AssessedBreakdown, has_slow_writes: bool) -> Option<(B
 
 /// The mark for requests that take seconds, and whether fast ones have followed.
 fn high_latency(breakdown: &AssessedBreakdown) -> Option<(Failure, bool)> {
-    let (slow, is_over) = breakdown.slow_calls()?;
+    let (slow, is_over) = breakdown.slow_requests()?;
     let symptom = Symptom::HighLatency {
         server: breakdown.key.server,
         role: breakdown.key.role,

@@ -224,7 +224,11 @@ impl ProblemUpdate {
         let text = problem.statements().join(" ");
         if let Some(resolved_at) = self.resolved_at {
             let time = time_format.seconds(resolved_at);
-            lines.paragraph(Green.on_default(), "", &format!("Resolved at {time} UTC: {text}"));
+            if self.has_recovered {
+                lines.paragraph(Green.on_default(), "", &format!("Resolved at {time} UTC: {text}"));
+            } else {
+                lines.paragraph(NORMAL, "", &format!("No longer seen at {time} UTC: {text}"));
+            }
         } else {
             let time = time_format.seconds(problem.first_time);
             lines.paragraph(problem.text_style(), "", &format!("Problem since {time} UTC: {text}"));

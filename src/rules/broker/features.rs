@@ -51,8 +51,8 @@ pub(crate) static ASKED: Rules = Rules::of(&REQUEST).checks(&[
 ]);
 
 /// The registration in a request.
-pub(super) fn registration<'a>(case: &RuleContext<'a>) -> Option<&'a Registration> {
-    match case.facts.content {
+pub(super) fn registration<'a>(context: &RuleContext<'a>) -> Option<&'a Registration> {
+    match context.facts.content {
         MessageContent::Registration(registration) => Some(registration),
         _ => None,
     }
@@ -73,20 +73,20 @@ pub(super) fn inverted_ranges(registration: &Registration) -> impl Iterator<Item
 }
 
 /// Whether a registration is known not to list `metadata.version`.
-pub(super) fn lacks_metadata_version(registration: &Registration, case: &RuleContext) -> bool {
-    registration.lacks_feature(case.name(NameKind::Keyword, METADATA_VERSION))
+pub(super) fn lacks_metadata_version(registration: &Registration, context: &RuleContext) -> bool {
+    registration.lacks_feature(context.name(NameKind::Keyword, METADATA_VERSION))
 }
 
 /// The finalized level of each feature, and the response that has it.
-pub(super) fn finalized_levels(case: &RuleContext) -> SmallVec<[(Name, i64, PduId); 8]> {
-    if let Some((response, levels)) = &case.session.finalized_features {
+pub(super) fn finalized_levels(context: &RuleContext) -> SmallVec<[(Name, i64, PduId); 8]> {
+    if let Some((response, levels)) = &context.session.finalized_features {
         return levels
             .iter()
             .map(|&(name, level)| (name, level.into(), *response))
             .collect();
     }
     // The controller has not sent them on this connection, but its metadata log has them, too.
-    let log = case.subject.and_then(|(cluster, _)| case.state.log(cluster));
+    let log = context.subject.and_then(|(cluster, _)| context.state.log(cluster));
     let levels = log.into_iter().flat_map(|log| log.feature_levels.iter());
     levels
         .map(|(name, &(level, response))| (name, level.into(), response))
@@ -109,11 +109,11 @@ pub(super) struct UnsupportedLevel {
 ///
 /// If a feature is not listed, the controller assumes 1-1 for `metadata.version`, and 0-0 for any other. Those others
 /// give one result together, because they have the same place and the same remedy.
-pub(super) fn unsupported_levels(registration: &Registration, case: &RuleContext) -> Vec<UnsupportedLevel> {
+pub(super) fn unsupported_levels(registration: &Registration, context: &RuleContext) -> Vec<UnsupportedLevel> {
     let mut unsupported = Vec::new();
     let mut missing = Vec::new();
-    for (feature, level, evidence) in finalized_levels(case) {
-        let is_metadata_version = case.state.names.equals(feature, METADATA_VERSION);
+    for (feature, level, evidence) in finalized_levels(context) {
+        let is_metadata_version = context.state.names.equals(feature, METADATA_VERSION);
         let (range, min, max) = match registration.features.iter().find(|listed| listed.name == feature) {
             _ if level == 0 => continue,
             Some(listed) => (Some(listed.range), i64::from(listed.min), i64::from(listed.max)),
@@ -170,14 +170,16 @@ pub(super) fn unsupported_levels(registration: &Registration, case: &RuleContext
     unsupported
 }
 
-fn feature_range_inverted(case: &RuleContext, report: &mut Reporter) {
-    for (range, cause) in registration(case).into_iter().flat_map(inverted_ranges) {
+fn feature_range_inverted(context: &RuleContext, report: &mut Reporter) {
+    for (range, cause) in registration(context).into_iter().flat_map(inverted_ranges) {
         report.find(range, None, cause, "Rejected with UNSUPPORTED_VERSION (35)");
     }
 }
 
-fn duplicate_feature(case: &RuleContext, report: &mut Reporter) {
-    let Some(registration) = registration(case) else { return };
+fn duplicate_feature(context: &RuleContext, report: &mut Reporter) {
+    let Some(registration) = registration(context) else {
+        return;
+    };
     let known = registration.features.iter().filter(|feature| feature.name.is_known());
     for_duplicates(known.map(|feature| (feature.range, feature.name)), |range, name| {
         let cause = say!(
@@ -188,11 +190,11 @@ fn duplicate_feature(case: &RuleContext, report: &mut Reporter) {
     });
 }
 
-fn no_metadata_version(case: &RuleContext, report: &mut Reporter) {
-    let (Some(registration), Some((_, range))) = (registration(case), case.message.count(FEATURES)) else {
+fn no_metadata_version(context: &RuleContext, report: &mut Reporter) {
+    let (Some(registration), Some((_, range))) = (registration(context), context.message.count(FEATURES)) else {
         return;
     };
-    if lacks_metadata_version(registration, case) {
+    if lacks_metadata_version(registration, context) {
         report.find(
             range,
             None,

@@ -17,7 +17,7 @@ use crate::thresholds::STALE;
 
 /// A broker that sends heartbeats knows who leads.
 pub(crate) static KNOWS_LEADER: Rules = Rules::of(&BEATS)
-    .only_if(|case| case.state.clients.has_rejected_forwards)
+    .only_if(|context| context.state.clients.has_rejected_forwards)
     .checks(CHECKS);
 
 const CHECKS: &[Check] = &[Check::new(
@@ -32,15 +32,15 @@ const CHECKS: &[Check] = &[Check::new(
     forwarding_stuck,
 )];
 
-fn forwarding_stuck(case: &RuleContext, report: &mut Reporter) {
+fn forwarding_stuck(context: &RuleContext, report: &mut Reporter) {
     let (Some(forward), Some((_, id))) = (
-        case.known_client().and_then(|client| client.rejected_forward),
-        case.subject,
+        context.known_client().and_then(|client| client.rejected_forward),
+        context.subject,
     ) else {
         return;
     };
-    if case.now - forward.began >= STALE && forward.server != case.server {
-        let api = case
+    if context.now - forward.began >= STALE && forward.server != context.server {
+        let api = context
             .state
             .pdus
             .forwarded_api(forward.request)

@@ -78,8 +78,8 @@ const STALE_BROKER_EPOCH: i64 = error_codes::code("STALE_BROKER_EPOCH");
 const BROKER_EPOCH: u16 = REQUEST.ord("BrokerEpoch");
 
 /// Detects a heartbeat that comes after the session has ended. Returns the previous heartbeat, and how the session ended.
-pub(crate) fn late_heartbeat(case: &RuleContext) -> Option<(PduId, SessionEnd)> {
-    let (Some(previous), MessageContent::Heartbeat(heartbeat)) = (case.broker?.heartbeat, case.content) else {
+pub(crate) fn late_heartbeat(context: &RuleContext) -> Option<(PduId, SessionEnd)> {
+    let (Some(previous), MessageContent::Heartbeat(heartbeat)) = (context.broker?.heartbeat, context.content) else {
         return None;
     };
     let LastHeartbeat { request, history } = previous;
@@ -88,28 +88,28 @@ pub(crate) fn late_heartbeat(case: &RuleContext) -> Option<(PduId, SessionEnd)> 
         return None;
     }
     // A controller that restarts starts new sessions, so no broker is fenced.
-    let was_cut_off = case
+    let was_cut_off = context
         .state
         .servers
         .cut_off_at
         .is_some_and(|cut_off_at| cut_off_at > history.last.time);
-    match case.state.session_end(heartbeat.cluster, &history)? {
+    match context.state.session_end(heartbeat.cluster, &history)? {
         SessionEnd::TimedOut(_) if was_cut_off => None,
         end => Some((request, end)),
     }
 }
 
-fn heartbeat_gap(case: &RuleContext, report: &mut Reporter) {
-    let Some((previous, end)) = late_heartbeat(case) else {
+fn heartbeat_gap(context: &RuleContext, report: &mut Reporter) {
+    let Some((previous, end)) = late_heartbeat(context) else {
         return;
     };
-    let id = broker(case);
+    let id = broker(context);
     let cause = match end {
         SessionEnd::FencedInLog(_) => say!("Broker {id} was fenced, because it sent no heartbeat in time", id),
         SessionEnd::TimedOut(_) => say!(
             "Broker {id} was likely fenced, because it sent no heartbeat within the session timeout ({timeout})",
             id,
-            timeout = timeout(case)
+            timeout = timeout(context)
         )
         .likely(),
     };
@@ -122,18 +122,18 @@ fn heartbeat_gap(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The id of the broker.
-fn broker(case: &RuleContext) -> i32 {
-    case.subject.map_or(-1, |(_, id)| id)
+fn broker(context: &RuleContext) -> i32 {
+    context.subject.map_or(-1, |(_, id)| id)
 }
 
-fn stale_epoch(case: &RuleContext, report: &mut Reporter) {
-    let accepted = case.broker.and_then(|broker| broker.accepted);
-    let found = case.message.find(BROKER_EPOCH);
+fn stale_epoch(context: &RuleContext, report: &mut Reporter) {
+    let accepted = context.broker.and_then(|broker| broker.accepted);
+    let found = context.message.find(BROKER_EPOCH);
     if let (Some(accepted), Some((found, epoch))) = (accepted, found.and_then(|found| Some((found, found.int()?)))) {
         if epoch != accepted.epoch {
-            let id = broker(case);
+            let id = broker(context);
             report.find_once(
-                (case.subject, epoch),
+                (context.subject, epoch),
                 found.range(),
                 Some(accepted.response),
                 say!(
@@ -149,24 +149,25 @@ fn stale_epoch(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Every heartbeat contains all failed directories, but each one is reported only once.
-fn log_dir_offline(case: &RuleContext, report: &mut Reporter) {
+fn log_dir_offline(context: &RuleContext, report: &mut Reporter) {
     let is_new = |(id, _): &([u8; 16], ByteRange)| {
-        case.broker
+        context
+            .broker
             .is_none_or(|broker| !broker.offline_directories.contains(id))
     };
-    for (id, place) in offline_directories(&case.message).filter(is_new) {
+    for (id, place) in offline_directories(&context.message).filter(is_new) {
         let cause = say!(
             "Log directory {directory} of broker {broker} has failed",
             directory = Argument::Uuid(id),
-            broker = broker(case)
+            broker = broker(context)
         );
         report.find(place, None, cause, "Check the broker's log and the disk");
     }
 }
 
 /// The heartbeat that a response answers.
-fn beat<'a>(case: &RuleContext<'a>) -> Option<&'a HeartbeatRequest> {
-    if let RequestInfo::Heartbeat(beat) = case.facts.request_info {
+fn beat<'a>(context: &RuleContext<'a>) -> Option<&'a HeartbeatRequest> {
+    if let RequestInfo::Heartbeat(beat) = context.facts.request_info {
         Some(beat)
     } else {
         None
@@ -174,20 +175,20 @@ fn beat<'a>(case: &RuleContext<'a>) -> Option<&'a HeartbeatRequest> {
 }
 
 /// The response, unless it has an error.
-fn answer(case: &RuleContext) -> Option<HeartbeatResponse> {
-    if let (MessageContent::HeartbeatResponse(answer), Some(0)) = (case.content, case.error_code()) {
+fn answer(context: &RuleContext) -> Option<HeartbeatResponse> {
+    if let (MessageContent::HeartbeatResponse(answer), Some(0)) = (context.content, context.error_code()) {
         Some(*answer)
     } else {
         None
     }
 }
 
-fn stale_broker_epoch(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_range();
-    let id = broker(case);
-    let given = case.broker.and_then(|broker| broker.accepted);
-    let sent = beat(case).map(|beat| beat.epoch);
-    let cause = (case.subject, sent, given.map(|given| Some(given.epoch) == sent));
+fn stale_broker_epoch(context: &RuleContext, report: &mut Reporter) {
+    let place = context.error_range();
+    let id = broker(context);
+    let given = context.broker.and_then(|broker| broker.accepted);
+    let sent = beat(context).map(|beat| beat.epoch);
+    let cause = (context.subject, sent, given.map(|given| Some(given.epoch) == sent));
     match (given, sent) {
         (Some(given), Some(sent)) if given.epoch == sent => report.find_once(
             cause,
@@ -215,16 +216,18 @@ fn stale_broker_epoch(case: &RuleContext, report: &mut Reporter) {
 
 /// Reported once for each time that a broker stays fenced. A broker asks to stay fenced until it has caught up. Therefore, the
 /// time counts from the first response that leaves it fenced, whatever the broker asks for.
-fn still_fenced(case: &RuleContext, report: &mut Reporter) {
-    let (Some(fenced), Some(beat), Some(answer)) =
-        (case.broker.and_then(|broker| broker.fenced), beat(case), answer(case))
-    else {
+fn still_fenced(context: &RuleContext, report: &mut Reporter) {
+    let (Some(fenced), Some(beat), Some(answer)) = (
+        context.broker.and_then(|broker| broker.fenced),
+        beat(context),
+        answer(context),
+    ) else {
         return;
     };
     let (Some((true, place)), false) = (answer.is_fenced, beat.wants_shutdown) else {
         return;
     };
-    if case.now - fenced.began >= PATIENCE && beat.epoch == fenced.epoch {
+    if context.now - fenced.began >= PATIENCE && beat.epoch == fenced.epoch {
         let id = beat.broker;
         let (why, remedy) = match answer.is_caught_up {
             true if beat.wants_fence => (": it has caught up, but it is still starting", "See its log"),
@@ -232,10 +235,10 @@ fn still_fenced(case: &RuleContext, report: &mut Reporter) {
                 ", although it has caught up and asks to be unfenced",
                 "Check the controller's log",
             ),
-            false if beat.offset <= fenced.offset => stuck(case, beat),
+            false if beat.offset <= fenced.offset => stuck(context, beat),
             // Since Kafka 3.3, a broker has caught up when it has reached its own registration. Before, it had to reach the end
             // of the log (KAFKA-13959).
-            false if beat.offset >= beat.epoch && is_log_longer(case, beat) => (
+            false if beat.offset >= beat.epoch && is_log_longer(context, beat) => (
                 ": the metadata log grows as fast as the broker reads it (KAFKA-13959)",
                 "",
             ),
@@ -254,20 +257,20 @@ fn still_fenced(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Whether the metadata log is known to go on after what the broker has read.
-fn is_log_longer(case: &RuleContext, beat: &HeartbeatRequest) -> bool {
-    let quorum = case
+fn is_log_longer(context: &RuleContext, beat: &HeartbeatRequest) -> bool {
+    let quorum = context
         .state
         .quorum_of(beat.cluster)
-        .and_then(|cluster| case.state.quorums.get(cluster));
+        .and_then(|cluster| context.state.quorums.get(cluster));
     quorum
         .and_then(|quorum| quorum.high_watermark())
         .is_some_and(|end| end > beat.offset)
 }
 
 /// Why a broker does not get on in the metadata log, and what to do: it does not process the records, or does not receive them.
-fn stuck(case: &RuleContext, beat: &HeartbeatRequest) -> (&'static str, &'static str) {
-    let quorums = &case.state.quorums;
-    let node = case
+fn stuck(context: &RuleContext, beat: &HeartbeatRequest) -> (&'static str, &'static str) {
+    let quorums = &context.state.quorums;
+    let node = context
         .state
         .quorum_of(beat.cluster)
         .and_then(|cluster| quorums.node(cluster, beat.broker));
@@ -281,22 +284,23 @@ fn stuck(case: &RuleContext, beat: &HeartbeatRequest) -> (&'static str, &'static
         Some(next) if next > beat.offset.saturating_add(1) => {
             (": it fetches the metadata log, but does not process it", "See its log")
         }
-        _ if is_log_longer(case, beat) => (is_stuck, "Can it reach the controllers? Is its node.id a controller's?"),
+        _ if is_log_longer(context, beat) => (is_stuck, "Can it reach the controllers? Is its node.id a controller's?"),
         _ => (is_stuck, "Can it reach the controllers?"),
     }
 }
 
 /// Reported once per shutdown.
-fn shutdown_pending(case: &RuleContext, report: &mut Reporter) {
-    let (Some((first, since)), Some(answer)) = (case.broker.and_then(|broker| broker.shutting_down), answer(case))
+fn shutdown_pending(context: &RuleContext, report: &mut Reporter) {
+    let (Some((first, since)), Some(answer)) =
+        (context.broker.and_then(|broker| broker.shutting_down), answer(context))
     else {
         return;
     };
     let Some((false, place)) = answer.should_shut_down else {
         return;
     };
-    if case.now - since >= PATIENCE {
-        let id = broker(case);
+    if context.now - since >= PATIENCE {
+        let id = broker(context);
         report.find_once(first, place,
             Some(first),
             say!("Broker {id} still waits to shut down: partition leaders are being moved, or another broker is behind in the \

@@ -62,8 +62,9 @@ const CHECKS: &[Check] = &[
 ];
 
 /// The field `ord` of each listener.
-fn listeners<'a>(case: &RuleContext<'a>, ord: u16) -> impl Iterator<Item = FoundValue<'a>> + use<'a> {
-    case.message
+fn listeners<'a>(context: &RuleContext<'a>, ord: u16) -> impl Iterator<Item = FoundValue<'a>> + use<'a> {
+    context
+        .message
         .structs(LISTENERS)
         .filter_map(move |listener| listener.find(ord))
 }
@@ -76,8 +77,8 @@ pub(super) fn unknown_protocol(id: i64) -> Sentence {
     )
 }
 
-fn unknown_security_protocol(case: &RuleContext, report: &mut Reporter) {
-    for (id, range) in unknown_security_protocols(&case.message) {
+fn unknown_security_protocol(context: &RuleContext, report: &mut Reporter) {
+    for (id, range) in unknown_security_protocols(&context.message) {
         report.find(range, None, unknown_protocol(id), "");
     }
 }
@@ -92,18 +93,18 @@ fn is_for_others(host: &[u8]) -> bool {
 }
 
 /// Whether other machines can use at least one listener.
-fn is_reachable(case: &RuleContext) -> bool {
-    let mut hosts = listeners(case, HOST).take(COMPARED).filter_map(|found| found.text());
+fn is_reachable(context: &RuleContext) -> bool {
+    let mut hosts = listeners(context, HOST).take(COMPARED).filter_map(|found| found.text());
     hosts.any(is_for_others)
 }
 
-fn unusable_host(case: &RuleContext, report: &mut Reporter) {
+fn unusable_host(context: &RuleContext, report: &mut Reporter) {
     // If all nodes run on the same machine, loopback addresses work.
-    let is_unreachable = !case.is_local && !is_reachable(case);
-    for found in listeners(case, HOST).take(COMPARED) {
+    let is_unreachable = !context.is_local && !is_reachable(context);
+    for found in listeners(context, HOST).take(COMPARED) {
         let Some(host) = found.text() else { continue };
         let mut find = |cause: Sentence| report.find(found.range(), None, cause, "");
-        let name = || case.name(NameKind::Host, host);
+        let name = || context.name(NameKind::Host, host);
         match host {
             b"" => find(say!("Listener has no host: check advertised.listeners")),
             _ if is_unreachable && is_loopback(host) => {
@@ -121,14 +122,14 @@ fn unusable_host(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn local_listener(case: &RuleContext, report: &mut Reporter) {
-    let hosts = listeners(case, HOST)
+fn local_listener(context: &RuleContext, report: &mut Reporter) {
+    let hosts = listeners(context, HOST)
         .take(COMPARED)
         .filter_map(|found| Some((found, found.text()?)));
     let mut local = hosts.filter(|(_, host)| is_loopback(host)).peekable();
-    if local.peek().is_some() && !case.is_local && is_reachable(case) {
+    if local.peek().is_some() && !context.is_local && is_reachable(context) {
         for (found, host) in local {
-            let host = case.name(NameKind::Host, host);
+            let host = context.name(NameKind::Host, host);
             let cause = say!(
                 "Only clients on the broker's own machine can use the listener at {host}; others have another listener",
                 host
@@ -138,8 +139,8 @@ fn local_listener(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn port_zero(case: &RuleContext, report: &mut Reporter) {
-    for found in listeners(case, PORT).filter(|found| found.int() == Some(0)) {
+fn port_zero(context: &RuleContext, report: &mut Reporter) {
+    for found in listeners(context, PORT).filter(|found| found.int() == Some(0)) {
         report.find(
             found.range(),
             None,
@@ -149,11 +150,11 @@ fn port_zero(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn duplicate_listener(case: &RuleContext, report: &mut Reporter) {
-    let listeners = case.message.structs(LISTENERS);
+fn duplicate_listener(context: &RuleContext, report: &mut Reporter) {
+    let listeners = context.message.structs(LISTENERS);
     let names = listeners.filter_map(|listener| Some((listener.range(), listener.text(LISTENER_NAME)?)));
     for_duplicates(names, |place, name| {
-        let name = case.name(NameKind::Keyword, name);
+        let name = context.name(NameKind::Keyword, name);
         report.find(place, None, say!("Listener name {name} is used twice", name), "");
     });
 }

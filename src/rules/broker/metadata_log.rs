@@ -13,7 +13,7 @@ use crate::schema::messages::FETCH_RESPONSE;
 
 /// Rules for responses with metadata records.
 pub(crate) static FETCHED: Rules = Rules::of(&FETCH_RESPONSE)
-    .only_if(|case| !case.log.is_empty())
+    .only_if(|context| !context.log.is_empty())
     .checks(CHECKS);
 
 const CHECKS: &[Check] = &[
@@ -44,20 +44,25 @@ const CHECKS: &[Check] = &[
 ];
 
 /// The records with new information.
-fn news<'a>(case: &RuleContext<'a>) -> impl Iterator<Item = &'a LogEntry> {
-    let progress = case
+fn news<'a>(context: &RuleContext<'a>) -> impl Iterator<Item = &'a LogEntry> {
+    let progress = context
         .state
-        .log(case.state.cluster_of_log(case.connection))
+        .log(context.state.cluster_of_log(context.connection))
         .map(|log| log.progress)
         .unwrap_or_default();
-    let connection = case.connection;
-    case.log.iter().filter(move |entry| progress.is_new(entry, connection))
+    let connection = context.connection;
+    context
+        .log
+        .iter()
+        .filter(move |entry| progress.is_new(entry, connection))
 }
 
 /// The controller that wrote a record: the leader of its epoch, if that is known.
-fn controller(case: &RuleContext, entry: &LogEntry) -> Option<i32> {
-    let quorum = case.state.quorum_of(case.state.cluster_of_log(case.connection))?;
-    let leader = case
+fn controller(context: &RuleContext, entry: &LogEntry) -> Option<i32> {
+    let quorum = context
+        .state
+        .quorum_of(context.state.cluster_of_log(context.connection))?;
+    let leader = context
         .state
         .quorums
         .get(quorum)?
@@ -65,27 +70,27 @@ fn controller(case: &RuleContext, entry: &LogEntry) -> Option<i32> {
     Some(leader.node)
 }
 
-fn fenced(case: &RuleContext, report: &mut Reporter) {
-    for entry in news(case) {
+fn fenced(context: &RuleContext, report: &mut Reporter) {
+    for entry in news(context) {
         let LogRecord::Fenced { broker, fenced: true } = entry.record else {
             continue;
         };
-        let known = case
+        let known = context
             .state
-            .cluster_of(case.connection)
-            .and_then(|cluster| case.state.broker_key_for_log(cluster, broker));
-        let known = known.and_then(|(cluster, broker)| case.state.broker(cluster, broker));
+            .cluster_of(context.connection)
+            .and_then(|cluster| context.state.broker_key_for_log(cluster, broker));
+        let known = known.and_then(|(cluster, broker)| context.state.broker(cluster, broker));
         let beat = known.and_then(|known| known.heartbeat);
         let seen = beat.map(|beat| beat.request);
         let has_asked = beat.is_some_and(|beat| beat.history.last.is_leaving);
-        match controller(case, entry) {
+        match controller(context, entry) {
             Some(controller) => {
                 let why = if has_asked {
                     " at its own request (fencing or controlled shutdown)"
                 } else {
                     ""
                 };
-                of_broker(case, broker, report).find(
+                of_broker(context, broker, report).find(
                     ByteRange::WHOLE_PDU,
                     seen,
                     say!(
@@ -103,7 +108,7 @@ fn fenced(case: &RuleContext, report: &mut Reporter) {
                 } else {
                     ""
                 };
-                of_broker(case, broker, report).find(
+                of_broker(context, broker, report).find(
                     ByteRange::WHOLE_PDU,
                     seen,
                     say!("Broker {broker} was fenced{why}", broker, why),
@@ -114,12 +119,12 @@ fn fenced(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn unregistered(case: &RuleContext, report: &mut Reporter) {
-    for entry in news(case) {
+fn unregistered(context: &RuleContext, report: &mut Reporter) {
+    for entry in news(context) {
         if let LogRecord::Unregistered { broker } = entry.record {
-            match controller(case, entry) {
+            match controller(context, entry) {
                 Some(controller) => {
-                    of_broker(case, broker, report).find(
+                    of_broker(context, broker, report).find(
                         ByteRange::WHOLE_PDU,
                         None,
                         say!(
@@ -130,7 +135,7 @@ fn unregistered(case: &RuleContext, report: &mut Reporter) {
                         "",
                     );
                 }
-                None => of_broker(case, broker, report).find(
+                None => of_broker(context, broker, report).find(
                     ByteRange::WHOLE_PDU,
                     None,
                     say!("Broker {broker} was unregistered", broker),
@@ -141,8 +146,8 @@ fn unregistered(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn finalized(case: &RuleContext, report: &mut Reporter) {
-    for entry in news(case) {
+fn finalized(context: &RuleContext, report: &mut Reporter) {
+    for entry in news(context) {
         if let LogRecord::FeatureLevel { feature, level } = entry.record {
             let cause = say!("{feature} was finalized at level {level}", feature, level);
             report.find(ByteRange::WHOLE_PDU, None, cause, "");
@@ -150,11 +155,11 @@ fn finalized(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn another_process(case: &RuleContext, report: &mut Reporter) {
-    let Some(cluster) = case.state.cluster_of(case.connection) else {
+fn another_process(context: &RuleContext, report: &mut Reporter) {
+    let Some(cluster) = context.state.cluster_of(context.connection) else {
         return;
     };
-    for entry in news(case) {
+    for entry in news(context) {
         let LogRecord::Registered {
             broker,
             incarnation,
@@ -164,7 +169,7 @@ fn another_process(case: &RuleContext, report: &mut Reporter) {
         else {
             continue;
         };
-        let accepted = case.state.broker(cluster, *broker).and_then(|known| known.accepted);
+        let accepted = context.state.broker(cluster, *broker).and_then(|known| known.accepted);
         // The registration response is sent when the record is written. The same epoch must therefore belong to the same
         // process.
         if let Some(accepted) = accepted.filter(|of| of.epoch == *epoch && of.incarnation != *incarnation) {
@@ -172,12 +177,12 @@ fn another_process(case: &RuleContext, report: &mut Reporter) {
                 "In the metadata log, broker {broker} is another process than the one that registered",
                 broker = *broker
             );
-            of_broker(case, *broker, report).find(ByteRange::WHOLE_PDU, Some(accepted.request), cause, "");
+            of_broker(context, *broker, report).find(ByteRange::WHOLE_PDU, Some(accepted.request), cause, "");
         }
     }
 }
 
 /// Says that the next finding is about a broker that has neither sent nor received the message.
-fn of_broker<'r, 'j>(case: &RuleContext, broker: i32, report: &'r mut Reporter<'j>) -> &'r mut Reporter<'j> {
-    report.of(Who::Broker(case.state.cluster_of_log(case.connection), broker))
+fn of_broker<'r, 'j>(context: &RuleContext, broker: i32, report: &'r mut Reporter<'j>) -> &'r mut Reporter<'j> {
+    report.of(Who::Broker(context.state.cluster_of_log(context.connection), broker))
 }

@@ -27,15 +27,15 @@ const CHECKS: &[Check] = &[Check::new(
     migration_waits,
 )];
 
-fn migration_waits(case: &RuleContext, report: &mut Reporter) {
-    let cluster = case
+fn migration_waits(context: &RuleContext, report: &mut Reporter) {
+    let cluster = context
         .subject
-        .and_then(|(cluster, _)| case.state.quorum_of(cluster))
-        .or(case.subject.map(|of| of.0));
-    let waiting = cluster.and_then(|cluster| case.state.log(cluster)?.waits_for_migration);
+        .and_then(|(cluster, _)| context.state.quorum_of(cluster))
+        .or(context.subject.map(|of| of.0));
+    let waiting = cluster.and_then(|cluster| context.state.log(cluster)?.waits_for_migration);
     let Some((seen, began)) = waiting else { return };
     // The controller begins as soon as all ZooKeeper brokers have registered.
-    if case.now - began >= PATIENCE {
+    if context.now - began >= PATIENCE {
         report.find_once(
             (),
             ByteRange::WHOLE_PDU,

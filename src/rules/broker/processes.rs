@@ -59,9 +59,10 @@ const CHECKS: &[Check] = &[
 ];
 
 /// Whether another process has registered with the broker id, or has tried to.
-fn are_several(case: &RuleContext) -> bool {
-    let is_other = |accepted: AcceptedRegistration| Some(accepted.incarnation) != case.message.uuid(INCARNATION_ID);
-    case.broker
+fn are_several(context: &RuleContext) -> bool {
+    let is_other = |accepted: AcceptedRegistration| Some(accepted.incarnation) != context.message.uuid(INCARNATION_ID);
+    context
+        .broker
         .is_some_and(|broker| broker.previous_incarnation.is_some() || broker.accepted.is_some_and(is_other))
 }
 
@@ -75,10 +76,12 @@ enum RegisteredProcess {
 }
 
 impl RegisteredProcess {
-    fn of(case: &RuleContext, broker: &Broker) -> RegisteredProcess {
+    fn of(context: &RuleContext, broker: &Broker) -> RegisteredProcess {
         match broker.heartbeat_despite_duplicate() {
             Some(_) => RegisteredProcess::Alive,
-            None if broker.may_be_alive(case.now, case.state.assumed_session_timeout()) => RegisteredProcess::Unknown,
+            None if broker.may_be_alive(context.now, context.state.assumed_session_timeout()) => {
+                RegisteredProcess::Unknown
+            }
             None => RegisteredProcess::Gone,
         }
     }
@@ -86,26 +89,29 @@ impl RegisteredProcess {
 
 /// The registered process, if it is another one than that of this request and in this state: its registration, the place of the
 /// incarnation id, and the broker id.
-fn registered_process(case: &RuleContext, wanted: RegisteredProcess) -> Option<(AcceptedRegistration, ByteRange, i32)> {
-    let (broker, (_, id)) = case.broker.zip(case.subject)?;
+fn registered_process(
+    context: &RuleContext,
+    wanted: RegisteredProcess,
+) -> Option<(AcceptedRegistration, ByteRange, i32)> {
+    let (broker, (_, id)) = context.broker.zip(context.subject)?;
     let before = broker.accepted.as_ref()?;
-    let now = case.message.find(INCARNATION_ID)?;
-    let is_it = now.uuid() != Some(before.incarnation) && RegisteredProcess::of(case, broker) == wanted;
+    let now = context.message.find(INCARNATION_ID)?;
+    let is_it = now.uuid() != Some(before.incarnation) && RegisteredProcess::of(context, broker) == wanted;
     is_it.then(|| (*before, now.range(), id))
 }
 
-fn restart(case: &RuleContext, report: &mut Reporter) {
-    if let Some((before, place, id)) = registered_process(case, RegisteredProcess::Gone) {
+fn restart(context: &RuleContext, report: &mut Reporter) {
+    if let Some((before, place, id)) = registered_process(context, RegisteredProcess::Gone) {
         report.find(place, Some(before.request), say!("Broker {id} has restarted", id), "");
     }
 }
 
-fn another_process(case: &RuleContext, report: &mut Reporter) {
-    let Some((before, place, id)) = registered_process(case, RegisteredProcess::Unknown) else {
+fn another_process(context: &RuleContext, report: &mut Reporter) {
+    let Some((before, place, id)) = registered_process(context, RegisteredProcess::Unknown) else {
         return;
     };
     let there = before.origin.listener;
-    let here = origin(case).listener;
+    let here = origin(context).listener;
     if there.is_known() && there != here {
         let cause = say!(
             "Broker {id} is still registered at {there}: is this a second broker, or a restart after a crash?",
@@ -125,25 +131,26 @@ fn another_process(case: &RuleContext, report: &mut Reporter) {
     );
 }
 
-fn second_process(case: &RuleContext, report: &mut Reporter) {
-    let Some((before, place, id)) = registered_process(case, RegisteredProcess::Alive) else {
+fn second_process(context: &RuleContext, report: &mut Reporter) {
+    let Some((before, place, id)) = registered_process(context, RegisteredProcess::Alive) else {
         return;
     };
-    let twins = same_id(id, twins::locate(before.origin, origin(case)));
+    let twins = same_id(id, twins::locate(before.origin, origin(context)));
     report.find(place, Some(before.request), twins, "");
 }
 
-fn unclean_shutdown(case: &RuleContext, report: &mut Reporter) {
-    let (Some(broker), Some(id), Some(epoch)) = (case.broker, id(case), case.message.int(PREVIOUS_EPOCH)) else {
+fn unclean_shutdown(context: &RuleContext, report: &mut Reporter) {
+    let (Some(broker), Some(id), Some(epoch)) = (context.broker, id(context), context.message.int(PREVIOUS_EPOCH))
+    else {
         return;
     };
     let Some(before) = broker.accepted else { return };
-    let is_new = Some(before.incarnation) != case.message.uuid(INCARNATION_ID);
+    let is_new = Some(before.incarnation) != context.message.uuid(INCARNATION_ID);
     // If the other process may still be alive, this may be a second broker.
-    let is_restart = RegisteredProcess::of(case, broker) == RegisteredProcess::Gone;
+    let is_restart = RegisteredProcess::of(context, broker) == RegisteredProcess::Gone;
     if is_new && is_restart && epoch != before.epoch {
         report.find(
-            place(case, PREVIOUS_EPOCH),
+            place(context, PREVIOUS_EPOCH),
             Some(before.request),
             say!(
                 "Broker {id} was not shut down cleanly: its PreviousBrokerEpoch does not match its last broker epoch",
@@ -154,40 +161,41 @@ fn unclean_shutdown(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn two_processes(case: &RuleContext, report: &mut Reporter) {
-    let (Some(broker), Some(id), Some(now)) = (case.broker, id(case), case.message.uuid(INCARNATION_ID)) else {
+fn two_processes(context: &RuleContext, report: &mut Reporter) {
+    let (Some(broker), Some(id), Some(now)) = (context.broker, id(context), context.message.uuid(INCARNATION_ID))
+    else {
         return;
     };
     let (Some(last), Some(earlier)) = (broker.last_attempt, broker.previous_incarnation) else {
         return;
     };
     if earlier.incarnation == now && last.incarnation != now {
-        let twins = same_id(id, twins::locate(last.origin, origin(case)));
-        report.find(place(case, INCARNATION_ID), Some(last.request), twins, "");
+        let twins = same_id(id, twins::locate(last.origin, origin(context)));
+        report.find(place(context, INCARNATION_ID), Some(last.request), twins, "");
     }
 }
 
-fn two_addresses(case: &RuleContext, report: &mut Reporter) {
-    let (Some(broker), Some(id)) = (case.broker, id(case)) else {
+fn two_addresses(context: &RuleContext, report: &mut Reporter) {
+    let (Some(broker), Some(id)) = (context.broker, id(context)) else {
         return;
     };
     let Some(before) = broker.accepted else { return };
-    let timeout = case
-        .subject
-        .map_or(TimeDelta::ZERO, |(cluster, _)| case.state.session_timeout_of(cluster));
+    let timeout = context.subject.map_or(TimeDelta::ZERO, |(cluster, _)| {
+        context.state.session_timeout_of(cluster)
+    });
     let is_alive = broker
         .heartbeat
-        .is_some_and(|heartbeat| case.now - heartbeat.history.last.time < timeout);
-    if before.origin.sender.host != case.client.host
+        .is_some_and(|heartbeat| context.now - heartbeat.history.last.time < timeout);
+    if before.origin.sender.host != context.client.host
         && is_alive
-        && Some(before.incarnation) != case.message.uuid(INCARNATION_ID)
+        && Some(before.incarnation) != context.message.uuid(INCARNATION_ID)
     {
-        let addresses = [before.origin, origin(case)].map(|origin| origin.sender);
+        let addresses = [before.origin, origin(context)].map(|origin| origin.sender);
         let Some([one, other]) = twins::pair(addresses) else {
             return;
         };
         report.find(
-            place(case, BROKER_ID),
+            place(context, BROKER_ID),
             Some(before.request),
             say!(
                 "Broker {id} registered from {one} and {other}: do two brokers have this node.id, or has it moved?",

@@ -139,18 +139,19 @@ pub(super) fn origin(facts: &Facts) -> RegistrationOrigin {
 }
 
 /// The state of the broker's cluster before the message.
-fn cluster<'a>(case: &RuleContext<'a>) -> Option<&'a Cluster> {
-    case.state.clusters.get(&case.subject?.0)
+fn cluster<'a>(context: &RuleContext<'a>) -> Option<&'a Cluster> {
+    context.state.clusters.get(&context.subject?.0)
 }
 
-pub(super) fn place(case: &RuleContext, ord: u16) -> ByteRange {
-    case.message
+pub(super) fn place(context: &RuleContext, ord: u16) -> ByteRange {
+    context
+        .message
         .find(ord)
         .map_or(ByteRange::WHOLE_PDU, |found| found.range())
 }
 
-fn no_log_dirs(case: &RuleContext, report: &mut Reporter) {
-    if let (WITH_LOG_DIRS.., Some((0, place))) = (case.version, case.message.count(LOG_DIRS)) {
+fn no_log_dirs(context: &RuleContext, report: &mut Reporter) {
+    if let (WITH_LOG_DIRS.., Some((0, place))) = (context.version, context.message.count(LOG_DIRS)) {
         let remedy = "Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
         report.find(
             place,
@@ -159,8 +160,8 @@ fn no_log_dirs(case: &RuleContext, report: &mut Reporter) {
             remedy,
         );
     }
-    if let Some((level, seen)) = too_old_for_log_dirs(case) {
-        let version = case.version;
+    if let Some((level, seen)) = too_old_for_log_dirs(context) {
+        let version = context.version;
         let level = Argument::Level(level);
         report.find(
             ByteRange::WHOLE_PDU,
@@ -173,18 +174,18 @@ fn no_log_dirs(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The finalized level, if it requires log directories but this version of the request cannot contain them.
-fn too_old_for_log_dirs(case: &RuleContext) -> Option<(i64, PduId)> {
-    if case.version >= WITH_LOG_DIRS {
+fn too_old_for_log_dirs(context: &RuleContext) -> Option<(i64, PduId)> {
+    if context.version >= WITH_LOG_DIRS {
         return None;
     }
-    finalized_metadata_version(case).filter(|(level, _)| *level >= DIRECTORY_ASSIGNMENT)
+    finalized_metadata_version(context).filter(|(level, _)| *level >= DIRECTORY_ASSIGNMENT)
 }
 
 /// The finalized metadata.version, and the response with it.
-fn finalized_metadata_version(case: &RuleContext) -> Option<(i64, PduId)> {
-    let (_, level, seen) = finalized_levels(case)
+fn finalized_metadata_version(context: &RuleContext) -> Option<(i64, PduId)> {
+    let (_, level, seen) = finalized_levels(context)
         .into_iter()
-        .find(|(name, ..)| case.state.names.equals(*name, METADATA_VERSION))?;
+        .find(|(name, ..)| context.state.names.equals(*name, METADATA_VERSION))?;
     Some((level, seen))
 }
 
@@ -211,9 +212,9 @@ pub(super) fn duplicate_directory(id: [u8; 16]) -> Sentence {
 }
 
 /// Describes a directory id that another broker has registered, and cites that registration. Otherwise returns `None`.
-pub(super) fn foreign_directory(directory: [u8; 16], case: &RuleContext) -> Option<(Sentence, PduId)> {
-    let &(owner, registration) = cluster(case)?.directories.get(&u128::from_be_bytes(directory))?;
-    if Some(owner) == id(case) {
+pub(super) fn foreign_directory(directory: [u8; 16], context: &RuleContext) -> Option<(Sentence, PduId)> {
+    let &(owner, registration) = cluster(context)?.directories.get(&u128::from_be_bytes(directory))?;
+    if Some(owner) == id(context) {
         return None;
     }
     let directory = Argument::Uuid(directory);
@@ -223,8 +224,8 @@ pub(super) fn foreign_directory(directory: [u8; 16], case: &RuleContext) -> Opti
     ))
 }
 
-fn reserved_log_dir(case: &RuleContext, report: &mut Reporter) {
-    for (found, id) in directories(case) {
+fn reserved_log_dir(context: &RuleContext, report: &mut Reporter) {
+    for (found, id) in directories(context) {
         if let Some(cause) = reserved_directory(id) {
             let remedy = "Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
             report.find(found.range(), None, cause, remedy);
@@ -232,8 +233,9 @@ fn reserved_log_dir(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn directories<'a>(case: &Facts<'a>) -> impl Iterator<Item = (FoundValue<'a>, [u8; 16])> + Clone {
-    case.message
+fn directories<'a>(context: &Facts<'a>) -> impl Iterator<Item = (FoundValue<'a>, [u8; 16])> + Clone {
+    context
+        .message
         .values(LOG_DIRS)
         .take(COMPARED)
         .filter_map(|found| Some((found, found.uuid()?)))
@@ -242,23 +244,26 @@ fn directories<'a>(case: &Facts<'a>) -> impl Iterator<Item = (FoundValue<'a>, [u
 /// How two log directories get the same id.
 pub(super) const COPIED: &str = "Was it copied with its meta.properties?";
 
-fn duplicate_log_dir(case: &RuleContext, report: &mut Reporter) {
-    for_duplicates(directories(case).map(|(found, id)| (found.range(), id)), |place, id| {
-        report.find(
-            place,
-            None,
-            duplicate_directory(id),
-            say!(
-                "{copied} Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
-                copied = COPIED
-            ),
-        );
-    });
+fn duplicate_log_dir(context: &RuleContext, report: &mut Reporter) {
+    for_duplicates(
+        directories(context).map(|(found, id)| (found.range(), id)),
+        |place, id| {
+            report.find(
+                place,
+                None,
+                duplicate_directory(id),
+                say!(
+                    "{copied} Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+                    copied = COPIED
+                ),
+            );
+        },
+    );
 }
 
-fn foreign_log_dir(case: &RuleContext, report: &mut Reporter) {
-    for (found, directory) in directories(case) {
-        if let Some((cause, evidence)) = foreign_directory(directory, case) {
+fn foreign_log_dir(context: &RuleContext, report: &mut Reporter) {
+    for (found, directory) in directories(context) {
+        if let Some((cause, evidence)) = foreign_directory(directory, context) {
             let remedy = say!(
                 "{copied} Likely rejected with INVALID_REGISTRATION (119)",
                 copied = COPIED
@@ -268,11 +273,11 @@ fn foreign_log_dir(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn many_log_dirs(case: &RuleContext, report: &mut Reporter) {
-    let Some((2.., place)) = case.message.count(LOG_DIRS) else {
+fn many_log_dirs(context: &RuleContext, report: &mut Reporter) {
+    let Some((2.., place)) = context.message.count(LOG_DIRS) else {
         return;
     };
-    if let Some((level @ ..DIRECTORY_ASSIGNMENT, seen)) = finalized_metadata_version(case) {
+    if let Some((level @ ..DIRECTORY_ASSIGNMENT, seen)) = finalized_metadata_version(context) {
         let level = Argument::Level(level);
         report.find(
             place,
@@ -286,13 +291,13 @@ fn many_log_dirs(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn level_not_supported(case: &RuleContext, report: &mut Reporter) {
-    let (Some(registration), Some((_, list))) = (registration(case), case.message.count(FEATURES)) else {
+fn level_not_supported(context: &RuleContext, report: &mut Reporter) {
+    let (Some(registration), Some((_, list))) = (registration(context), context.message.count(FEATURES)) else {
         return;
     };
-    for level in unsupported_levels(registration, case) {
+    for level in unsupported_levels(registration, context) {
         // The controller checks log directories first.
-        let remedy = if level.is_metadata_version && too_old_for_log_dirs(case).is_some() {
+        let remedy = if level.is_metadata_version && too_old_for_log_dirs(context).is_some() {
             "Upgrade this broker"
         } else {
             "Upgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)"
@@ -301,11 +306,11 @@ fn level_not_supported(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn odd_cluster_id(case: &RuleContext, report: &mut Reporter) {
-    let Some(id) = case.message.text(CLUSTER_ID) else {
+fn odd_cluster_id(context: &RuleContext, report: &mut Reporter) {
+    let Some(id) = context.message.text(CLUSTER_ID) else {
         return;
     };
-    let place = place(case, CLUSTER_ID);
+    let place = place(context, CLUSTER_ID);
     let mut find = |cause: Sentence| report.find(place, None, cause, "");
     let is_base64 = id
         .iter()
@@ -326,10 +331,10 @@ fn odd_cluster_id(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn zk_migration(case: &RuleContext, report: &mut Reporter) {
-    if case.message.boolean(IS_MIGRATING) == Some(true) {
+fn zk_migration(context: &RuleContext, report: &mut Reporter) {
+    if context.message.boolean(IS_MIGRATING) == Some(true) {
         report.find(
-            place(case, IS_MIGRATING),
+            place(context, IS_MIGRATING),
             None,
             "The broker is migrating from ZooKeeper: only a controller in migration accepts it",
             "Others respond with BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it",
@@ -337,11 +342,11 @@ fn zk_migration(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn rack_missing(case: &RuleContext, report: &mut Reporter) {
-    let Some(rack) = case.message.find(RACK) else { return };
+fn rack_missing(context: &RuleContext, report: &mut Reporter) {
+    let Some(rack) = context.message.find(RACK) else { return };
     let has_rack = rack.text().is_some_and(|rack| !rack.is_empty());
-    if let (false, Some((other, seen))) = (has_rack, cluster(case).and_then(|cluster| cluster.with_rack)) {
-        if Some(other) != id(case) {
+    if let (false, Some((other, seen))) = (has_rack, cluster(context).and_then(|cluster| cluster.with_rack)) {
+        if Some(other) != id(context) {
             report.find(
                 rack.range(),
                 Some(seen),
@@ -353,19 +358,19 @@ fn rack_missing(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The last attempt, if this request repeats it.
-fn last_attempt<'a>(case: &RuleContext<'a>) -> Option<&'a RegistrationAttempt> {
-    let last = case.broker?.last_attempt.as_ref()?;
-    let is_repeated = Some(last.incarnation) == case.message.uuid(INCARNATION_ID) && !last.is_accepted;
+fn last_attempt<'a>(context: &RuleContext<'a>) -> Option<&'a RegistrationAttempt> {
+    let last = context.broker?.last_attempt.as_ref()?;
+    let is_repeated = Some(last.incarnation) == context.message.uuid(INCARNATION_ID) && !last.is_accepted;
     if is_repeated { Some(last) } else { None }
 }
 
-fn retry(case: &RuleContext, report: &mut Reporter) {
-    let (Some(last), Some(id)) = (last_attempt(case), id(case)) else {
+fn retry(context: &RuleContext, report: &mut Reporter) {
+    let (Some(last), Some(id)) = (last_attempt(context), id(context)) else {
         return;
     };
     let mut find =
         |cause: Sentence, remedy: &'static str| report.find(ByteRange::WHOLE_PDU, Some(last.request), cause, remedy);
-    let known = case.state.connection(last.connection);
+    let known = context.state.connection(last.connection);
     match (last.error.map(Argument::Error), known.closed_by()) {
         (Some(error), _) => find(say!("Broker {id} tries to register again after {error}", id, error), ""),
         (None, by) if known.is_one_sided() || by.is_none() && !known.has_server_data => {
@@ -397,13 +402,16 @@ fn retry(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn amended(case: &RuleContext, report: &mut Reporter) {
-    let Some(before) = case.broker.and_then(|broker| broker.accepted) else {
+fn amended(context: &RuleContext, report: &mut Reporter) {
+    let Some(before) = context.broker.and_then(|broker| broker.accepted) else {
         return;
     };
-    if let (Some(id), true) = (id(case), Some(before.incarnation) == case.message.uuid(INCARNATION_ID)) {
+    if let (Some(id), true) = (
+        id(context),
+        Some(before.incarnation) == context.message.uuid(INCARNATION_ID),
+    ) {
         report.find(
-            place(case, INCARNATION_ID),
+            place(context, INCARNATION_ID),
             Some(before.request),
             say!("Broker {id} updates its registration, without a restart", id),
             "",

@@ -37,7 +37,7 @@ const INVALID_REGISTRATION: i64 = error_codes::code("INVALID_REGISTRATION");
 
 /// Rules for a registration that was refused.
 pub(crate) static REFUSED: Rules = Rules::of(&RESPONSE)
-    .only_if(|case| case.error_code() != Some(NONE))
+    .only_if(|context| context.error_code() != Some(NONE))
     .checks(REFUSALS);
 /// Rules for all responses.
 pub(crate) static ANSWERED: Rules = Rules::of(&RESPONSE).checks(CHECKS);
@@ -123,17 +123,20 @@ const CHECKS: &[Check] = &[
 ];
 
 /// The registration that is answered: the request, and what it asked for.
-fn waiting<'a>(case: &RuleContext<'a>) -> Option<(PduId, &'a Registration)> {
-    if let RequestInfo::Registration(asked) = case.facts.request_info {
-        Some((case.request?, asked))
+fn waiting<'a>(context: &RuleContext<'a>) -> Option<(PduId, &'a Registration)> {
+    if let RequestInfo::Registration(asked) = context.facts.request_info {
+        Some((context.request?, asked))
     } else {
         None
     }
 }
 
 /// The session timeout of the cluster, as far as it is known.
-pub(super) fn timeout(case: &RuleContext) -> Sentence {
-    match case.subject.map(|(cluster, _)| case.state.session_timeout_of(cluster)) {
+pub(super) fn timeout(context: &RuleContext) -> Sentence {
+    match context
+        .subject
+        .map(|(cluster, _)| context.state.session_timeout_of(cluster))
+    {
         None | Some(DEFAULT_SESSION_TIMEOUT | TimeDelta::MAX) => {
             say!("default {timeout}", timeout = DEFAULT_SESSION_TIMEOUT)
         }
@@ -147,8 +150,8 @@ pub(super) fn timeout(case: &RuleContext) -> Sentence {
     }
 }
 
-fn throttled(case: &RuleContext, report: &mut Reporter) {
-    let found = case.message.find(THROTTLE_TIME);
+fn throttled(context: &RuleContext, report: &mut Reporter) {
+    let found = context.message.find(THROTTLE_TIME);
     if let Some((found, 1..)) = found.and_then(|found| Some((found, found.int()?))) {
         report.find(
             found.range(),
@@ -159,17 +162,17 @@ fn throttled(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn unsupported(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_range();
-    if let Some((request, registration)) = waiting(case) {
+fn unsupported(context: &RuleContext, report: &mut Reporter) {
+    let place = context.error_range();
+    if let Some((request, registration)) = waiting(context) {
         if let Some((_, cause)) = inverted_ranges(registration).next() {
             return report.find(place, Some(request), cause, "");
         }
-        if let Some(level) = unsupported_levels(registration, case).into_iter().next() {
+        if let Some(level) = unsupported_levels(registration, context).into_iter().next() {
             return report.find(place, Some(level.evidence), level.cause, "Upgrade this broker");
         }
     }
-    let seen = case.session.finalized_features.as_ref().map(|(seen, _)| *seen);
+    let seen = context.session.finalized_features.as_ref().map(|(seen, _)| *seen);
     let (cause, remedy) = match seen {
         Some(_) => (
             say!("A feature level was likely finalized after the broker had connected"),
@@ -184,19 +187,20 @@ fn unsupported(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The response that allowed the registered process to shut down, if it has.
-fn allowed_shutdown(case: &RuleContext) -> Option<PduId> {
-    case.broker?.shutdown_response()
+fn allowed_shutdown(context: &RuleContext) -> Option<PduId> {
+    context.broker?.shutdown_response()
 }
 
 /// The process that is registered with the broker id, or else the last one that tried: where it came from, and the message that
 /// says so.
-fn holder(case: &RuleContext, waiting: &Registration) -> Option<(RegistrationOrigin, PduId)> {
-    let accepted = case.broker.and_then(|broker| broker.accepted);
+fn holder(context: &RuleContext, waiting: &Registration) -> Option<(RegistrationOrigin, PduId)> {
+    let accepted = context.broker.and_then(|broker| broker.accepted);
     // The refused broker may have read in the metadata log who has its id.
-    let logged = || case.state.log(waiting.cluster)?.brokers.get(&waiting.broker);
+    let logged = || context.state.log(waiting.cluster)?.brokers.get(&waiting.broker);
     let logged = || logged().filter(|logged| logged.incarnation != waiting.incarnation && !logged.fenced);
     let earlier = || {
-        case.broker?
+        context
+            .broker?
             .previous_incarnation
             .filter(|earlier| earlier.incarnation != waiting.incarnation)
     };
@@ -209,25 +213,25 @@ fn holder(case: &RuleContext, waiting: &Registration) -> Option<(RegistrationOri
     }
 }
 
-fn duplicate(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_range();
-    let timeout = timeout(case);
-    if allowed_shutdown(case).is_some() {
+fn duplicate(context: &RuleContext, report: &mut Reporter) {
+    let place = context.error_range();
+    let timeout = timeout(context);
+    if allowed_shutdown(context).is_some() {
         return;
     }
     let taken = say!(
         "Change it if another broker has it; after a restart, wait until the old session times out ({timeout})",
         timeout = timeout.clone()
     );
-    let Some((_, waiting)) = waiting(case) else {
+    let Some((_, waiting)) = waiting(context) else {
         return report.find(place, None, say!("This node.id is taken").symptom(), taken);
     };
     let id = waiting.broker;
     let here = waiting.origin;
-    let holder = holder(case, waiting);
-    let heartbeat = holder.and(case.broker).and_then(Broker::heartbeat_despite_duplicate);
+    let holder = holder(context, waiting);
+    let heartbeat = holder.and(context.broker).and_then(Broker::heartbeat_despite_duplicate);
     let rival = heartbeat.map(|heartbeat| heartbeat.request);
-    let node = case.state.quorums.node(waiting.cluster, waiting.broker);
+    let node = context.state.quorums.node(waiting.cluster, waiting.broker);
     // Both processes send heartbeats, or both read the metadata log.
     if let Some(proof) = rival.or_else(|| node?.fetches.proof_of_two_processes()) {
         let twins = same_id(id, holder.and_then(|(other, _)| twins::locate(here, other)));
@@ -267,14 +271,14 @@ fn restart_or_second_broker(id: i32, origins: [RegistrationOrigin; 2], timeout: 
     }
 }
 
-fn session_lingers(case: &RuleContext, report: &mut Reporter) {
-    let Some((answer, (_, waiting))) = allowed_shutdown(case).zip(waiting(case)) else {
+fn session_lingers(context: &RuleContext, report: &mut Reporter) {
+    let Some((answer, (_, waiting))) = allowed_shutdown(context).zip(waiting(context)) else {
         return;
     };
     let id = waiting.broker;
-    let timeout = timeout(case);
+    let timeout = timeout(context);
     report.find(
-        case.error_range(),
+        context.error_range(),
         Some(answer),
         say!(
             "Broker {id} must wait until its old session times out ({timeout})",
@@ -285,8 +289,8 @@ fn session_lingers(case: &RuleContext, report: &mut Reporter) {
     );
 }
 
-fn migration(case: &RuleContext, report: &mut Reporter) {
-    let migrating = waiting(case)
+fn migration(context: &RuleContext, report: &mut Reporter) {
+    let migrating = waiting(context)
         .filter(|(_, registration)| registration.is_migrating)
         .map(|(request, _)| request);
     let cause = match migrating {
@@ -296,14 +300,14 @@ fn migration(case: &RuleContext, report: &mut Reporter) {
         )
         .likely(),
     };
-    report.find(case.error_range(), migrating, cause, "");
+    report.find(context.error_range(), migrating, cause, "");
 }
 
 /// The first log directory of a `request` that a controller rejects: the evidence, the cause and the remedy.
 fn invalid_directory(
     request: PduId,
     registration: &Registration,
-    case: &RuleContext,
+    context: &RuleContext,
 ) -> Option<(PduId, Sentence, &'static str)> {
     let directories = registration.directories.iter().copied();
     if let Some(cause) = directories.clone().find_map(reserved_directory) {
@@ -316,19 +320,20 @@ fn invalid_directory(
     if let Some(id) = duplicate {
         return Some((request, duplicate_directory(id), COPIED));
     }
-    let (cause, evidence) = directories.clone().find_map(|id| foreign_directory(id, case))?;
+    let (cause, evidence) = directories.clone().find_map(|id| foreign_directory(id, context))?;
     Some((evidence, cause, COPIED))
 }
 
 /// Reports the first of the controller's checks that the request fails.
-fn invalid(case: &RuleContext, report: &mut Reporter) {
+fn invalid(context: &RuleContext, report: &mut Reporter) {
     let mut find =
-        |evidence, cause: Sentence, remedy: &'static str| report.find(case.error_range(), evidence, cause, remedy);
-    let of_directory = waiting(case).and_then(|(request, registration)| invalid_directory(request, registration, case));
+        |evidence, cause: Sentence, remedy: &'static str| report.find(context.error_range(), evidence, cause, remedy);
+    let of_directory =
+        waiting(context).and_then(|(request, registration)| invalid_directory(request, registration, context));
     if let Some((evidence, cause, remedy)) = of_directory {
         return find(Some(evidence), cause, remedy);
     }
-    let Some((request, registration)) = waiting(case).filter(|(_, registration)| registration.is_complete) else {
+    let Some((request, registration)) = waiting(context).filter(|(_, registration)| registration.is_complete) else {
         let cause = say!("A log directory is missing, reserved, listed twice or registered by another broker");
         return find(None, cause.symptom(), "The request was not captured in full");
     };
@@ -342,7 +347,7 @@ fn invalid(case: &RuleContext, report: &mut Reporter) {
             "The migrating broker likely lacks a listener with the controller's inter.broker.listener.name (Kafka 3.4 to 3.9)"
         );
         find(Some(request), cause.likely(), "");
-    } else if lacks_metadata_version(registration, case) {
+    } else if lacks_metadata_version(registration, context) {
         let cause = say!("metadata.version is missing in the request, which Kafka 4.x rejects");
         find(Some(request), cause, "Is this a broker of 3.2 or older?");
     } else {
@@ -351,29 +356,31 @@ fn invalid(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn failed(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_range();
-    match waiting(case).and_then(|(_, registration)| registration.unknown_protocol) {
-        Some(id) => report.find(place, case.request, unknown_protocol(id), ""),
+fn failed(context: &RuleContext, report: &mut Reporter) {
+    let place = context.error_range();
+    match waiting(context).and_then(|(_, registration)| registration.unknown_protocol) {
+        Some(id) => report.find(place, context.request, unknown_protocol(id), ""),
         None => {
             let cause = say!(
                 "Controller {server} failed while processing the registration",
-                server = case.server
+                server = context.server
             );
             report.find(place, None, cause.symptom(), "See its log for the exception");
         }
     }
 }
 
-fn epoch_changed(case: &RuleContext, report: &mut Reporter) {
-    let waiting = waiting(case).map(|(_, waiting)| waiting);
+fn epoch_changed(context: &RuleContext, report: &mut Reporter) {
+    let waiting = waiting(context).map(|(_, waiting)| waiting);
     let before = waiting.and_then(|waiting| {
-        case.broker?
+        context
+            .broker?
             .accepted
             .filter(|accepted| accepted.incarnation == waiting.incarnation)
     });
-    let found = case.message.find(EPOCH);
-    if let (Some(before), Some(found), Some((NONE, _)), Some((_, id))) = (before, found, case.error, case.subject) {
+    let found = context.message.find(EPOCH);
+    if let (Some(before), Some(found), Some((NONE, _)), Some((_, id))) = (before, found, context.error, context.subject)
+    {
         if found.int() != Some(before.epoch) {
             report.find(
                 found.range(),

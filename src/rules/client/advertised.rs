@@ -78,26 +78,30 @@ pub(crate) struct UnusedAddress {
 
 /// Detects a response to a client that keeps asking where the brokers are, and never connects to one. That is how a
 /// client behaves if it cannot resolve their names.
-pub(crate) fn unused_address(case: &RuleContext) -> Option<UnusedAddress> {
-    if !case.errors.is_empty() || case.state.advertised.has_failed_connection {
+pub(crate) fn unused_address(context: &RuleContext) -> Option<UnusedAddress> {
+    if !context.errors.is_empty() || context.state.advertised.has_failed_connection {
         return None;
     }
-    let client = case.known_client()?;
+    let client = context.known_client()?;
     let search = client.bootstrap?;
     let needs_broker = client.topic.is_some() || client.has_producer_id_or_coordinator;
-    let is_long = search.count + 1 >= REPEATED && case.now - search.began >= GIVING_UP;
-    if !needs_broker || !is_long || !search.is_ongoing(case.now) || case.state.activity_of(client).next().is_some() {
+    let is_long = search.count + 1 >= REPEATED && context.now - search.began >= GIVING_UP;
+    if !needs_broker
+        || !is_long
+        || !search.is_ongoing(context.now)
+        || context.state.activity_of(client).next().is_some()
+    {
         return None;
     }
 
-    let BrokerAddress { id, host, port } = metadata::first_address(case.kind.id, &case.message)?;
-    let is_unresolvable = case.state.advertised.is_nxdomain(host);
-    if !is_unresolvable && !is_in_vain(case, client, search) {
+    let BrokerAddress { id, host, port } = metadata::first_address(context.kind.id, &context.message)?;
+    let is_unresolvable = context.state.advertised.is_nxdomain(host);
+    if !is_unresolvable && !is_in_vain(context, client, search) {
         return None;
     }
     Some(UnusedAddress {
         address: Endpoint {
-            host: case.name(NameKind::Host, host),
+            host: context.name(NameKind::Host, host),
             port,
         },
         broker: id,
@@ -105,18 +109,18 @@ pub(crate) fn unused_address(case: &RuleContext) -> Option<UnusedAddress> {
     })
 }
 
-fn never_connects(case: &RuleContext, report: &mut Reporter) {
+fn never_connects(context: &RuleContext, report: &mut Reporter) {
     let Some(UnusedAddress {
         address,
         broker,
         is_unresolvable,
-    }) = unused_address(case)
+    }) = unused_address(context)
     else {
         return;
     };
     let cause = say!(
         "{client} does not connect to {address}, which broker {id} advertises",
-        client = case.client,
+        client = context.client,
         address,
         id = broker
     );
@@ -135,12 +139,12 @@ fn never_connects(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Whether a client wants to get to a broker, and is not there. A health check asks again and again, too, but at its leisure.
-fn is_in_vain(case: &RuleContext, known: &Client, search: BootstrapAttempts) -> bool {
+fn is_in_vain(context: &RuleContext, known: &Client, search: BootstrapAttempts) -> bool {
     let is_in_hurry =
-        search.count >= 2 * REPEATED && case.now - search.began <= BOOTSTRAP_INTERVAL * i64::from(search.count);
-    let advertiser = case.state.advertised.find(case.server, &case.state.names);
+        search.count >= 2 * REPEATED && context.now - search.began <= BOOTSTRAP_INTERVAL * i64::from(search.count);
+    let advertiser = context.state.advertised.find(context.server, &context.state.names);
     // Kafka's own client opens a second connection when it knows the broker by its address.
-    let is_second = |id: &&_| **id != case.connection && !case.state.connection(**id).is_closed();
+    let is_second = |id: &&_| **id != context.connection && !context.state.connection(**id).is_closed();
     let is_there = advertiser.is_some_and(|it| it.is_certain || known.connections.iter().any(|id| is_second(&id)));
     (known.has_producer_id_or_coordinator || is_in_hurry) && !is_there
 }
@@ -163,28 +167,31 @@ fn sharing(brokers: &BrokerList) -> Option<Sentence> {
 }
 
 /// A proxy that understands Kafka may stand for all brokers.
-fn shared_address(case: &RuleContext, report: &mut Reporter) {
-    if case.kind.id != METADATA.id {
+fn shared_address(context: &RuleContext, report: &mut Reporter) {
+    if context.kind.id != METADATA.id {
         return;
     }
-    let brokers = BrokerList::read(&case.message, &case.state.names);
+    let brokers = BrokerList::read(&context.message, &context.state.names);
     if let Some(cause) = sharing(&brokers) {
         let remedy = "Each needs its own in advertised.listeners, unless a proxy there knows the leaders";
         report.find_once(brokers.shared_address, ByteRange::WHOLE_PDU, None, cause, remedy);
     }
 }
 
-fn misdirected(case: &RuleContext, report: &mut Reporter) {
-    let Some(cause) = case.known_client().and_then(|client| sharing(client.brokers.as_ref()?)) else {
+fn misdirected(context: &RuleContext, report: &mut Reporter) {
+    let Some(cause) = context
+        .known_client()
+        .and_then(|client| sharing(client.brokers.as_ref()?))
+    else {
         return;
     };
-    for refusal in case.errors.with_code(ELSEWHERE) {
-        if report.about(refusal.target()).tally((), still_refused(case)).count >= REPEATED {
+    for rejection in context.errors.with_code(ELSEWHERE) {
+        if report.about(rejection.target()).tally((), still_refused(context)).count >= REPEATED {
             let remedy = say!(
                 "So requests reach the wrong one, and get {error}. Give each broker its own in advertised.listeners",
-                error = Argument::Error(refusal.code)
+                error = Argument::Error(rejection.code)
             );
-            report.raise_at(&WRONG_BROKER, refusal.range, || (cause.clone(), remedy));
+            report.raise_at(&WRONG_BROKER, rejection.range, || (cause.clone(), remedy));
         }
     }
 }

@@ -51,20 +51,21 @@ const TOPICS: [(&str, &str); 2] = [
 ];
 
 /// The first client that needs the topic lets it be created, and gets this error until that is done.
-fn no_topic(case: &RuleContext, report: &mut Reporter) {
-    if case.kind.id != FIND_COORDINATOR_RESPONSE.id {
+fn no_topic(context: &RuleContext, report: &mut Reporter) {
+    if context.kind.id != FIND_COORDINATOR_RESPONSE.id {
         return;
     }
-    let refusal = case.errors.with_code(UNAVAILABLE).next();
-    let brokers = case
+    let rejection = context.errors.with_code(UNAVAILABLE).next();
+    let brokers = context
         .known_client()
         .and_then(|client| Some(client.brokers.as_ref()?.count));
-    let (Some(refusal), Some(name), Some(count @ 1..REPLICAS)) = (refusal, case.group_or_transaction(), brokers) else {
+    let (Some(rejection), Some(name), Some(count @ 1..REPLICAS)) = (rejection, context.group_or_transaction(), brokers)
+    else {
         return;
     };
     let is_group = name.kind() == NameKind::Group;
     // If anybody has found a coordinator, the topic exists.
-    let clients = &case.state.clients;
+    let clients = &context.state.clients;
     let has_coordinator = if is_group {
         clients.has_group_coordinator
     } else {
@@ -72,11 +73,11 @@ fn no_topic(case: &RuleContext, report: &mut Reporter) {
     };
     // If the cluster once had enough brokers, the topic may just as well exist, and have a partition without a leader.
     let had_enough_brokers = clients.max_replicas >= REPLICAS;
-    if has_coordinator || had_enough_brokers || !has_lasted(&report.tally((), still_refused(case))) {
+    if has_coordinator || had_enough_brokers || !has_lasted(&report.tally((), still_refused(context))) {
         return;
     }
     let (topic, settings) = TOPICS[usize::from(!is_group)];
-    let who = the_client(case.client);
+    let who = the_client(context.client);
     let brokers = if count == 1 { "broker" } else { "brokers" };
     let cause = say!(
         "{who} finds no coordinator: {topic} likely cannot be created on {count} {brokers}",
@@ -90,12 +91,15 @@ fn no_topic(case: &RuleContext, report: &mut Reporter) {
         settings,
         count
     );
-    report.raise_at(&TOO_FEW_BROKERS, refusal.range, || (cause.likely(), remedy));
+    report.raise_at(&TOO_FEW_BROKERS, rejection.range, || (cause.likely(), remedy));
 }
 
-fn not_created(case: &RuleContext, report: &mut Reporter) {
-    for refusal in case.errors.with_code(TOO_MANY) {
-        if let Some(&(topic, settings)) = TOPICS.iter().find(|(topic, _)| refusal.name == Some(topic.as_bytes())) {
+fn not_created(context: &RuleContext, report: &mut Reporter) {
+    for rejection in context.errors.with_code(TOO_MANY) {
+        if let Some(&(topic, settings)) = TOPICS
+            .iter()
+            .find(|(topic, _)| rejection.name == Some(topic.as_bytes()))
+        {
             let cause = say!(
                 "Clients get no coordinator: the cluster has too few brokers to create {topic}",
                 topic
@@ -105,24 +109,25 @@ fn not_created(case: &RuleContext, report: &mut Reporter) {
                 settings
             );
             report
-                .about(refusal.target())
-                .find_once(topic, refusal.range, None, cause, remedy);
+                .about(rejection.target())
+                .find_once(topic, rejection.range, None, cause, remedy);
         }
     }
 }
 
-fn no_member(case: &RuleContext, report: &mut Reporter) {
-    let (Some(refusal), RequestInfo::Commit(commit)) = (case.errors.with_code(UNKNOWN).next(), case.request_info)
+fn no_member(context: &RuleContext, report: &mut Reporter) {
+    let (Some(rejection), RequestInfo::Commit(commit)) =
+        (context.errors.with_code(UNKNOWN).next(), context.request_info)
     else {
         return;
     };
     // A member that has lost its id commits like a stranger, too.
-    let was_member = case
+    let was_member = context
         .known_client()
         .and_then(|client| client.membership)
         .is_some_and(|it| it.join_count > 0);
     if let Some(asked) = commit.member.filter(|asked| asked.member.is_none() && !was_member) {
-        let who = the_client(case.client);
+        let who = the_client(context.client);
         let group = asked.group;
         let cause = say!(
             "{who} cannot commit offsets of group {group}: it is not a member, and the group has active members",
@@ -131,6 +136,6 @@ fn no_member(case: &RuleContext, report: &mut Reporter) {
         );
         let remedy =
             "Stop the members first. A consumer that assigns its partitions itself needs a group id of its own";
-        report.find_once(group, refusal.range, case.request, cause, remedy);
+        report.find_once(group, rejection.range, context.request, cause, remedy);
     }
 }

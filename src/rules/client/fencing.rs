@@ -28,21 +28,21 @@ const CODES: [i64; 2] = [code("INVALID_PRODUCER_EPOCH"), code("PRODUCER_FENCED")
 /// Kafka 4 answers like this if it has aborted the transaction that a producer wants to commit (KIP-890).
 const ABORTED: i64 = code("INVALID_TXN_STATE");
 
-fn producer_fenced(case: &RuleContext, report: &mut Reporter) {
-    let ends_transaction = case.kind.id == END_TXN_RESPONSE.id;
+fn producer_fenced(context: &RuleContext, report: &mut Reporter) {
+    let ends_transaction = context.kind.id == END_TXN_RESPONSE.id;
     let is_fencing =
         |error: &&ResponseError| CODES.contains(&error.code) || (ends_transaction && error.code == ABORTED);
-    let Some(refusal) = case.errors.errors.iter().find(is_fencing) else {
+    let Some(rejection) = context.errors.errors.iter().find(is_fencing) else {
         return;
     };
-    let Some(id) = case.known_client().and_then(|client| client.transactional_id) else {
+    let Some(id) = context.known_client().and_then(|client| client.transactional_id) else {
         return;
     };
-    let client = case.client;
-    let producer = case.state.clients.producers.get(&id);
+    let client = context.client;
+    let producer = context.state.clients.producers.get(&id);
     let own = "Give each instance of the application a transactional.id of its own";
     // An application that initializes a new producer after a failure does so before that producer connects.
-    let opened = case.state.connection(case.connection).first_regular_response;
+    let opened = context.state.connection(context.connection).first_regular_response;
     let is_newer = |producer: &TransactionalProducer| producer.is_repeated && Some(producer.response) > opened;
     let other = producer.and_then(|producer| match producer.client {
         other if other == client && is_newer(producer) => Some(Argument::Term("another instance")),
@@ -72,7 +72,7 @@ fn producer_fenced(case: &RuleContext, report: &mut Reporter) {
     };
     report.find_once(
         (id, remedy),
-        refusal.range,
+        rejection.range,
         producer.map(|producer| producer.response),
         cause,
         remedy,

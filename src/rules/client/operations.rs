@@ -80,15 +80,15 @@ const OTHERS: [(i16, &str, &str); 27] = [
 ];
 
 /// The purpose of the request. `refusal` has a topic only if the error is about that.
-pub(super) fn wish(case: &RuleContext, refusal: &ResponseError) -> Sentence {
-    let key = case.kind.key;
+pub(super) fn wish(context: &RuleContext, rejection: &ResponseError) -> Sentence {
+    let key = context.kind.key;
     let verb = |all: &[(i16, &'static str)]| all.iter().find(|(of, _)| *of == key).map(|(_, does)| *does);
-    let target = refusal.target().map(|target| match target.partition {
+    let target = rejection.target().map(|target| match target.partition {
         Some(_) => say!("partition {target}", target),
         None => say!("topic {target}", target),
     });
-    let group = || refusal.group.map(|group| case.name(NameKind::Group, group));
-    let aim = case
+    let group = || rejection.group.map(|group| context.name(NameKind::Group, group));
+    let aim = context
         .group_or_transaction()
         .or_else(group)
         .map(|name| match name.kind() {
@@ -99,7 +99,7 @@ pub(super) fn wish(case: &RuleContext, refusal: &ResponseError) -> Sentence {
         return say!("{does} {what}", does, what);
     }
     match OTHERS.iter().find(|(of, ..)| *of == key) {
-        Some(&(_, does, kind)) => say!("{does}{what}", does, what = object(case, refusal, kind)),
+        Some(&(_, does, kind)) => say!("{does}{what}", does, what = object(context, rejection, kind)),
         None => {
             let api = api_name(key);
             say!(
@@ -112,8 +112,8 @@ pub(super) fn wish(case: &RuleContext, refusal: &ResponseError) -> Sentence {
 }
 
 /// ` topic orders`, ` a topic` if its name is unknown, or nothing.
-fn object(case: &RuleContext, refusal: &ResponseError, kind: &'static str) -> Option<Sentence> {
-    let (kind, of_name) = match refusal.resource.unwrap_or(kind) {
+fn object(context: &RuleContext, rejection: &ResponseError, kind: &'static str) -> Option<Sentence> {
+    let (kind, of_name) = match rejection.resource.unwrap_or(kind) {
         "" => return None,
         "topic" | "TOPIC" => ("topic", NameKind::Topic),
         "group" | "GROUP" => ("group", NameKind::Group),
@@ -124,15 +124,15 @@ fn object(case: &RuleContext, refusal: &ResponseError, kind: &'static str) -> Op
         "CLIENT_METRICS" => ("client metrics", NameKind::Id),
         _ => ("resource", NameKind::Id),
     };
-    let name = refusal
+    let name = rejection
         .name
         .filter(|name| !name.is_empty())
-        .map(|name| case.name(of_name, name))
-        .or(refusal.topic);
-    Some(match name.filter(|name| !case.state.names.equals(*name, b"")) {
+        .map(|name| context.name(of_name, name))
+        .or(rejection.topic);
+    Some(match name.filter(|name| !context.state.names.equals(*name, b"")) {
         Some(name) => say!(" {kind} {name}", kind, name),
         // The default config of all brokers has an empty name.
-        None if refusal.resource.is_some() && refusal.name.is_some() => say!(" all {kind}s", kind),
+        None if rejection.resource.is_some() && rejection.name.is_some() => say!(" all {kind}s", kind),
         None => say!(" a {kind}", kind),
     })
 }

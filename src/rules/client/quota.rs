@@ -23,12 +23,12 @@ const MUTATIONS: [i16; 3] = [
     DELETE_TOPICS_REQUEST.key,
 ];
 
-fn throttled(case: &RuleContext, report: &mut Reporter) {
-    let Some((ms, place)) = case.errors.throttle else {
+fn throttled(context: &RuleContext, report: &mut Reporter) {
+    let Some((ms, place)) = context.errors.throttle else {
         return;
     };
 
-    let quota = match case.kind.key {
+    let quota = match context.kind.key {
         key if key == PRODUCE_REQUEST.key => "producer_byte_rate",
         key if key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key => "consumer_byte_rate",
         key if MUTATIONS.contains(&key) => "controller_mutation_rate",
@@ -37,7 +37,7 @@ fn throttled(case: &RuleContext, report: &mut Reporter) {
     if report.is_new(quota) {
         let cause = say!(
             "{client} exceeds its quota {quota} and is throttled",
-            client = case.client,
+            client = context.client,
             quota
         );
         report.say(

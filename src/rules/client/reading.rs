@@ -42,7 +42,7 @@ const UNLOCKED: &[i64] = &[code("INVALID_RECORD_STATE")];
 
 /// Rules for members of groups whose heartbeats have the version of Kafka 0.10.
 pub(crate) static OLD_MEMBERS: Rules = Rules::of(&HEARTBEAT_REQUEST)
-    .only_if(|case| case.version == 0)
+    .only_if(|context| context.version == 0)
     .checks(&[Check::new(
         Rule::new(
             "no_common_version",
@@ -54,18 +54,19 @@ pub(crate) static OLD_MEMBERS: Rules = Rules::of(&HEARTBEAT_REQUEST)
     )]);
 
 /// A consumer fetches as soon as it knows its offsets. If it has no version in common with the broker, it only stays in its group.
-fn no_common_version(case: &RuleContext, report: &mut Reporter) {
-    let offer = case.session.api_versions;
+fn no_common_version(context: &RuleContext, report: &mut Reporter) {
+    let offer = context.session.api_versions;
     let Some(offer) = offer.filter(|offer| offer.is_kafka_4) else {
         return;
     };
     let work = || {
-        case.known_client()
+        context
+            .known_client()
             .into_iter()
-            .flat_map(|client| case.state.activity_of(client))
+            .flat_map(|client| context.state.activity_of(client))
     };
     let has_stopped = work().any(|(connection, work)| {
-        let is_idle = case.state.silence_since(work.last_request_at) >= BRIEF && !connection.is_closed();
+        let is_idle = context.state.silence_since(work.last_request_at) >= BRIEF && !connection.is_closed();
         work.api == (LIST_OFFSETS_REQUEST.key, 1) && is_idle
     });
     let never_fetches =
@@ -73,29 +74,39 @@ fn no_common_version(case: &RuleContext, report: &mut Reporter) {
     if has_stopped && never_fetches() {
         let cause = say!(
             "{client} is likely too old for {server}: it never fetches records",
-            client = case.client,
-            server = case.server
+            client = context.client,
+            server = context.server
         )
         .likely();
         let remedy = "Upgrade its Kafka library: it sends Kafka 0.10 requests, and Kafka 4 accepts Fetch v4 and higher";
-        report.find_once(case.server, ByteRange::WHOLE_PDU, Some(offer.response), cause, remedy);
+        report.find_once(
+            context.server,
+            ByteRange::WHOLE_PDU,
+            Some(offer.response),
+            cause,
+            remedy,
+        );
     }
 }
 
-fn out_of_range(case: &RuleContext, report: &mut Reporter) {
+fn out_of_range(context: &RuleContext, report: &mut Reporter) {
     // A broker that copies a partition begins at offset 0, and learns like this where the log begins.
     let is_broker = || {
-        case.client
+        context
+            .client
             .id
-            .is_some_and(|name| is_replica_fetcher(&case.state.names.bytes(name)))
+            .is_some_and(|name| is_replica_fetcher(&context.state.names.bytes(name)))
     };
     // A topic that was created anew starts at offset 0, too.
-    if case.kind.id != FETCH_RESPONSE.id || is_broker() || case.now - case.state.topic_deleted_at <= EPISODE_GAP {
+    if context.kind.id != FETCH_RESPONSE.id
+        || is_broker()
+        || context.now - context.state.topic_deleted_at <= EPISODE_GAP
+    {
         return;
     }
-    for refusal in case.errors.with_code(GONE) {
-        let client = case.client;
-        let topic = topic(refusal.topic);
+    for rejection in context.errors.with_code(GONE) {
+        let client = context.client;
+        let topic = topic(rejection.topic);
         let cause = say!(
             "Records of {topic} were likely deleted before {client} consumed them: its offset is out of range",
             topic,
@@ -103,14 +114,14 @@ fn out_of_range(case: &RuleContext, report: &mut Reporter) {
         )
         .likely();
         let remedy = "Raise retention.ms of the topic, or consume sooner. `auto.offset.reset` decides where the consumer resumes";
-        report.find_once(refusal.topic, refusal.range, case.request, cause, remedy);
+        report.find_once(rejection.topic, rejection.range, context.request, cause, remedy);
     }
 }
 
-fn lock_expired(case: &RuleContext, report: &mut Reporter) {
-    for refusal in case.errors.with_code(UNLOCKED) {
-        let client = case.client;
-        let topic = topic(refusal.topic);
+fn lock_expired(context: &RuleContext, report: &mut Reporter) {
+    for rejection in context.errors.with_code(UNLOCKED) {
+        let client = context.client;
+        let topic = topic(rejection.topic);
         let cause = say!(
             "{client} acknowledges records of {topic} too late: their lock has likely expired",
             client,
@@ -118,6 +129,6 @@ fn lock_expired(case: &RuleContext, report: &mut Reporter) {
         )
         .likely();
         let remedy = "Process records faster, or raise share.record.lock.duration.ms of the group. The records are delivered again";
-        report.find_once(refusal.topic, refusal.range, case.request, cause, remedy);
+        report.find_once(rejection.topic, rejection.range, context.request, cause, remedy);
     }
 }

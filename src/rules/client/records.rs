@@ -48,53 +48,54 @@ const TOO_FEW: [i64; 2] = [code("NOT_ENOUGH_REPLICAS"), code("NOT_ENOUGH_REPLICA
 /// The number of values in a response among which the words about a single record are searched.
 const SEARCHED: usize = 1000;
 
-fn records_refused(case: &RuleContext, report: &mut Reporter) {
-    if case.kind.id != PRODUCE_RESPONSE.id {
+fn records_refused(context: &RuleContext, report: &mut Reporter) {
+    if context.kind.id != PRODUCE_RESPONSE.id {
         return;
     }
     // Kafka's own producer splits a batch of several records that is too large, and sends the parts.
-    let has_several = case
+    let has_several = context
         .request_info
         .produce()
         .and_then(|sending| sending.largest_batch)
         .is_some_and(|batch| batch.records > 1);
-    let is_split = has_several && case.state.library_of(case.client) == Library::Java;
-    for refusal in case
+    let is_split = has_several && context.state.library_of(context.client) == Library::Java;
+    for rejection in context
         .errors
         .with_code(&CODES)
-        .filter(|refusal| !(is_split && refusal.code == TOO_LARGE))
+        .filter(|rejection| !(is_split && rejection.code == TOO_LARGE))
     {
-        if report.is_new((refusal.code, refusal.topic)) {
-            let (cause, remedy) = cause_and_remedy(case, refusal);
-            report.say(refusal.range, case.request, cause, remedy);
+        if report.is_new((rejection.code, rejection.topic)) {
+            let (cause, remedy) = cause_and_remedy(context, rejection);
+            report.say(rejection.range, context.request, cause, remedy);
         }
     }
 }
 
-fn few_replicas(case: &RuleContext, report: &mut Reporter) {
-    if case.kind.id != PRODUCE_RESPONSE.id {
+fn few_replicas(context: &RuleContext, report: &mut Reporter) {
+    if context.kind.id != PRODUCE_RESPONSE.id {
         return;
     }
-    for refusal in case.errors.with_code(&TOO_FEW) {
-        if report.about(refusal.target()).is_new(()) {
+    for rejection in context.errors.with_code(&TOO_FEW) {
+        let Some(target) = rejection.target() else { continue };
+        if report.about(Some(target)).is_new(()) {
             let cause = say!(
-                "{client} cannot produce to {topic}: it has too few in-sync replicas (ISR)",
-                client = case.client,
-                topic = topic(refusal.topic)
+                "{client} cannot produce to {target}: it has too few in-sync replicas (ISR)",
+                client = context.client,
+                target
             );
             let remedy = "Start the brokers that are down. If none is, min.insync.replicas may exceed the replication factor. Lowering it risks data loss";
-            report.say(refusal.range, case.request, cause, remedy);
+            report.say(rejection.range, context.request, cause, remedy);
         }
     }
 }
 
 /// The cause, and what to do.
-fn cause_and_remedy(case: &RuleContext, refusal: &ResponseError) -> (Sentence, Sentence) {
-    let topic = topic(refusal.topic);
-    let client = case.client;
-    let (cause, remedy) = match refusal.code {
+fn cause_and_remedy(context: &RuleContext, rejection: &ResponseError) -> (Sentence, Sentence) {
+    let topic = topic(rejection.topic);
+    let client = context.client;
+    let (cause, remedy) = match rejection.code {
         TOO_LARGE | TOO_MANY => {
-            let batch = case.request_info.produce().and_then(|sending| sending.largest_batch);
+            let batch = context.request_info.produce().and_then(|sending| sending.largest_batch);
             let size = batch.map_or(say!("A batch"), |batch| {
                 say!(
                     "A batch of {bytes} bytes",
@@ -119,8 +120,8 @@ fn cause_and_remedy(case: &RuleContext, refusal: &ResponseError) -> (Sentence, S
         ),
     };
     // The words about an invalid record say more than any guess.
-    let remedy = match error_message(case, refusal) {
-        Some(said) if refusal.code == INVALID => said,
+    let remedy = match error_message(context, rejection) {
+        Some(said) if rejection.code == INVALID => said,
         Some(said) => say!("{remedy}. {said}", remedy, said),
         None => remedy.into(),
     };
@@ -128,19 +129,19 @@ fn cause_and_remedy(case: &RuleContext, refusal: &ResponseError) -> (Sentence, S
 }
 
 /// The server's message for the first invalid record, or else for the error. Often there is none.
-fn error_message(case: &RuleContext, refusal: &ResponseError) -> Option<Sentence> {
+fn error_message(context: &RuleContext, rejection: &ResponseError) -> Option<Sentence> {
     const TOPICS: u16 = PRODUCE_RESPONSE.ord("Responses");
     const ERROR: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
     const OF_RECORD: u16 = PRODUCE_RESPONSE
         .ord("Responses.Response.PartitionResponses.PartitionResponse.RecordErrors.RecordError.BatchIndexErrorMessage");
-    let behind = case
+    let behind = context
         .message
         .all_values(TOPICS)
         .take(SEARCHED)
-        .skip_while(|(_, value)| value.at <= refusal.range.at);
+        .skip_while(|(_, value)| value.at <= rejection.range.at);
     let of_record = behind
         .take_while(|(ord, _)| *ord != ERROR)
         .find(|(ord, _)| *ord == OF_RECORD);
-    let words = of_record.and_then(|(_, words)| words.text()).or(refusal.message)?;
-    Some(say!("The broker says: {words}", words = said(case, words)))
+    let words = of_record.and_then(|(_, words)| words.text()).or(rejection.message)?;
+    Some(say!("The broker says: {words}", words = said(context, words)))
 }

@@ -41,16 +41,16 @@ pub(crate) const LEADERLESS: Check = Check::new(
     leaderless,
 );
 
-fn topic_missing(case: &RuleContext, report: &mut Reporter) {
-    for (topic, place, seen) in failing(case, topic::UNKNOWN_TOPIC, LONG) {
+fn topic_missing(context: &RuleContext, report: &mut Reporter) {
+    for (topic, place, seen) in failing(context, topic::UNKNOWN_TOPIC, LONG) {
         // Kafka Streams creates these itself, when its source topics exist.
         if [&b"-repartition"[..], b"-changelog"]
             .iter()
-            .any(|end| case.state.names.bytes(topic).ends_with(end))
+            .any(|end| context.state.names.bytes(topic).ends_with(end))
         {
             continue;
         }
-        let client = case.client;
+        let client = context.client;
         let cause = say!(
             "Topic {topic} does not exist, but {client} keeps requesting it",
             topic,
@@ -66,8 +66,8 @@ fn topic_missing(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn leaderless(case: &RuleContext, report: &mut Reporter) {
-    for (topic, place, seen) in failing(case, topic::LEADER_NOT_AVAILABLE, BRIEF) {
+fn leaderless(context: &RuleContext, report: &mut Reporter) {
+    for (topic, place, seen) in failing(context, topic::LEADER_NOT_AVAILABLE, BRIEF) {
         let cause = say!(
             "Topic {topic} has partitions without a leader: clients cannot produce to or consume from them",
             topic
@@ -81,18 +81,18 @@ fn leaderless(case: &RuleContext, report: &mut Reporter) {
 
 /// The topics that have had an error for this time, according to Metadata responses: each with the place of the error, and the first
 /// response that has it.
-fn failing(case: &RuleContext, error: i64, lasts: TimeDelta) -> impl Iterator<Item = (Name, ByteRange, PduId)> {
-    let is_metadata = case.kind.id == METADATA.id;
-    let errors = case
+fn failing(context: &RuleContext, error: i64, lasts: TimeDelta) -> impl Iterator<Item = (Name, ByteRange, PduId)> {
+    let is_metadata = context.kind.id == METADATA.id;
+    let errors = context
         .errors
         .errors
         .iter()
-        .filter(move |refusal| is_metadata && refusal.code == error);
-    errors.filter_map(move |refusal| {
-        let topic = refusal.topic?;
-        let (began, seen) = *case.state.failing_topics.get(&(topic, error))?;
-        if case.now - began >= lasts {
-            Some((topic, refusal.range, seen))
+        .filter(move |rejection| is_metadata && rejection.code == error);
+    errors.filter_map(move |rejection| {
+        let topic = rejection.topic?;
+        let (began, seen) = *context.state.failing_topics.get(&(topic, error))?;
+        if context.now - began >= lasts {
+            Some((topic, rejection.range, seen))
         } else {
             None
         }

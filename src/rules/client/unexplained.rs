@@ -65,16 +65,16 @@ const OF_TOPICS: [i64; 3] = [
 
 /// Calls `found` for each error that nothing explains, and about which clients do this.
 fn each(
-    case: &RuleContext,
+    context: &RuleContext,
     report: &mut Reporter,
     meant: ClientReaction,
     found: impl Fn(&ResponseError, &mut Reporter),
 ) {
-    let errors = case
+    let errors = context
         .errors
         .errors
         .iter()
-        .filter(|error| client_reaction(case.kind.key, error.code) == meant);
+        .filter(|error| client_reaction(context.kind.key, error.code) == meant);
     let limit = if meant == ClientReaction::Retriable {
         MOST
     } else {
@@ -82,94 +82,102 @@ fn each(
     };
     let explained = SmallVec::<[i64; 4]>::from_slice(report.codes_with_finding());
     let mut of_member = None;
-    for refusal in errors.take(limit) {
-        let is_of_member = case.request_info.group_request().is_some() && !OF_TOPICS.contains(&refusal.code);
-        if explained.contains(&refusal.code) || (is_of_member && of_member.replace(refusal.code) == Some(refusal.code))
+    for rejection in errors.take(limit) {
+        let is_of_member = context.request_info.group_request().is_some() && !OF_TOPICS.contains(&rejection.code);
+        if explained.contains(&rejection.code)
+            || (is_of_member && of_member.replace(rejection.code) == Some(rejection.code))
         {
             continue;
         }
-        let refusal = if is_of_member {
+        let rejection = if is_of_member {
             ResponseError {
                 topic: None,
                 name: None,
-                ..*refusal
+                ..*rejection
             }
         } else {
-            *refusal
+            *rejection
         };
-        found(&refusal, report.about(refusal.target()));
+        found(&rejection, report.about(rejection.target()));
     }
 }
 
-fn refused(case: &RuleContext, report: &mut Reporter) {
-    each(case, report, ClientReaction::Fatal, |refusal, report| {
-        tell_once(case, refusal, report);
+fn refused(context: &RuleContext, report: &mut Reporter) {
+    each(context, report, ClientReaction::Fatal, |rejection, report| {
+        tell_once(context, rejection, report);
     });
 }
 
-fn expected(case: &RuleContext, report: &mut Reporter) {
-    each(case, report, ClientReaction::Expected, |refusal, report| {
-        tell_once(case, refusal, report);
+fn expected(context: &RuleContext, report: &mut Reporter) {
+    each(context, report, ClientReaction::Expected, |rejection, report| {
+        tell_once(context, rejection, report);
     });
 }
 
-fn tell_once(case: &RuleContext, refusal: &ResponseError, report: &mut Reporter) {
-    let key = case.kind.key;
+fn tell_once(context: &RuleContext, rejection: &ResponseError, report: &mut Reporter) {
+    let key = context.kind.key;
     // The broker that forwards a request gets the same answer as the administrator.
     if report.is_new((
-        case.server,
+        context.server,
         key,
-        refusal.code,
-        refusal.name,
-        error_message(key, refusal),
+        rejection.code,
+        rejection.name,
+        error_message(key, rejection),
     )) {
-        report.say(refusal.range, None, cause(case, refusal), remedy(refusal, false));
+        report.say(
+            rejection.range,
+            None,
+            cause(context, rejection),
+            remedy(rejection, false),
+        );
     }
 }
 
-fn retried(case: &RuleContext, report: &mut Reporter) {
+fn retried(context: &RuleContext, report: &mut Reporter) {
     // Brokers get such errors whenever a partition moves, and nobody complains.
-    if case
+    if context
         .client
         .id
-        .is_some_and(|id| is_node_client_id(&case.state.names.bytes(id)))
+        .is_some_and(|id| is_node_client_id(&context.state.names.bytes(id)))
     {
         return;
     }
-    each(case, report, ClientReaction::Retriable, |refusal, report| {
-        report.tally((case.kind.key, refusal.code), still_refused(case));
-        report.raise_at(&RETRIED, refusal.range, || {
-            (cause(case, refusal), remedy(refusal, true))
+    each(context, report, ClientReaction::Retriable, |rejection, report| {
+        report.tally((context.kind.key, rejection.code), still_refused(context));
+        report.raise_at(&RETRIED, rejection.range, || {
+            (cause(context, rejection), remedy(rejection, true))
         });
     });
 }
 
-fn known(refusal: &ResponseError) -> &'static ErrorCode {
-    ErrorCode::from_code(refusal.code).unwrap_or(&ErrorCode::UNKNOWN)
+fn known(rejection: &ResponseError) -> &'static ErrorCode {
+    ErrorCode::from_code(rejection.code).unwrap_or(&ErrorCode::UNKNOWN)
 }
 
 /// `Client shop cannot write to partition orders-0: the partition has no leader`. The server's own words know more than the table.
-fn cause(case: &RuleContext, refusal: &ResponseError) -> Sentence {
-    let words = error_message(case.kind.key, refusal);
-    let why = words.map_or(Argument::Term(known(refusal).meaning), |words| said(case, words).into());
+fn cause(context: &RuleContext, rejection: &ResponseError) -> Sentence {
+    let words = error_message(context.kind.key, rejection);
+    let why = words.map_or(Argument::Term(known(rejection).meaning), |words| {
+        said(context, words).into()
+    });
     say!(
         "{who} cannot {wish}: {why}",
-        who = user_or_client(case),
-        wish = wish(case, refusal),
+        who = user_or_client(context),
+        wish = wish(context, rejection),
         why
     )
 }
 
 /// Kafka's name of the error, by which people search, and where to look.
-fn remedy(refusal: &ResponseError, is_retriable: bool) -> Sentence {
-    let advice = known(refusal).remedy;
+fn remedy(rejection: &ResponseError, is_retriable: bool) -> Sentence {
+    let advice = known(rejection).remedy;
     if advice.is_empty() {
-        return say!("The error is {error}", error = Argument::Error(refusal.code));
+        return say!("The error is {error}", error = Argument::Error(rejection.code));
     }
     let error = if is_retriable {
-        Argument::RetriableError(refusal.code)
+        Argument::RetriableError(rejection.code)
     } else {
-        Argument::Error(refusal.code)
+        Argument::Error(rejection.code)
     };
     say!("The error is {error}. {advice}", error, advice)
 }

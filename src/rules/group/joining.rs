@@ -53,9 +53,9 @@ const CHECKS: &[Check] = &[
 /// The number of members among which the one with the same instance id is searched: those that were heard last.
 const SEARCHED: usize = 1000;
 
-fn instance_id_twice(case: &RuleContext, report: &mut Reporter) {
+fn instance_id_twice(context: &RuleContext, report: &mut Reporter) {
     let Some((asked, response)) =
-        answer(case).filter(|(_, response)| DUPLICATE_INSTANCE_ERRORS.contains(&response.error.0))
+        answer(context).filter(|(_, response)| DUPLICATE_INSTANCE_ERRORS.contains(&response.error.0))
     else {
         return;
     };
@@ -64,7 +64,7 @@ fn instance_id_twice(case: &RuleContext, report: &mut Reporter) {
         return;
     }
     // The other one has just joined.
-    let members = case
+    let members = context
         .state
         .groups
         .get(&asked.group)
@@ -72,7 +72,7 @@ fn instance_id_twice(case: &RuleContext, report: &mut Reporter) {
         .flat_map(|group| group.members.all().iter().rev().take(SEARCHED));
     let others = members.filter(|(id, other)| Some(*id) != asked.member && other.instance_id == Some(instance));
     let other = others.map(|(_, other)| other).max_by_key(|other| other.first_request);
-    let both = match (case.client.id, other.and_then(|other| other.client.id)) {
+    let both = match (context.client.id, other.and_then(|other| other.client.id)) {
         (Some(one), Some(other)) if one != other => {
             say!(
                 "{one} and {other}",
@@ -94,10 +94,12 @@ fn instance_id_twice(case: &RuleContext, report: &mut Reporter) {
     report.say(response.error.1, other.map(|other| other.first_request), cause, remedy);
 }
 
-fn no_common_assignor(case: &RuleContext, report: &mut Reporter) {
-    let Some((asked, response)) = answer(case) else { return };
+fn no_common_assignor(context: &RuleContext, report: &mut Reporter) {
+    let Some((asked, response)) = answer(context) else {
+        return;
+    };
     let Some(assignors) = asked.assignors else { return };
-    let who = consumer(case.client);
+    let who = consumer(context.client);
     let group = asked.group;
     let own = assignors;
     let cause = say!(
@@ -110,12 +112,14 @@ fn no_common_assignor(case: &RuleContext, report: &mut Reporter) {
     report.find_once(asked.group, response.error.1, None, cause, remedy);
 }
 
-fn source_topics_missing(case: &RuleContext, report: &mut Reporter) {
-    let Some((asked, response)) = answer(case) else { return };
-    let Some((detail, place)) = response.missing_topics(case.kind) else {
+fn source_topics_missing(context: &RuleContext, report: &mut Reporter) {
+    let Some((asked, response)) = answer(context) else {
         return;
     };
-    let words = case.name(NameKind::ServerMessage, detail.strip_suffix(b".").unwrap_or(detail));
+    let Some((detail, place)) = response.missing_topics(context.kind) else {
+        return;
+    };
+    let words = context.name(NameKind::ServerMessage, detail.strip_suffix(b".").unwrap_or(detail));
     let cause = say!(
         "Streams application {group} does not start: {words}",
         group = asked.group,

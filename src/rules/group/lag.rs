@@ -12,7 +12,7 @@ use crate::state::group::LagSample;
 
 /// Rules for what a member of a group reads.
 pub(crate) static READ: Rules = Rules::of(&FETCH_RESPONSE)
-    .only_if(|case| matches!(case.content, MessageContent::Fetched(_)))
+    .only_if(|context| matches!(context.content, MessageContent::Fetched(_)))
     .checks(CHECKS);
 
 const CHECKS: &[Check] = &[
@@ -32,17 +32,18 @@ const CHECKS: &[Check] = &[
     ),
 ];
 
-fn behind(case: &RuleContext, report: &mut Reporter) {
-    let (MessageContent::Fetched(partitions), Some(group)) =
-        (case.content, case.known_client().and_then(|client| client.group()))
-    else {
+fn behind(context: &RuleContext, report: &mut Reporter) {
+    let MessageContent::Fetched(partitions) = context.content else {
         return;
     };
-    let Some(known) = case.state.groups.get(&group) else {
+    let Some(group) = context.known_client().and_then(|client| client.group()) else {
+        return;
+    };
+    let Some(known) = context.state.groups.get(&group) else {
         return;
     };
     for fetched in partitions.iter().filter(|fetched| fetched.lag() > 0) {
-        let now = LagSample::of(fetched, case.now);
+        let now = LagSample::of(fetched, context.now);
         let target = fetched.target;
         let pace = known
             .partitions
@@ -66,16 +67,16 @@ fn behind(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn starts_at_end(case: &RuleContext, report: &mut Reporter) {
-    let MessageContent::Fetched(partitions) = case.content else {
+fn starts_at_end(context: &RuleContext, report: &mut Reporter) {
+    let MessageContent::Fetched(partitions) = context.content else {
         return;
     };
     for fetched in partitions {
         let target = fetched.target;
-        let resuming = case
+        let resuming = context
             .state
             .consumed
-            .get(&(case.client, target))
+            .get(&(context.client, target))
             .and_then(|reading| reading.resuming);
         let group = resuming
             .filter(|it| it.committed.is_none() && it.has_sought_end)

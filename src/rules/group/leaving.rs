@@ -89,63 +89,64 @@ fn shown(limit: Option<TimeDelta>) -> Option<Sentence> {
     limit.map(|limit| say!(" ({limit})", limit))
 }
 
-fn member<'a>(case: &RuleContext<'a>, group: Name, id: Option<MemberId>) -> Option<&'a GroupMember> {
-    case.state.groups.get(&group)?.members.all().get(&id?)
+fn member<'a>(context: &RuleContext<'a>, group: Name, id: Option<MemberId>) -> Option<&'a GroupMember> {
+    context.state.groups.get(&group)?.members.all().get(&id?)
 }
 
 /// The group and the client of each running consumer that a message shows to have lost its membership by a timeout.
-pub(crate) fn timed_out_members(case: &RuleContext) -> SmallVec<[(Name, ClientKey); 1]> {
+pub(crate) fn timed_out_members(context: &RuleContext) -> SmallVec<[(Name, ClientKey); 1]> {
     let mut members = SmallVec::new();
-    if let MessageContent::GroupRequest(request) = case.content {
-        let group = || case.name(NameKind::Group, request.group);
+    if let MessageContent::GroupRequest(request) = context.content {
+        let group = || context.name(NameKind::Group, request.group);
         for leaving in request
             .leaving_members()
             .iter()
             .filter(|leaving| leaving.poll_timeout_reason().is_some())
         {
-            let member = member(case, group(), MemberId::of(leaving.member_id));
-            members.push((group(), member.map_or(case.client, |member| member.client)));
+            let member = member(context, group(), MemberId::of(leaving.member_id));
+            members.push((group(), member.map_or(context.client, |member| member.client)));
         }
-        if is_rejoining_in_loop(case) {
-            members.push((group(), case.client));
+        if is_rejoining_in_loop(context) {
+            members.push((group(), context.client));
         }
     }
-    if let Some((asked, _)) = answer(case) {
-        if has_session_expired(case) || is_commit_after_leave(case) {
-            members.push((asked.group, case.client));
+    if let Some((asked, _)) = answer(context) {
+        if has_session_expired(context) || is_commit_after_leave(context) {
+            members.push((asked.group, context.client));
         }
-        let silent = dropped(case).filter(|member| !has_ended(member, case));
+        let silent = dropped(context).filter(|member| !has_ended(member, context));
         members.extend(silent.map(|member| (asked.group, member.client)));
     }
     members
 }
 
 /// Whether a request joins a group that its sender has left and rejoined before, without giving a reason.
-fn is_rejoining_in_loop(case: &RuleContext) -> bool {
-    let is_join = matches!(case.content, MessageContent::GroupRequest(request) if request.action == MemberAction::Join);
-    is_join && membership(case).is_some_and(|membership| membership.is_in_rejoin_loop(case.connection))
+fn is_rejoining_in_loop(context: &RuleContext) -> bool {
+    let is_join =
+        matches!(context.content, MessageContent::GroupRequest(request) if request.action == MemberAction::Join);
+    is_join && membership(context).is_some_and(|membership| membership.is_in_rejoin_loop(context.connection))
 }
 
 /// Whether a response says that a member is unknown, after it was silent for longer than its session timeout.
-fn has_session_expired(case: &RuleContext) -> bool {
-    answer(case)
+fn has_session_expired(context: &RuleContext) -> bool {
+    answer(context)
         .is_some_and(|(asked, response)| asked.had_session_expired && UNKNOWN_MEMBER_ERRORS.contains(&response.error.0))
 }
 
 /// Whether a response rejects the commit of a member that has left without giving a reason.
-fn is_commit_after_leave(case: &RuleContext) -> bool {
-    let is_unknown = answer(case).is_some_and(|(_, response)| UNKNOWN_MEMBER_ERRORS.contains(&response.error.0));
+fn is_commit_after_leave(context: &RuleContext) -> bool {
+    let is_unknown = answer(context).is_some_and(|(_, response)| UNKNOWN_MEMBER_ERRORS.contains(&response.error.0));
     is_unknown
-        && matches!(case.request_info, RequestInfo::Commit(_))
-        && membership(case).is_some_and(|membership| membership.has_left_without_reason())
+        && matches!(context.request_info, RequestInfo::Commit(_))
+        && membership(context).is_some_and(|membership| membership.has_left_without_reason())
 }
 
-fn membership(case: &RuleContext) -> Option<Membership> {
-    case.known_client()?.membership
+fn membership(context: &RuleContext) -> Option<Membership> {
+    context.known_client()?.membership
 }
 
-fn poll_too_late(case: &RuleContext, report: &mut Reporter) {
-    let MessageContent::GroupRequest(request) = case.content else {
+fn poll_too_late(context: &RuleContext, report: &mut Reporter) {
+    let MessageContent::GroupRequest(request) = context.content else {
         return;
     };
     for (leaving, place) in request
@@ -153,9 +154,9 @@ fn poll_too_late(case: &RuleContext, report: &mut Reporter) {
         .into_iter()
         .filter_map(|leaving| Some((leaving, leaving.poll_timeout_reason()?)))
     {
-        let group = case.name(NameKind::Group, request.group);
-        let member = member(case, group, MemberId::of(leaving.member_id));
-        let (client, limits) = member.map_or((case.client, request.timeouts), |member| {
+        let group = context.name(NameKind::Group, request.group);
+        let member = member(context, group, MemberId::of(leaving.member_id));
+        let (client, limits) = member.map_or((context.client, request.timeouts), |member| {
             (member.client, member.timeouts)
         });
         let who = consumer(client);
@@ -173,13 +174,13 @@ fn poll_too_late(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// In the new protocol, and with other clients than Kafka's own, members do not say why they leave.
-fn member_in_circle(case: &RuleContext, report: &mut Reporter) {
-    let MessageContent::GroupRequest(request) = case.content else {
+fn member_in_circle(context: &RuleContext, report: &mut Reporter) {
+    let MessageContent::GroupRequest(request) = context.content else {
         return;
     };
-    if is_rejoining_in_loop(case) {
-        let who = consumer(case.client);
-        let group = case.name(NameKind::Group, request.group);
+    if is_rejoining_in_loop(context) {
+        let who = consumer(context.client);
+        let group = context.name(NameKind::Group, request.group);
         let limit = shown(request.timeouts.max_poll_interval);
         let cause = say!(
             "{who} keeps leaving and rejoining group {group}: it likely calls poll() too late for max.poll.interval.ms{limit}",
@@ -192,8 +193,10 @@ fn member_in_circle(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// A member that was removed learns it from its next request. The leader of the group gets a list without it.
-fn member_silent(case: &RuleContext, report: &mut Reporter) {
-    let Some((asked, response)) = answer(case) else { return };
+fn member_silent(context: &RuleContext, report: &mut Reporter) {
+    let Some((asked, response)) = answer(context) else {
+        return;
+    };
     let group = asked.group;
     let mut removed = |client: ClientKey, place, limits: MemberTimeouts| {
         let who = consumer(client);
@@ -209,24 +212,26 @@ fn member_silent(case: &RuleContext, report: &mut Reporter) {
             .of(Who::Client(client))
             .find_once(group, place, None, cause, remedy);
     };
-    if has_session_expired(case) {
+    if has_session_expired(context) {
         removed(
-            case.client,
+            context.client,
             response.error.1,
-            member(case, group, asked.member).map_or(asked.timeouts, |member| member.timeouts),
+            member(context, group, asked.member).map_or(asked.timeouts, |member| member.timeouts),
         );
     }
 
-    for member in dropped(case).filter(|member| !has_ended(member, case)) {
+    for member in dropped(context).filter(|member| !has_ended(member, context)) {
         removed(member.client, ByteRange::WHOLE_PDU, member.timeouts);
     }
 }
 
 /// The library has left the group while the application was still busy with its records. An application that leaves commits before.
-fn commit_after_leave(case: &RuleContext, report: &mut Reporter) {
-    let Some((asked, response)) = answer(case) else { return };
-    if is_commit_after_leave(case) {
-        let who = consumer(case.client);
+fn commit_after_leave(context: &RuleContext, report: &mut Reporter) {
+    let Some((asked, response)) = answer(context) else {
+        return;
+    };
+    if is_commit_after_leave(context) {
+        let who = consumer(context.client);
         let group = asked.group;
         let cause = say!(
             "{who} has left group {group} before its commit: it likely calls poll() too late for max.poll.interval.ms",
@@ -238,32 +243,33 @@ fn commit_after_leave(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The silent members that the list for the leader lacks. The state then forgets them, so each is looked at once.
-fn dropped<'a>(case: &RuleContext<'a>) -> impl Iterator<Item = &'a GroupMember> {
-    let listed = answer(case).filter(|(_, response)| response.error.0 == 0);
+fn dropped<'a>(context: &RuleContext<'a>) -> impl Iterator<Item = &'a GroupMember> {
+    let listed = answer(context).filter(|(_, response)| response.error.0 == 0);
     let unlisted = listed.and_then(|(asked, response)| {
         Some(
-            case.state
+            context
+                .state
                 .groups
                 .get(&asked.group)?
-                .unlisted_members(response.listed_members(case.kind)),
+                .unlisted_members(response.listed_members(context.kind)),
         )
     });
     unlisted
         .into_iter()
         .flatten()
         .map(|(_, member)| member)
-        .filter(|member| member.is_session_expired(case.now))
+        .filter(|member| member.is_session_expired(context.now))
 }
 
 /// Whether a member has closed its connection to the coordinator. One that hangs does not.
-fn has_ended(member: &GroupMember, case: &RuleContext) -> bool {
-    case.state.connection(member.connection).closed_by() == Some(Direction::Request)
+fn has_ended(member: &GroupMember, context: &RuleContext) -> bool {
+    context.state.connection(member.connection).closed_by() == Some(Direction::Request)
 }
 
 /// Kafka Streams and static members end like this on purpose, and so does each program that is killed.
-fn member_gone(case: &RuleContext, report: &mut Reporter) {
-    let Some((asked, _)) = answer(case) else { return };
-    for member in dropped(case).filter(|member| has_ended(member, case)) {
+fn member_gone(context: &RuleContext, report: &mut Reporter) {
+    let Some((asked, _)) = answer(context) else { return };
+    for member in dropped(context).filter(|member| has_ended(member, context)) {
         let who = consumer(member.client);
         let group = asked.group;
         let limit = shown(member.timeouts.session);

@@ -1,7 +1,7 @@
 //! Rules for connections of clients that end while a broker owes an answer. What was said on the connection before shows the cause.
 
 use super::unanswered::closes_at_once;
-use super::waiting::{call_of_client, given_up, why_late};
+use super::waiting::{given_up, request_of_client, why_late};
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Error, Warn};
 use crate::findings::check::{EventCheck, EventContext};
@@ -97,44 +97,45 @@ const OLDEST: [(i16, i16); 5] = [
 ];
 
 /// The connection, if a broker closes it before it has done anything for the client.
-fn refused<'a>(case: &EventContext<'a>) -> Option<&'a Connection> {
-    if case.closed_by_server().is_none() || case.asks_controller_in_vain() {
+fn refused<'a>(context: &EventContext<'a>) -> Option<&'a Connection> {
+    if context.closed_by_server().is_none() || context.asks_controller_in_vain() {
         return None;
     }
-    case.connection
-        .filter(|connection| !connection.has_worked() && !case.known_server().is_controller)
+    context
+        .connection
+        .filter(|connection| !connection.has_worked() && !context.known_server().is_controller)
 }
 
-fn hangs(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    given_up(case).filter(|unacknowledged| *unacknowledged <= 1)?;
+fn hangs(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    given_up(context).filter(|unacknowledged| *unacknowledged <= 1)?;
     // Other threads of a broker that hangs may still answer Metadata requests.
-    let until = if is_workload_api(case.pending_request()?.api.0) {
+    let until = if is_workload_api(context.pending_request()?.api.0) {
         Goal::Works
     } else {
         Goal::Served
     };
-    report.count((), &[until(case.server)], goes_on(case));
+    report.count((), &[until(context.server)], goes_on(context));
     let cause = say!(
         "{server} receives {api} requests but does not respond to them",
-        server = case.server,
-        api = api_name(case.pending_request()?.api.0)
+        server = context.server,
+        api = api_name(context.pending_request()?.api.0)
     );
-    report.raise(&BROKER_HANGS, cause, why_late(case.pending_request()?));
+    report.raise(&BROKER_HANGS, cause, why_late(context.pending_request()?));
     Some(())
 }
 
-fn too_old(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let connection = refused(case)?;
-    let (key, version) = call_of_client(case)?.api;
+fn too_old(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let connection = refused(context)?;
+    let (key, version) = request_of_client(context)?.api;
     let &(_, oldest) = OLDEST.iter().find(|(of, oldest)| *of == key && version < *oldest)?;
     // A client whose greeting is not answered may try older and older requests.
     let offer = connection.session.api_versions;
-    if !offer.map_or(!closes_at_once(case, report), |offer| offer.is_kafka_4) {
+    if !offer.map_or(!closes_at_once(context, report), |offer| offer.is_kafka_4) {
         return None;
     }
-    report.count((), &[Goal::Succeeds(key, None)], goes_on(case));
-    let who = the_client(case.client);
-    let server = case.server;
+    report.count((), &[Goal::Succeeds(key, None)], goes_on(context));
+    let who = the_client(context.client);
+    let server = context.server;
     let api = api_name(key);
     let cause = say!(
         "{who} is too old for {server}: it sends {api} v{version}",
@@ -156,24 +157,24 @@ fn too_old(case: &EventContext, report: &mut Reporter) -> Option<()> {
 }
 
 /// The size of a huge request that the client is still sending. A broker only reads the size prefix of one that is too large.
-pub(crate) fn unfinished_request_size(case: &EventContext) -> Option<u32> {
+pub(crate) fn unfinished_request_size(context: &EventContext) -> Option<u32> {
     const HUGE: u32 = 100_000;
-    let connection = case
+    let connection = context
         .connection
         .filter(|connection| connection.exchanges.has_seen_response())?;
-    let client = case.side as usize;
-    let progress = connection.flows[client].partial_pdu_progress(case.tcp?.sent[client]?)?;
+    let client = context.side as usize;
+    let progress = connection.flows[client].partial_pdu_progress(context.tcp?.sent[client]?)?;
     Some(progress.size).filter(|size| *size >= HUGE)
 }
 
-fn too_large(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    refused(case)?;
-    let bytes = match case.pending_request() {
-        Some(_) => call_of_client(case)?.fact.info.produce()?.largest_batch?.bytes,
-        None => unfinished_request_size(case)?,
+fn too_large(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    refused(context)?;
+    let bytes = match context.pending_request() {
+        Some(_) => request_of_client(context)?.fact.info.produce()?.largest_batch?.bytes,
+        None => unfinished_request_size(context)?,
     };
-    let streak = report.count((), &[], goes_on(case));
-    let server = case.server;
+    let streak = report.count((), &[], goes_on(context));
+    let server = context.server;
     let bytes = Argument::Measure(bytes.into());
     let cause = say!(
         "{server} closes connections at requests with {bytes} bytes: they are likely too large",
@@ -182,34 +183,34 @@ fn too_large(case: &EventContext, report: &mut Reporter) -> Option<()> {
     );
     let remedy = "Send smaller ones (`max.request.size`), or raise socket.request.max.bytes of the broker";
     // A broker that stops closes many connections, too, but accepts no new ones.
-    (streak.count >= REPEATED && case.known_server().accepted_frame > streak.first.frame)
+    (streak.count >= REPEATED && context.known_server().accepted_frame > streak.first.frame)
         .then(|| report.raise(&REQUEST_TOO_LARGE, cause.likely(), remedy))
 }
 
-fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let connection = refused(case)?;
-    let server = case.server;
+fn no_login(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let connection = refused(context)?;
+    let server = context.server;
 
     let is_greeted = connection.is_stuck_after_api_versions()
         && connection.session.mechanism.is_none()
-        && call_of_client(case).is_some();
+        && request_of_client(context).is_some();
     // Some clients ask for the versions only on their first connection.
     let is_recent = || {
         report
-            .streak(&LOGIN_MISSING, case.client.host)
-            .is_some_and(|streak| goes_on(case)(&streak))
+            .streak(&LOGIN_MISSING, context.client.host)
+            .is_some_and(|streak| goes_on(context)(&streak))
     };
     let is_again = || {
-        case.is_unanswered()
-            && case.pending_request().is_some()
-            && !case.asks_versions()
-            && case.pending_sasl_step().is_none()
+        context.is_unanswered()
+            && context.pending_request().is_some()
+            && !context.asks_versions()
+            && context.pending_sasl_step().is_none()
             && is_recent()
     };
     if !is_greeted && !is_again() {
         return None;
     }
-    if report.count((), &[Goal::Admits(server)], goes_on(case)).count >= REPEATED {
+    if report.count((), &[Goal::Admits(server)], goes_on(context)).count >= REPEATED {
         let cause = say!(
             "{server} likely requires SASL, but its clients do not authenticate",
             server
@@ -230,18 +231,18 @@ fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     Some(())
 }
 
-fn used_once(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let tcp = case.closed_by_client()?;
-    let work = case.connection?.activity?;
-    let is_short = tcp.has(seen::SYN) && case.at.time - work.last_request_at < IDLE_THRESHOLD;
+fn used_once(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let tcp = context.closed_by_client()?;
+    let work = context.connection?.activity?;
+    let is_short = tcp.has(seen::SYN) && context.at.time - work.last_request_at < IDLE_THRESHOLD;
     if !is_short || work.requests != 1 || work.api.0 != PRODUCE_REQUEST.key {
         return None;
     }
-    let streak = report.count((), &[], goes_on(case));
+    let streak = report.count((), &[], goes_on(context));
     let cause = say!(
         "Producers open a new connection to {server} for each message, for example on {host}",
-        server = case.server,
-        host = Argument::Party(case.client.host)
+        server = context.server,
+        host = Argument::Party(context.client.host)
     );
     let remedy = "Create one producer when the application starts, and reuse it";
     // Tools and scripts open a few such connections, too.

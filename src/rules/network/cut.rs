@@ -1,6 +1,6 @@
 //! Rules for connections that have worked, and that one side closes while a request is under way.
 
-use super::waiting::{call_of_client, why_late};
+use super::waiting::{request_of_client, why_late};
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Note, Warn};
 use crate::bytes::time::TimeDelta;
@@ -59,37 +59,37 @@ static CALLS_GIVEN_UP: Rule = Rule::new(
 .fails("no response");
 
 /// Whether the server closes a connection right after records with acks=0. A broker has no other way to reject them.
-pub(crate) fn is_closed_after_records(case: &EventContext) -> bool {
-    let (Some(_), Some(connection)) = (case.closed_by_server(), case.connection) else {
+pub(crate) fn is_closed_after_records(context: &EventContext) -> bool {
+    let (Some(_), Some(connection)) = (context.closed_by_server(), context.connection) else {
         return false;
     };
     let is_recent_produce = connection
         .activity
-        .is_some_and(|work| work.api.0 == PRODUCE_REQUEST.key && case.at.time - work.last_request_at < LOSS_TIMEOUT);
+        .is_some_and(|work| work.api.0 == PRODUCE_REQUEST.key && context.at.time - work.last_request_at < LOSS_TIMEOUT);
     connection.is_one_way && is_recent_produce
 }
 
-fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    case.closed_by_server()?;
-    let connection = case
+fn by_server(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    context.closed_by_server()?;
+    let connection = context
         .connection
         .filter(|connection| connection.first_regular_response.is_some())?;
-    let request = case.pending_request();
-    if request.is_none() && !is_closed_after_records(case) {
+    let request = context.pending_request();
+    if request.is_none() && !is_closed_after_records(context) {
         return None;
     }
     // A restart closes all connections at once. Only one that was opened since then makes it happen again.
-    let before = report.streak(&CONNECTIONS_CUT, case.client.host);
+    let before = report.streak(&CONNECTIONS_CUT, context.client.host);
     if before.is_some_and(|before| connection.first_request_at <= Some(before.last.time)) {
         return None;
     }
     // A server that stops may accept some more connections, and close them.
-    let streak = report.count((), &[], goes_on(case));
+    let streak = report.count((), &[], goes_on(context));
     if streak.count < REPEATED || streak.duration() < BRIEF {
         return None;
     }
 
-    let server = case.server;
+    let server = context.server;
     let Some(request) = request else {
         let cause = say!(
             "{server} repeatedly closes connections after records with acks=0, so records are lost",
@@ -105,7 +105,7 @@ fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
         server,
         api = api_name(api)
     );
-    let is_long_poll = (LOSS_TIMEOUT..connection.max_wait_of(api)).contains(&(case.at.time - request.sent_at));
+    let is_long_poll = (LOSS_TIMEOUT..connection.max_wait_of(api)).contains(&(context.at.time - request.sent_at));
     let remedy = if is_long_poll {
         "Does a proxy or load balancer close idle connections? Lower `fetch.max.wait.ms` below its timeout, or raise that"
     } else {
@@ -128,26 +128,26 @@ fn a_connection_lasts(subject: &Subject, streak: &Occurrences, state: &State) ->
 }
 
 /// The request that a client gives up by closing its connection, after the broker has had it for a while.
-pub(crate) fn abandoned_request<'a>(case: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
-    let tcp = case.closed_by_client()?;
+pub(crate) fn abandoned_request<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
+    let tcp = context.closed_by_client()?;
     // The FIN counts as one byte.
-    let has_arrived = tcp.unacknowledged[case.side as usize].is_some_and(|bytes| bytes <= 1);
-    if !has_arrived || case.may_lack_answer() || !case.connection?.exchanges.has_seen_response() {
+    let has_arrived = tcp.unacknowledged[context.side as usize].is_some_and(|bytes| bytes <= 1);
+    if !has_arrived || context.may_lack_answer() || !context.connection?.exchanges.has_seen_response() {
         return None;
     }
     // Each consumer that exits gives up its last Fetch request at once.
-    call_of_client(case)
-        .filter(|request| is_workload_api(request.api.0) && case.at.time - request.sent_at >= LOSS_TIMEOUT)
+    request_of_client(context)
+        .filter(|request| is_workload_api(request.api.0) && context.at.time - request.sent_at >= LOSS_TIMEOUT)
 }
 
-fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let call = abandoned_request(case)?;
-    let connection = case.connection?;
+fn by_client(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let call = abandoned_request(context)?;
+    let connection = context.connection?;
     let key = call.api.0;
-    let waited = case.at.time - call.sent_at;
-    let streak = report.count((case.client, key), &[Goal::Succeeds(key, None)], goes_on(case));
-    let who = the_client(case.client);
-    let server = case.server;
+    let waited = context.at.time - call.sent_at;
+    let streak = report.count((context.client, key), &[Goal::Succeeds(key, None)], goes_on(context));
+    let who = the_client(context.client);
+    let server = context.server;
     let api = api_name(key);
     let seconds = Argument::Measure(waited.as_secs_f64().round() as i64);
     let wait = connection.max_wait_of(key);
@@ -157,7 +157,7 @@ fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
             server,
             api,
             seconds,
-            client = case.client
+            client = context.client
         );
         report.raise(&CALL_GIVEN_UP, cause, why_late(call));
     } else if streak.count >= REPEATED && streak.duration() >= STALE {

@@ -19,28 +19,34 @@ use crate::thresholds::{
 pub(crate) const LOGIN_REQUESTS: u32 = 5;
 
 /// The records of the connection, if it cannot be decrypted and the capture lacks none of them.
-fn session<'a>(case: &EventContext<'a>) -> Option<&'a TlsSession> {
-    case.connection?.undecrypted_without_gaps()
+fn session<'a>(context: &EventContext<'a>) -> Option<&'a TlsSession> {
+    context.connection?.undecrypted_without_gaps()
 }
 
 /// The server of an event, by the name in the ClientHello if there is one.
-pub(crate) fn server_name(case: &EventContext) -> Endpoint {
-    session(case).map_or(case.server, |session| case.state.server_by_sni(case.server, session))
+pub(crate) fn server_name(context: &EventContext) -> Endpoint {
+    session(context).map_or(context.server, |session| {
+        context.state.server_by_sni(context.server, session)
+    })
 }
 
 /// The records and the time of the end, if the server ends a connection that was captured from its start.
-fn ended_by_server<'a>(case: &EventContext<'a>) -> Option<(&'a TlsSession, Timestamp)> {
-    let tcp = case.after(TcpEvent::Closed)?;
-    let session = session(case).filter(|session| session.has_client_hello && session.has_short_record)?;
-    let (sender, at) = session.alert.unwrap_or((tcp.sender, case.at.time));
-    if sender == case.side { None } else { Some((session, at)) }
+fn ended_by_server<'a>(context: &EventContext<'a>) -> Option<(&'a TlsSession, Timestamp)> {
+    let tcp = context.after(TcpEvent::Closed)?;
+    let session = session(context).filter(|session| session.has_client_hello && session.has_short_record)?;
+    let (sender, at) = session.alert.unwrap_or((tcp.sender, context.at.time));
+    if sender == context.side {
+        None
+    } else {
+        Some((session, at))
+    }
 }
 
 /// Detects a server that ends a new connection right after a short response. Returns whether it has delayed that
 /// response, as a broker does if an authentication fails.
-pub(crate) fn closed_after_response(case: &EventContext) -> Option<bool> {
+pub(crate) fn closed_after_response(context: &EventContext) -> Option<bool> {
     const LONGEST_REJECTION: usize = 450;
-    let (session, ended_at) = ended_by_server(case)?;
+    let (session, ended_at) = ended_by_server(context)?;
     let response = session.last_response?;
     let is_early = session.responses <= LOGIN_REQUESTS && session.pending_request.is_none();
     if !is_early || response.length > LONGEST_REJECTION || ended_at - response.started_at > CLOSE_AFTER_REJECTION {
@@ -53,10 +59,10 @@ pub(crate) fn closed_after_response(case: &EventContext) -> Option<bool> {
 }
 
 /// Whether a server ends a new connection instead of responding to one of its first requests.
-pub(crate) fn is_closed_at_request(case: &EventContext) -> bool {
+pub(crate) fn is_closed_at_request(context: &EventContext) -> bool {
     /// Some clients send ApiVersions twice, because the broker does not know their first version.
     const API_VERSIONS_RESPONSES: u32 = 2;
-    let Some((session, ended_at)) = ended_by_server(case) else {
+    let Some((session, ended_at)) = ended_by_server(context) else {
         return false;
     };
     let asked_at = match (session.pending_request, session.last_response) {
@@ -69,83 +75,94 @@ pub(crate) fn is_closed_at_request(case: &EventContext) -> bool {
 
 /// Detects a request that a server has received and not responded to. Returns the server by name, and the least time
 /// for which the client has waited.
-pub(crate) fn unanswered_request(case: &EventContext) -> Option<(Endpoint, TimeDelta)> {
-    let is_retransmitted = case
+pub(crate) fn unanswered_request(context: &EventContext) -> Option<(Endpoint, TimeDelta)> {
+    let is_retransmitted = context
         .connection
         .is_some_and(|connection| connection.retransmitted_at.is_some());
-    if case.known_server().is_kafka || is_retransmitted {
+    if context.known_server().is_kafka || is_retransmitted {
         return None;
     }
-    match unanswered_at_start(case) {
-        Some(waited) => Some((server_name(case), waited)),
-        None => Some((unanswered_at_work(case)?, HANG)),
+    match unanswered_at_start(context) {
+        Some(waited) => Some((server_name(context), waited)),
+        None => Some((unanswered_at_work(context)?, HANG)),
     }
 }
 
 /// How long a client has waited for the response to its ClientHello or its first request. A broker sends both at once.
-fn unanswered_at_start(case: &EventContext) -> Option<TimeDelta> {
-    let session = session(case).filter(|session| session.has_client_hello && session.responses == 0)?;
+fn unanswered_at_start(context: &EventContext) -> Option<TimeDelta> {
+    let session = session(context).filter(|session| session.has_client_hello && session.responses == 0)?;
     let late_hello = session.hello_latency.filter(|latency| *latency >= HANG);
-    if *case.event == NetworkEvent::Tls(TlsEvent::Established) {
+    if *context.event == NetworkEvent::Tls(TlsEvent::Established) {
         return late_hello;
     }
     // This is only known if both directions were captured.
-    case.closed_by_client()?.unacknowledged[case.side as usize]?;
-    let is_first = case.is_unanswered() || (session.hello_latency.is_some() && session.has_short_record);
-    let waited = session.pending_request.map(|request| case.at.time - request.started_at);
+    context.closed_by_client()?.unacknowledged[context.side as usize]?;
+    let is_first = context.is_unanswered() || (session.hello_latency.is_some() && session.has_short_record);
+    let waited = session
+        .pending_request
+        .map(|request| context.at.time - request.started_at);
     late_hello.or(waited.filter(|waited| is_first && *waited >= SHORTEST_CONNECT_TIMEOUT))
 }
 
 /// The server, if a client tries again after an overdue request. Waiting alone is no sign: JoinGroup may take minutes.
-fn unanswered_at_work(case: &EventContext) -> Option<Endpoint> {
-    if *case.event == NetworkEvent::Tls(TlsEvent::RequestRetried) {
-        return session(case)?.has_short_record.then(|| server_name(case));
+fn unanswered_at_work(context: &EventContext) -> Option<Endpoint> {
+    if *context.event == NetworkEvent::Tls(TlsEvent::RequestRetried) {
+        return session(context)?.has_short_record.then(|| server_name(context));
     }
-    case.after(TcpEvent::Accepted)?;
-    let known = &case.state.encrypted;
-    let given_up_at = *known.abandoned_at.get(&(case.client.host, case.server))?;
-    if case.at.time - given_up_at > RECONNECT {
+    context.after(TcpEvent::Accepted)?;
+    let known = &context.state.encrypted;
+    let given_up_at = *known.abandoned_at.get(&(context.client.host, context.server))?;
+    if context.at.time - given_up_at > RECONNECT {
         return None;
     }
-    known.servers.get(&case.server).copied()
+    known.servers.get(&context.server).copied()
 }
 
 /// Whether a new connection works after a request was lost on an idle one. A server that was down does not count: it has
 /// lost the old connection itself.
-pub(super) fn replaces_lost_connection(case: &EventContext) -> bool {
-    if *case.event != NetworkEvent::Tls(TlsEvent::Established) || session(case).is_none() {
+pub(super) fn replaces_lost_connection(context: &EventContext) -> bool {
+    if *context.event != NetworkEvent::Tls(TlsEvent::Established) || session(context).is_none() {
         return false;
     }
-    let Some((old, since)) = case.state.encrypted.lost_requests.get(&(case.client.host, case.server)) else {
+    let Some((old, since)) = context
+        .state
+        .encrypted
+        .lost_requests
+        .get(&(context.client.host, context.server))
+    else {
         return false;
     };
-    let old_session = case.state.connection(*old).undecrypted();
+    let old_session = context.state.connection(*old).undecrypted();
     let is_answered = old_session.is_some_and(|session| session.pending_request.is_none());
-    !is_answered && case.known_server().unreachable_frame < since.frame
+    !is_answered && context.known_server().unreachable_frame < since.frame
 }
 
 /// Whether the connection of an event was idle, and has then retransmitted a request for long.
-pub(super) fn has_lost_request(case: &EventContext) -> bool {
-    let lost = case.state.encrypted.lost_requests.get(&(case.client.host, case.server));
+pub(super) fn has_lost_request(context: &EventContext) -> bool {
+    let lost = context
+        .state
+        .encrypted
+        .lost_requests
+        .get(&(context.client.host, context.server));
     let is_this_one = lost
-        .zip(case.connection)
-        .is_some_and(|((id, _), own)| std::ptr::eq(case.state.connection(*id), own));
-    let request = session(case).and_then(|session| session.pending_request);
-    is_this_one && request.is_some_and(|request| case.at.time - request.started_at >= HANG)
+        .zip(context.connection)
+        .is_some_and(|((id, _), own)| std::ptr::eq(context.state.connection(*id), own));
+    let request = session(context).and_then(|session| session.pending_request);
+    is_this_one && request.is_some_and(|request| context.at.time - request.started_at >= HANG)
 }
 
 /// A name that a client keeps looking up in vain after its first responses. A program may look for other names, too, so
 /// the name must be like a broker's, or its client must not get to any broker.
-pub(crate) fn unresolvable_name(case: &EventContext) -> Option<Name> {
-    let NetworkEvent::UnknownHost { name, since } = *case.event else {
+pub(crate) fn unresolvable_name(context: &EventContext) -> Option<Name> {
+    let NetworkEvent::UnknownHost { name, since } = *context.event else {
         return None;
     };
-    let contact = case.state.encrypted.contacts.get(&case.client.host)?;
-    let bytes = case.state.names.bytes(name);
+    let contact = context.state.encrypted.contacts.get(&context.client.host)?;
+    let bytes = context.state.names.bytes(name);
     let label = String::from_utf8_lossy(first_label(&bytes));
     let is_like_broker = label.contains("kafka") || label.contains("broker");
     // A resolver has tried all its search domains by then.
-    let is_repeated = case.at.time - since >= LATE_RESPONSE;
+    let is_repeated = context.at.time - since >= LATE_RESPONSE;
     if is_repeated && (is_like_broker || !contact.has_moved_on) {
         Some(name)
     } else {

@@ -56,15 +56,15 @@ const TAKEN_CHECKS: &[Check] = &[Check::new(
     api_not_offered,
 )];
 
-fn raft_at_broker(case: &RuleContext, report: &mut Reporter) {
-    let (Some(client), MessageContent::ApiVersions(offer)) = (case.client.id, case.content) else {
+fn raft_at_broker(context: &RuleContext, report: &mut Reporter) {
+    let (Some(client), MessageContent::ApiVersions(offer)) = (context.client.id, context.content) else {
         return;
     };
-    if offer.supports(PRODUCE_REQUEST.key) && raft_node_id(&case.state.names.bytes(client)).is_some() {
+    if offer.supports(PRODUCE_REQUEST.key) && raft_node_id(&context.state.names.bytes(client)).is_some() {
         let name = client;
-        let server = case.server;
+        let server = context.server;
         report.find_once(
-            (case.server, client),
+            (context.server, client),
             ByteRange::WHOLE_PDU,
             None,
             say!(
@@ -77,16 +77,16 @@ fn raft_at_broker(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn api_not_offered(case: &RuleContext, report: &mut Reporter) {
-    let offer = case.session.api_versions;
-    let key = case.kind.key;
+fn api_not_offered(context: &RuleContext, report: &mut Reporter) {
+    let offer = context.session.api_versions;
+    let key = context.kind.key;
     let Some(offer) = offer.filter(|offer| !offer.supports(key)) else {
         return;
     };
-    let server = case.server;
+    let server = context.server;
     let is_broker = offer.supports(PRODUCE_REQUEST.key);
     let api = schema::api(key).map_or("this API", |api| api.name);
-    let cause = (case.server, key, is_broker);
+    let cause = (context.server, key, is_broker);
     let (why, remedy) = if is_broker {
         (": it is a broker, not a controller", "Check the client's configuration")
     } else {

@@ -1,7 +1,7 @@
 //! Rules for what lies between a client and a server: it loses large packets, or forgets idle connections.
 
 use super::encrypted;
-use super::waiting::{call_of_client, given_up};
+use super::waiting::{given_up, request_of_client};
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
 use crate::findings::check::{EventCheck, EventContext};
@@ -61,8 +61,8 @@ const KEEP: &str =
 
 /// Whether a connection ends although a large segment is still being retransmitted, or although the client has long had
 /// only the start of a large response. Kafka sends the header of a response in a small segment of its own.
-pub(crate) fn is_closed_during_large_message(case: &EventContext) -> bool {
-    let (Some(tcp), Some(connection)) = (case.after(TcpEvent::Closed), case.connection) else {
+pub(crate) fn is_closed_during_large_message(context: &EventContext) -> bool {
+    let (Some(tcp), Some(connection)) = (context.after(TcpEvent::Closed), context.connection) else {
         return false;
     };
     if !connection.exchanges.has_seen_response() {
@@ -71,60 +71,65 @@ pub(crate) fn is_closed_during_large_message(case: &EventContext) -> bool {
     if tcp.lost_segment_size.iter().any(|size| *size >= LARGE_SEGMENT) {
         return true;
     }
-    let server = case.side.other() as usize;
+    let server = context.side.other() as usize;
     let progress = tcp.sent[server].and_then(|sent| connection.flows[server].partial_pdu_progress(sent));
     let is_cut = progress
         .is_some_and(|PduProgress { size, sent }| sent < LARGE_SEGMENT && size.saturating_sub(sent) >= LARGE_SEGMENT);
-    let has_waited = case
+    let has_waited = context
         .pending_request()
-        .is_some_and(|request| case.at.time - request.sent_at >= LOSS_TIMEOUT);
-    is_cut && has_waited && tcp.sender == case.side && !case.may_lack_answer()
+        .is_some_and(|request| context.at.time - request.sent_at >= LOSS_TIMEOUT);
+    is_cut && has_waited && tcp.sender == context.side && !context.may_lack_answer()
 }
 
 /// Small packets do not get lost: there are requests and responses, and the server accepts new connections.
-fn only_small(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let connection = case
+fn only_small(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let connection = context
         .connection
         .filter(|connection| connection.exchanges.has_seen_response())?;
-    if let Some(tcp) = case.after(TcpEvent::DataRetransmitted) {
+    if let Some(tcp) = context.after(TcpEvent::DataRetransmitted) {
         // On an idle connection, a small request may be lost as well.
-        let call = case.pending_request().filter(|call| {
-            case.at.time - call.sent_at >= HANG && connection.exchanges.idle_time_before(call) < IDLE_THRESHOLD
+        let call = context.pending_request().filter(|call| {
+            context.at.time - call.sent_at >= HANG && connection.exchanges.idle_time_before(call) < IDLE_THRESHOLD
         })?;
-        let is_reachable = case.known_server().accepted_frame > case.state.pdus.frame(call.request)?;
-        if !is_reachable || tcp.lost_segment_size[case.side as usize] < LARGE_SEGMENT {
+        let is_reachable = context.known_server().accepted_frame > context.state.pdus.frame(call.request)?;
+        if !is_reachable || tcp.lost_segment_size[context.side as usize] < LARGE_SEGMENT {
             return None;
         }
-        report.count((), &[Goal::Carries(case.server)], goes_on(case));
-        raise_only_small(case, report);
+        report.count((), &[Goal::Carries(context.server)], goes_on(context));
+        raise_only_small(context, report);
         return Some(());
     }
-    if !is_closed_during_large_message(case) {
+    if !is_closed_during_large_message(context) {
         return None;
     }
-    let streak = report.count((), &[Goal::Carries(case.server)], goes_on(case));
-    (streak.count > 1 && case.known_server().accepted_frame > streak.first.frame)
-        .then(|| raise_only_small(case, report))
+    let streak = report.count((), &[Goal::Carries(context.server)], goes_on(context));
+    (streak.count > 1 && context.known_server().accepted_frame > streak.first.frame)
+        .then(|| raise_only_small(context, report))
 }
 
-fn raise_only_small(case: &EventContext, report: &mut Reporter) {
+fn raise_only_small(context: &EventContext, report: &mut Reporter) {
     let cause = say!(
         "Large packets between {host} and {server} get lost, but small ones arrive",
-        host = case.client.host,
-        server = case.server
+        host = context.client.host,
+        server = context.server
     );
     let remedy = "Check the MTU of all links in between (VPN, tunnel, overlay network), and let ICMP through firewalls";
     report.raise(&ONLY_SMALL_PACKETS, cause, remedy);
 }
 
 /// The request of this host that still has not reached the server, on an idle connection.
-fn lost_call<'a>(case: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
-    let (connection, request) = case.state.clients.lost_requests.get(&(case.client.host, case.server))?;
-    case.state
+fn lost_call<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
+    let (connection, request) = context
+        .state
+        .clients
+        .lost_requests
+        .get(&(context.client.host, context.server))?;
+    context
+        .state
         .connection(*connection)
         .exchanges
         .next_expected()
-        .filter(|call| call.request == *request && !case.known_server().is_controller)
+        .filter(|call| call.request == *request && !context.known_server().is_controller)
 }
 
 /// How a request on an idle connection is lost.
@@ -137,62 +142,70 @@ pub(crate) enum IdleLoss {
 }
 
 /// Detects the event that shows that a request was lost on a connection that had been idle.
-pub(crate) fn idle_loss(case: &EventContext) -> Option<IdleLoss> {
+pub(crate) fn idle_loss(context: &EventContext) -> Option<IdleLoss> {
     // If a new connection works, something in between has forgotten the old one.
-    let is_replaced = case.after(TcpEvent::Accepted).is_some() && lost_call(case).is_some();
-    if is_replaced || encrypted::replaces_lost_connection(case) {
+    let is_replaced = context.after(TcpEvent::Accepted).is_some() && lost_call(context).is_some();
+    if is_replaced || encrypted::replaces_lost_connection(context) {
         return Some(IdleLoss::GivenUp);
     }
-    let tcp = case.after(TcpEvent::Closed)?;
-    if case.connection?.exchanges.idle_time_before(call_of_client(case)?) < IDLE_THRESHOLD {
+    let tcp = context.after(TcpEvent::Closed)?;
+    if context
+        .connection?
+        .exchanges
+        .idle_time_before(request_of_client(context)?)
+        < IDLE_THRESHOLD
+    {
         return None;
     }
-    if tcp.sender != case.side && tcp.has(seen::RST) && !tcp.has(seen::FIN) {
+    if tcp.sender != context.side && tcp.has(seen::RST) && !tcp.has(seen::FIN) {
         return Some(IdleLoss::Reset);
     }
-    given_up(case)
+    given_up(context)
         .filter(|unacknowledged| *unacknowledged > 1)
         .map(|_| IdleLoss::GivenUp)
 }
 
-fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    idle_loss(case)?;
+fn dropped(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    idle_loss(context)?;
     // Connections are dropped after minutes or hours. But a server that was down has lost its idle ones itself.
-    let down = case.known_server().unreachable_frame;
+    let down = context.known_server().unreachable_frame;
     report.count((), &[], |streak| streak.last.frame >= down);
     let cause = say!(
         "Idle connections to {server} are likely dropped by a middlebox",
-        server = encrypted::server_name(case)
+        server = encrypted::server_name(context)
     );
     report.raise(&IDLE_CONNECTION_DROPPED, cause.likely(), KEEP);
     Some(())
 }
 
-fn lost(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let tcp = case.after(TcpEvent::DataRetransmitted)?;
-    if encrypted::has_lost_request(case) {
-        report.count((), &[Goal::Served(case.server)], goes_on(case));
-        raise_lost(case, report);
+fn lost(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let tcp = context.after(TcpEvent::DataRetransmitted)?;
+    if encrypted::has_lost_request(context) {
+        report.count((), &[Goal::Served(context.server)], goes_on(context));
+        raise_lost(context, report);
         return Some(());
     }
-    if case.pending_request().is_none() {
-        return lost_in_part(case, tcp.lost_segment_size[case.side as usize], report);
+    if context.pending_request().is_none() {
+        return lost_in_part(context, tcp.lost_segment_size[context.side as usize], report);
     }
-    let call =
-        lost_call(case).filter(|lost| case.pending_request().is_some_and(|call| call.request == lost.request))?;
-    if case.at.time - call.sent_at < HANG {
+    let call = lost_call(context).filter(|lost| {
+        context
+            .pending_request()
+            .is_some_and(|call| call.request == lost.request)
+    })?;
+    if context.at.time - call.sent_at < HANG {
         return None;
     }
-    report.count((), &[Goal::Served(case.server)], goes_on(case));
+    report.count((), &[Goal::Served(context.server)], goes_on(context));
     // What becomes of a new connection says more.
-    let known = case.known_server();
-    let is_tried =
-        known.accepted_frame > case.state.pdus.frame(call.request)? || known.unreachable_frame > known.accepted_frame;
-    (!is_tried).then(|| raise_lost(case, report))
+    let known = context.known_server();
+    let is_tried = known.accepted_frame > context.state.pdus.frame(call.request)?
+        || known.unreachable_frame > known.accepted_frame;
+    (!is_tried).then(|| raise_lost(context, report))
 }
 
-fn raise_lost(case: &EventContext, report: &mut Reporter) {
-    let server = encrypted::server_name(case);
+fn raise_lost(context: &EventContext, report: &mut Reporter) {
+    let server = encrypted::server_name(context);
     let cause = say!(
         "An idle connection to {server} was dropped, or the broker is unreachable",
         server
@@ -201,13 +214,14 @@ fn raise_lost(case: &EventContext, report: &mut Reporter) {
 }
 
 /// A client does not send the rest of a request as long as this segment of `size` bytes is not acknowledged.
-fn lost_in_part(case: &EventContext, size: u32, report: &mut Reporter) -> Option<()> {
-    case.connection
+fn lost_in_part(context: &EventContext, size: u32, report: &mut Reporter) -> Option<()> {
+    context
+        .connection
         .filter(|connection| connection.exchanges.has_seen_response() && !connection.is_closed())?;
-    let streak = report.count(case.tcp?.addresses, &[Goal::Works(case.server)], goes_on(case));
+    let streak = report.count(context.tcp?.addresses, &[Goal::Works(context.server)], goes_on(context));
     let cause = say!(
         "A request does not reach {server}: TCP keeps retransmitting its first segment",
-        server = case.server
+        server = context.server
     );
     let remedy = if size >= LARGE_SEGMENT {
         "Is the host down, a firewall in between, or the MTU of a link too small?"

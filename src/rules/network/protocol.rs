@@ -30,9 +30,9 @@ static HTTP_ANSWER: Rule = Rule::new(
 )
 .fails("rejected");
 
-fn answers(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let server = case.server;
-    let NetworkEvent::ForeignResponse(protocol) = case.event else {
+fn answers(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let server = context.server;
+    let NetworkEvent::ForeignResponse(protocol) = context.event else {
         return None;
     };
     report.count(

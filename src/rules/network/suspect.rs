@@ -25,20 +25,20 @@ pub(crate) struct Suspect {
 
 impl Suspect {
     /// The server of an event of TCP, if it may be Kafka's.
-    pub(crate) fn of(case: &EventContext) -> Option<Suspect> {
+    pub(crate) fn of(context: &EventContext) -> Option<Suspect> {
         // Without the start of a connection, nobody knows what the server has said on it.
-        let tcp = case.tcp.filter(|tcp| tcp.has(seen::SYN | seen::SYN_ACK))?;
-        let servers = &case.state.servers;
-        let known = case.known_server();
+        let tcp = context.tcp.filter(|tcp| tcp.has(seen::SYN | seen::SYN_ACK))?;
+        let servers = &context.state.servers;
+        let known = context.known_server();
         let is_tls = tcp.is_tls;
-        let by_address = servers.kind(Some(case.server.host), case.server.port, tcp.is_controller_port);
-        let of_login = case.pending_sasl_step().map(|_| ServerKind::Sasl);
-        let of_kafka = if case.asks_versions() || known.is_kafka {
+        let by_address = servers.kind(Some(context.server.host), context.server.port, tcp.is_controller_port);
+        let of_login = context.pending_sasl_step().map(|_| ServerKind::Sasl);
+        let of_kafka = if context.asks_versions() || known.is_kafka {
             Some(ServerKind::Kafka)
         } else {
             None
         };
-        let of_tls = if is_tls && resembles_default_port(case.server.port) {
+        let of_tls = if is_tls && resembles_default_port(context.server.port) {
             Some(ServerKind::UsualPort)
         } else {
             None
@@ -49,7 +49,7 @@ impl Suspect {
             .or(of_kafka)
             .or(by_address)
             .or(of_tls)?;
-        let is_certain = case.connection.is_some_and(|connection| connection.client.is_some())
+        let is_certain = context.connection.is_some_and(|connection| connection.client.is_some())
             || match kind {
                 ServerKind::Controller | ServerKind::Sasl | ServerKind::Kafka => true,
                 ServerKind::ConfiguredPort => servers.has_controllers(),
@@ -64,26 +64,27 @@ impl Suspect {
     }
 
     /// The same, if it is likely meant to be a controller. Other programs may use the usual ports, too.
-    pub(crate) fn controller(case: &EventContext) -> Option<Suspect> {
-        Suspect::of(case).filter(|suspect| match suspect.kind {
+    pub(crate) fn controller(context: &EventContext) -> Option<Suspect> {
+        Suspect::of(context).filter(|suspect| match suspect.kind {
             ServerKind::Controller | ServerKind::ConfiguredPort | ServerKind::Sasl => true,
-            ServerKind::NearControllerPort(port) => may_be_typo_of(case.server.port, port),
+            ServerKind::NearControllerPort(port) => may_be_typo_of(context.server.port, port),
             ServerKind::Kafka | ServerKind::UsualPort => false,
         })
     }
 
     /// The same, or if it is known to be Kafka's.
-    pub(crate) fn kafka(case: &EventContext) -> Option<Suspect> {
-        Suspect::controller(case).or_else(|| Suspect::of(case).filter(|suspect| suspect.kind == ServerKind::Kafka))
+    pub(crate) fn kafka(context: &EventContext) -> Option<Suspect> {
+        Suspect::controller(context)
+            .or_else(|| Suspect::of(context).filter(|suspect| suspect.kind == ServerKind::Kafka))
     }
 
     /// Whether it may be down for a restart, because another controller is the leader.
-    pub(crate) fn is_spared(&self, case: &EventContext, streak: &Occurrences) -> bool {
+    pub(crate) fn is_spared(&self, context: &EventContext, streak: &Occurrences) -> bool {
         self.was_up
             && streak.duration() < PATIENCE
-            && case
+            && context
                 .state
                 .servers
-                .has_other_controller_responded(case.server, streak.first.time, case.at.time)
+                .has_other_controller_responded(context.server, streak.first.time, context.at.time)
     }
 }

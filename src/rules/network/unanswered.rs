@@ -76,19 +76,19 @@ static SILENT_CONTROLLER: Rule = Rule::new(
 .fails("no response");
 
 /// Counts a connection that ends like this.
-fn count(case: &EventContext, report: &mut Reporter, key: impl std::hash::Hash) -> Occurrences {
-    report.count(key, &[Goal::Served(case.server), Goal::Leader], goes_on(case))
+fn count(context: &EventContext, report: &mut Reporter, key: impl std::hash::Hash) -> Occurrences {
+    report.count(key, &[Goal::Served(context.server), Goal::Leader], goes_on(context))
 }
 
-fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    if case.after(TcpEvent::Closed).is_none() || case.may_lack_answer() {
+fn login(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    if context.after(TcpEvent::Closed).is_none() || context.may_lack_answer() {
         return None;
     }
-    let server = case.server;
-    let waits = case.pending_sasl_step()? == SaslTurn::Server;
-    let by_client = case.closed_by_client().is_some();
-    Suspect::controller(case)?;
-    let streak = count(case, report, (waits, waits && by_client));
+    let server = context.server;
+    let waits = context.pending_sasl_step()? == SaslTurn::Server;
+    let by_client = context.closed_by_client().is_some();
+    Suspect::controller(context)?;
+    let streak = count(context, report, (waits, waits && by_client));
     let (rule, cause, remedy) = match (waits, by_client) {
         (true, true) => (
             &SASL_UNANSWERED,
@@ -115,17 +115,20 @@ fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     Some(())
 }
 
-fn no_tls(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    if case.closed_by_server().is_none() || !case.is_unanswered() {
+fn no_tls(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    if context.closed_by_server().is_none() || !context.is_unanswered() {
         return None;
     }
-    let server = case.server;
-    let known = case.known_server();
+    let server = context.server;
+    let known = context.known_server();
     let by_port = || {
-        Suspect::of(case).filter(|suspect| suspect.kind == ServerKind::UsualPort && resembles_default_port(server.port))
+        Suspect::of(context)
+            .filter(|suspect| suspect.kind == ServerKind::UsualPort && resembles_default_port(server.port))
     };
-    let suspect = Suspect::kafka(case).or_else(by_port).filter(|suspect| suspect.is_tls)?;
-    let streak = report.count((), &[Goal::Encrypts(server), Goal::Served(server)], goes_on(case));
+    let suspect = Suspect::kafka(context)
+        .or_else(by_port)
+        .filter(|suspect| suspect.is_tls)?;
+    let streak = report.count((), &[Goal::Encrypts(server), Goal::Served(server)], goes_on(context));
     let is_usual = suspect.kind == ServerKind::UsualPort;
     if known.is_plaintext {
         let cause = say!("{server} speaks plaintext, but the client speaks TLS", server);
@@ -153,24 +156,25 @@ fn no_tls(case: &EventContext, report: &mut Reporter) -> Option<()> {
 }
 
 /// Whether the server has lately closed connections of this host at their greeting.
-pub(crate) fn closes_at_once(case: &EventContext, report: &Reporter) -> bool {
+pub(crate) fn closes_at_once(context: &EventContext, report: &Reporter) -> bool {
     report
-        .streak(&CLOSED_UNANSWERED, case.client.host)
-        .is_some_and(|streak| goes_on(case)(&streak))
+        .streak(&CLOSED_UNANSWERED, context.client.host)
+        .is_some_and(|streak| goes_on(context)(&streak))
 }
 
-fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    if case.closed_by_server().is_none() || case.asks_controller_in_vain() {
+fn closes(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    if context.closed_by_server().is_none() || context.asks_controller_in_vain() {
         return None;
     }
-    let is_greeted = case.connection.is_some_and(Connection::is_stuck_after_api_versions);
-    let suspect = Suspect::kafka(case).filter(|suspect| is_greeted || (case.is_unanswered() && !suspect.is_tls))?;
-    let server = case.server;
-    let at_once = !is_greeted && (case.asks_versions() || closes_at_once(case, report));
+    let is_greeted = context.connection.is_some_and(Connection::is_stuck_after_api_versions);
+    let suspect =
+        Suspect::kafka(context).filter(|suspect| is_greeted || (context.is_unanswered() && !suspect.is_tls))?;
+    let server = context.server;
+    let at_once = !is_greeted && (context.asks_versions() || closes_at_once(context, report));
     if at_once {
-        count(case, report, ());
+        count(context, report, ());
     } else {
-        count(case, report, "later");
+        count(context, report, "later");
     }
 
     let (cause, remedy) = if !at_once {
@@ -178,7 +182,7 @@ fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
             say!("{server} closed the connection instead of responding", server),
             "Is it stopping? Otherwise: does the listener require SASL or TLS? Check `security.protocol`, and the server log",
         )
-    } else if case.known_server().is_kafka {
+    } else if context.known_server().is_kafka {
         (
             say!(
                 "{server} has served clients, but now closes new connections at once",
@@ -209,15 +213,15 @@ fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
         .then(|| report.raise(&CLOSED_UNANSWERED, cause, remedy))
 }
 
-fn silent(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    if case.closed_by_client().is_none() || !case.is_unanswered() {
+fn silent(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    if context.closed_by_client().is_none() || !context.is_unanswered() {
         return None;
     }
-    let suspect = Suspect::controller(case)?;
-    let streak = count(case, report, ());
+    let suspect = Suspect::controller(context)?;
+    let streak = count(context, report, ());
     let cause = say!(
         "{server} accepts connections but does not respond",
-        server = case.server
+        server = context.server
     );
     let remedy = "The controller likely hangs: check its process and its load";
     let has_lasted = streak.count >= REPEATED && streak.duration() >= BRIEF;

@@ -97,10 +97,10 @@ const REFUSALS: u32 = 8;
 const SYNS: u32 = 4;
 
 /// Whether a client of brokers is refused (`true`) or gets no answer, if this is the event.
-pub(crate) fn client_fails(case: &EventContext) -> Option<bool> {
-    let is_refused = case.after(TcpEvent::Refused).is_some();
-    let has_failed = is_refused || case.after(TcpEvent::SynRetransmitted).is_some();
-    if has_failed && !case.known_server().is_controller {
+pub(crate) fn client_fails(context: &EventContext) -> Option<bool> {
+    let is_refused = context.after(TcpEvent::Refused).is_some();
+    let has_failed = is_refused || context.after(TcpEvent::SynRetransmitted).is_some();
+    if has_failed && !context.known_server().is_controller {
         Some(is_refused)
     } else {
         None
@@ -108,46 +108,46 @@ pub(crate) fn client_fails(case: &EventContext) -> Option<bool> {
 }
 
 /// Tells whether an attempt belongs to the failures before it. A client that gets through over IPv4 each time has not failed.
-pub(crate) fn still_fails<'a>(case: &'a EventContext) -> impl Fn(&Occurrences) -> bool + 'a {
+pub(crate) fn still_fails<'a>(context: &'a EventContext) -> impl Fn(&Occurrences) -> bool + 'a {
     |streak| {
-        goes_on(case)(streak)
-            && !case
+        goes_on(context)(streak)
+            && !context
                 .state
                 .servers
-                .works_over_ipv4(case.server, streak.last.time, &case.state.names)
+                .works_over_ipv4(context.server, streak.last.time, &context.state.names)
     }
 }
 
 /// The cause and the remedy, if a client takes localhost for ::1 and does not try 127.0.0.1.
-fn only_over_ipv6(case: &EventContext) -> Option<(Sentence, &'static str)> {
-    let server = case.server;
-    let servers = &case.state.servers;
+fn only_over_ipv6(context: &EventContext) -> Option<(Sentence, &'static str)> {
+    let server = context.server;
+    let servers = &context.state.servers;
     let is_only =
-        case.state.names.equals(server.host, b"::1") && servers.failed_at_localhost.get(&server.port).is_none();
-    (is_only && !case.known_server().is_up).then(|| {
+        context.state.names.equals(server.host, b"::1") && servers.failed_at_localhost.get(&server.port).is_none();
+    (is_only && !context.known_server().is_up).then(|| {
         let cause = say!("{server} does not accept connections: the client resolves localhost to this IPv6 address", server);
         (cause, "The broker may listen only on IPv4: use 127.0.0.1 in bootstrap.servers and advertised.listeners. Otherwise it is down")
     })
 }
 
 /// Nobody accepts connections at a usual port of brokers, and no broker is known.
-fn bootstrap(case: &EventContext, report: &mut Reporter) -> Option<()> {
+fn bootstrap(context: &EventContext, report: &mut Reporter) -> Option<()> {
     const FIRST_EPHEMERAL_PORT: u16 = 32768;
-    let server = case.server;
-    let state = case.state;
+    let server = context.server;
+    let state = context.state;
     let is_usual = state.ports.brokers.contains(&server.port)
         || (is_common_broker_port(server.port) && server.port < FIRST_EPHEMERAL_PORT);
-    client_fails(case)?;
+    client_fails(context)?;
     if !is_usual || !state.advertised.is_empty() || state.clients.has_any_bootstrapped {
         return None;
     }
-    let streak = report.count((), &[Goal::Connects(server), Goal::Kafka], still_fails(case));
+    let streak = report.count((), &[Goal::Connects(server), Goal::Kafka], still_fails(context));
     let cause = say!(
         "{server} does not accept connections: is the broker down, or bootstrap.servers wrong?",
         server
     );
     // A client that tries 127.0.0.1, too, may take a moment for that.
-    let over_ipv6 = only_over_ipv6(case);
+    let over_ipv6 = only_over_ipv6(context);
     if over_ipv6.is_some() && streak.duration() < SAME_EVENT {
         return None;
     }
@@ -166,36 +166,36 @@ pub(crate) const fn how_it_fails(is_refused: bool) -> &'static str {
 
 /// The broker that advertises the server of an event. A capture may begin after the clients have learned the addresses,
 /// so a server that has served them counts, too.
-fn advertiser(case: &EventContext) -> Option<AdvertisedBroker> {
-    if let Some(found) = case.state.advertised.find(case.server, &case.state.names) {
+fn advertiser(context: &EventContext) -> Option<AdvertisedBroker> {
+    if let Some(found) = context.state.advertised.find(context.server, &context.state.names) {
         return Some(found);
     }
-    let may_be_controller = case.tcp?.is_controller_port && case.state.servers.has_controllers();
-    if !case.known_server().is_kafka || !case.state.clients.has_any_bootstrapped || may_be_controller {
+    let may_be_controller = context.tcp?.is_controller_port && context.state.servers.has_controllers();
+    if !context.known_server().is_kafka || !context.state.clients.has_any_bootstrapped || may_be_controller {
         return None;
     }
     Some(AdvertisedBroker {
-        address: case.server,
+        address: context.server,
         broker: None,
         is_certain: true,
     })
 }
 
-fn advertised(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let is_refused = client_fails(case)?;
+fn advertised(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let is_refused = client_fails(context)?;
     let AdvertisedBroker {
         address: server,
         broker: id,
         is_certain,
-    } = advertiser(case)?;
-    let connects = Goal::Connects(case.server);
+    } = advertiser(context)?;
+    let connects = Goal::Connects(context.server);
     let streak = report.count(
         is_refused,
         &[connects, id.map_or(connects, Goal::Broker)],
-        still_fails(case),
+        still_fails(context),
     );
     // If the address has worked, or clients work with other brokers, it is likely right: the broker may be restarting.
-    let is_right = case.known_server().is_up || case.state.clients.has_any_bootstrapped;
+    let is_right = context.known_server().is_up || context.state.clients.has_any_bootstrapped;
     if streak.count < REPEATED || streak.duration() < if is_right { RESTART } else { SAME_EVENT } {
         return None;
     }
@@ -235,7 +235,7 @@ fn advertised(case: &EventContext, report: &mut Reporter) -> Option<()> {
         advertises
     );
     let check = "Check advertised.listeners of all brokers: clients must be able to reach each of them";
-    let remedy = only_over_ipv6(case).map_or(check, |(_, remedy)| remedy);
+    let remedy = only_over_ipv6(context).map_or(check, |(_, remedy)| remedy);
     report.raise(
         &ADVERTISED_ADDRESS,
         if is_certain { cause } else { cause.likely() },
@@ -245,8 +245,8 @@ fn advertised(case: &EventContext, report: &mut Reporter) -> Option<()> {
 }
 
 /// The cause and the remedy for a controller that has refused connections for too long.
-fn nobody_listens(case: &EventContext, suspect: Suspect, since: Timestamp) -> (Sentence, &'static str) {
-    let server = case.server;
+fn nobody_listens(context: &EventContext, suspect: Suspect, since: Timestamp) -> (Sentence, &'static str) {
+    let server = context.server;
     if let ServerKind::NearControllerPort(port) = suspect.kind {
         let cause = say!(
             "{server} refuses all connections, but another controller uses port {port}: is this one down, or the port in \
@@ -263,10 +263,10 @@ fn nobody_listens(case: &EventContext, suspect: Suspect, since: Timestamp) -> (S
         );
         return (cause, "");
     }
-    let remedy = if case
+    let remedy = if context
         .state
         .servers
-        .has_other_controller_responded(server, since, case.at.time)
+        .has_other_controller_responded(server, since, context.at.time)
     {
         "Check its process and its log. Another controller leads"
     } else {
@@ -278,19 +278,22 @@ fn nobody_listens(case: &EventContext, suspect: Suspect, since: Timestamp) -> (S
     )
 }
 
-fn refused(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    case.after(TcpEvent::Refused)?;
+fn refused(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    context.after(TcpEvent::Refused)?;
     // That a broker is restarted is no problem of its clients' configuration.
-    let server = case.server;
-    let suspect = Suspect::of(case).filter(|suspect| suspect.kind != ServerKind::Kafka)?;
+    let server = context.server;
+    let suspect = Suspect::of(context).filter(|suspect| suspect.kind != ServerKind::Kafka)?;
     let streak = report.count((), &[Goal::Connects(server), Goal::Leader], |streak| {
-        case.at.time - streak.last.time <= BRIEF
+        context.at.time - streak.last.time <= BRIEF
     });
     let is_node = !suspect.was_up && is_at_pace(&streak);
     let is_known = (suspect.is_certain || is_node) && suspect.kind != ServerKind::UsualPort;
-    if is_known && streak.count >= REFUSALS && !suspect.is_spared(case, &streak) && is_too_long(case, suspect, &streak)
+    if is_known
+        && streak.count >= REFUSALS
+        && !suspect.is_spared(context, &streak)
+        && is_too_long(context, suspect, &streak)
     {
-        let (cause, remedy) = nobody_listens(case, suspect, streak.first.time);
+        let (cause, remedy) = nobody_listens(context, suspect, streak.first.time);
         report.raise(&NOBODY_LISTENS, cause, remedy);
     } else if suspect.is_certain {
         let cause = say!("{server} refuses connections (RST): nothing listens there", server);
@@ -321,18 +324,18 @@ pub(crate) fn is_at_pace(streak: &Occurrences) -> bool {
 }
 
 /// Whether a server has refused connections for too long, since there are controllers or since there are none.
-fn is_too_long(case: &EventContext, suspect: Suspect, streak: &Occurrences) -> bool {
-    let servers = &case.state.servers;
+fn is_too_long(context: &EventContext, suspect: Suspect, streak: &Occurrences) -> bool {
+    let servers = &context.state.servers;
     let patience = if suspect.was_up {
         RESTART
-    } else if servers.has_controllers() && !case.state.quorums.awaits_voter() {
+    } else if servers.has_controllers() && !context.state.quorums.awaits_voter() {
         // All controllers are known, and this is not one of them.
         WRONG_ADDRESS
     } else {
         // Brokers may be started before their controllers.
         PATIENCE
     };
-    case.at.time
+    context.at.time
         - streak
             .first
             .time
@@ -340,12 +343,12 @@ fn is_too_long(case: &EventContext, suspect: Suspect, streak: &Occurrences) -> b
         >= patience
 }
 
-fn unanswered(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    case.after(TcpEvent::SynRetransmitted)?;
-    let server = case.server;
-    let suspect = Suspect::controller(case)?;
-    let streak = report.count((), &[Goal::Connects(server), Goal::Leader], goes_on(case));
-    let lasts = streak.duration() >= WRONG_ADDRESS && streak.count >= SYNS && !suspect.is_spared(case, &streak);
+fn unanswered(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    context.after(TcpEvent::SynRetransmitted)?;
+    let server = context.server;
+    let suspect = Suspect::controller(context)?;
+    let streak = report.count((), &[Goal::Connects(server), Goal::Leader], goes_on(context));
+    let lasts = streak.duration() >= WRONG_ADDRESS && streak.count >= SYNS && !suspect.is_spared(context, &streak);
     let cause = say!("{server} does not respond to connection attempts", server);
     match suspect.kind {
         ServerKind::NearControllerPort(port) if lasts && !suspect.was_up => {

@@ -41,20 +41,20 @@ const RESPONSE_CHECKS: &[Check] = &[
 
 const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
 
-fn version_refused(case: &RuleContext, report: &mut Reporter) {
+fn version_refused(context: &RuleContext, report: &mut Reporter) {
     report.find_once(
-        case.server, case.error_range(),
+        context.server, context.error_range(),
         None,
         "The server does not support this version of ApiVersions and responds in v0; the client has to retry with a supported version (KIP-511)", "",
     );
 }
 
-fn refused(case: &RuleContext, report: &mut Reporter) {
-    if let Some((code, place)) = case.error {
+fn refused(context: &RuleContext, report: &mut Reporter) {
+    if let Some((code, place)) = context.error {
         let cause = say!(
             "The ApiVersions request was rejected with {error}",
             error = Argument::Error(code)
         );
-        report.find_once((case.server, code), place, None, cause, "");
+        report.find_once((context.server, code), place, None, cause, "");
     }
 }

@@ -6,27 +6,28 @@ use crate::state::connection::PendingRequest;
 use crate::thresholds::HANG;
 
 /// The request that waits, if it is that of a broker's client that is not logging in.
-pub(crate) fn call_of_client<'a>(case: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
-    case.pending_request().filter(|call| {
+pub(crate) fn request_of_client<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
+    context.pending_request().filter(|call| {
         !call.fact.info.is_controller_request()
-            && case.pending_sasl_step().is_none()
-            && !case.known_server().is_controller
+            && context.pending_sasl_step().is_none()
+            && !context.known_server().is_controller
     })
 }
 
 /// If the client closes the connection because it has waited too long: the number of its bytes that the server has not received. The FIN
 /// counts as one.
-pub(crate) fn given_up(case: &EventContext) -> Option<u32> {
-    let tcp = case.closed_by_client()?;
-    let call = call_of_client(case)?;
-    let connection = case.connection?;
+pub(crate) fn given_up(context: &EventContext) -> Option<u32> {
+    let tcp = context.closed_by_client()?;
+    let call = request_of_client(context)?;
+    let connection = context.connection?;
     // Old clients do not ask for the versions, so nothing is known of their connections.
     let is_kafka = connection.session.has_sent_api_versions || connection.exchanges.has_seen_response();
-    let is_late = case.at.time - call.sent_at >= HANG + connection.max_wait_of(call.api.0) && !call.waits_for_group();
-    if !is_kafka || !is_late || case.may_lack_answer() {
+    let is_late =
+        context.at.time - call.sent_at >= HANG + connection.max_wait_of(call.api.0) && !call.waits_for_group();
+    if !is_kafka || !is_late || context.may_lack_answer() {
         return None;
     }
-    tcp.unacknowledged[case.side as usize]
+    tcp.unacknowledged[context.side as usize]
 }
 
 /// Why a server may have received a request and not answered it.

@@ -102,8 +102,8 @@ const LEADER_CHECKS: &[Check] = &[
 ];
 
 /// The vote that a response is about, and whether it was granted.
-fn answered_vote(quorum_case: &QuorumContext, case: &RuleContext) -> Option<(Vote, bool)> {
-    match (quorum_case.quorum_message.content, quorum_case.asked(case)?) {
+fn answered_vote(quorum_case: &QuorumContext, context: &RuleContext) -> Option<(Vote, bool)> {
+    match (quorum_case.quorum_message.content, quorum_case.asked(context)?) {
         (QuorumContent::VoteResponse { granted }, QuorumContent::VoteRequest(vote))
             if quorum_case.quorum_message.error == 0 =>
         {
@@ -113,15 +113,15 @@ fn answered_vote(quorum_case: &QuorumContext, case: &RuleContext) -> Option<(Vot
     }
 }
 
-fn vote_granted(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn vote_granted(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
-    let Some((vote, true)) = answered_vote(&quorum_case, case) else {
+    let Some((vote, true)) = answered_vote(&quorum_case, context) else {
         return;
     };
     let before = quorum_case
-        .node(case, vote.candidate)
+        .node(context, vote.candidate)
         .map_or(0, |node| node.votes(vote.epoch, vote.pre_vote));
     let voters = quorum_case.quorum.map_or(0, |quorum| quorum.voters().0.len());
     // Add this vote and the candidate's own one.
@@ -140,20 +140,20 @@ fn vote_granted(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Reported once if a candidate repeatedly asks the same voter.
-fn vote_refused(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn vote_refused(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
-    let Some((vote, false)) = answered_vote(&quorum_case, case) else {
+    let Some((vote, false)) = answered_vote(&quorum_case, context) else {
         return;
     };
     if quorum_case
-        .node(case, vote.candidate)
+        .node(context, vote.candidate)
         .is_some_and(|candidate| candidate.was_rejected(&vote))
     {
         return;
     }
-    let voter = vote.voter.and_then(|voter| quorum_case.node(case, voter));
+    let voter = vote.voter.and_then(|voter| quorum_case.node(context, voter));
     let candidate = vote.candidate;
     let mut find = |evidence, why: Sentence| {
         report.find(
@@ -171,7 +171,7 @@ fn vote_refused(case: &RuleContext, report: &mut Reporter) {
             let known = quorum_case.quorum.and_then(|quorum| quorum.leader_of(claim.epoch));
             let seen = known
                 .filter(|known| known.node == node)
-                .map_or(case.id, |known| known.pdu);
+                .map_or(context.id, |known| known.pdu);
             return find(Some(seen), say!("this voter follows node {node}, the leader", node));
         }
     }
@@ -213,11 +213,11 @@ pub(crate) struct RejectedCandidate {
 }
 
 /// Detects a Vote response that shows such a candidate.
-pub(crate) fn rejected_candidate(case: &RuleContext) -> Option<RejectedCandidate> {
-    let quorum_case = QuorumContext::of(case)?;
-    let (vote, is_granted) = answered_vote(&quorum_case, case)?;
-    let rejected = quorum_case.node(case, vote.candidate)?.rejected_votes?;
-    if is_granted || !rejected.is_long(case.now) || !follows_another_leader(quorum_case.quorum_message, vote) {
+pub(crate) fn rejected_candidate(context: &RuleContext) -> Option<RejectedCandidate> {
+    let quorum_case = QuorumContext::of(context)?;
+    let (vote, is_granted) = answered_vote(&quorum_case, context)?;
+    let rejected = quorum_case.node(context, vote.candidate)?.rejected_votes?;
+    if is_granted || !rejected.is_long(context.now) || !follows_another_leader(quorum_case.quorum_message, vote) {
         return None;
     }
     Some(RejectedCandidate {
@@ -228,17 +228,17 @@ pub(crate) fn rejected_candidate(case: &RuleContext) -> Option<RejectedCandidate
 }
 
 /// Reported once, until the node fetches the log again or gets a vote.
-fn candidate_cut_off(case: &RuleContext, report: &mut Reporter) {
+fn candidate_cut_off(context: &RuleContext, report: &mut Reporter) {
     let Some(RejectedCandidate {
         candidate,
         leader,
         since,
-    }) = rejected_candidate(case)
+    }) = rejected_candidate(context)
     else {
         return;
     };
     // The network is fine if the leader only has the wrong address.
-    if unreachable_controller(case).is_some() {
+    if unreachable_controller(context).is_some() {
         return;
     }
     let cause = say!(
@@ -270,8 +270,8 @@ fn ended(quorum_case: &QuorumContext) -> Option<(i32, i32)> {
 }
 
 /// Reported once, although the leader informs each voter.
-fn leader_resigned(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn leader_resigned(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
     let Some((node, epoch)) = ended(&quorum_case) else {
@@ -283,12 +283,12 @@ fn leader_resigned(case: &RuleContext, report: &mut Reporter) {
         .is_some_and(|leader| leader.epoch > epoch);
     if is_over
         || quorum_case
-            .node(case, node)
+            .node(context, node)
             .is_some_and(|known| known.has_ended_epoch(epoch))
     {
         return;
     }
-    let mut successors = quorum::preferred_successors(&case.message)
+    let mut successors = quorum::preferred_successors(&context.message)
         .into_iter()
         .filter_map(|node| node.try_into().ok())
         .peekable();
@@ -311,8 +311,8 @@ fn leader_resigned(case: &RuleContext, report: &mut Reporter) {
     );
 }
 
-fn late_resignation(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn late_resignation(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
     let Some((node, epoch)) = ended(&quorum_case) else {
@@ -323,7 +323,7 @@ fn late_resignation(case: &RuleContext, report: &mut Reporter) {
         .and_then(Quorum::leader)
         .filter(|leader| leader.epoch > epoch);
     let is_repeated = quorum_case
-        .node(case, node)
+        .node(context, node)
         .is_some_and(|known| known.has_ended_epoch(epoch));
     if let (Some(leader), false) = (later, is_repeated) {
         let cause = say!(
@@ -341,25 +341,27 @@ fn late_resignation(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The leader that a message names, and what was known about its quorum.
-fn named<'a>(case: &RuleContext<'a>) -> Option<(Leader, &'a Quorum)> {
-    let quorum_case = QuorumContext::of(case)?;
+fn named<'a>(context: &RuleContext<'a>) -> Option<(Leader, &'a Quorum)> {
+    let quorum_case = QuorumContext::of(context)?;
     Some((
-        named_leader(quorum_case.quorum_message.leader?, case)?,
+        named_leader(quorum_case.quorum_message.leader?, context)?,
         quorum_case.quorum?,
     ))
 }
 
 /// A change of leader: the new one, the previous one, and their quorum.
-fn change<'a>(case: &RuleContext<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
-    let (new, quorum) = named(case)?;
+fn change<'a>(context: &RuleContext<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
+    let (new, quorum) = named(context)?;
     if quorum.compare_leader(new) != LeaderUpdate::New {
         return None;
     }
     Some((new, quorum.leader()?, quorum))
 }
 
-fn leader_changed(case: &RuleContext, report: &mut Reporter) {
-    let Some((new, before, _)) = change(case) else { return };
+fn leader_changed(context: &RuleContext, report: &mut Reporter) {
+    let Some((new, before, _)) = change(context) else {
+        return;
+    };
     let node = new.node;
     let last = before.node;
     if node == last {
@@ -372,12 +374,12 @@ fn leader_changed(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The leader of a quorum has all records that were committed before. Otherwise, these voters are not those that have committed them.
-fn metadata_lost(case: &RuleContext, report: &mut Reporter) {
-    let Some((new, quorum)) = named(case).filter(|(new, quorum)| quorum.compare_leader(*new) == LeaderUpdate::New)
+fn metadata_lost(context: &RuleContext, report: &mut Reporter) {
+    let Some((new, quorum)) = named(context).filter(|(new, quorum)| quorum.compare_leader(*new) == LeaderUpdate::New)
     else {
         return;
     };
-    let leader = QuorumContext::of(case).and_then(|quorum_case| quorum_case.node(case, new.node));
+    let leader = QuorumContext::of(context).and_then(|quorum_case| quorum_case.node(context, new.node));
     let has_asked = |node: &&NodeState| node.candidacy.is_some_and(|(epoch, _)| epoch == new.epoch);
     let Some((node, (last, committed))) = leader
         .filter(has_asked)
@@ -395,13 +397,13 @@ fn metadata_lost(case: &RuleContext, report: &mut Reporter) {
         );
         let remedy = "Were controller.quorum.voters changed, or disks replaced? Stop the controllers, and start the one that has \
                       the old log";
-        of_quorum(case, report).find(ByteRange::WHOLE_PDU, Some(node.last_pdu), cause, remedy);
+        of_quorum(context, report).find(ByteRange::WHOLE_PDU, Some(node.last_pdu), cause, remedy);
     }
 }
 
 /// Reported at every fifth change.
-fn leader_changes_often(case: &RuleContext, report: &mut Reporter) {
-    let Some((new, before, quorum)) = change(case) else {
+fn leader_changes_often(context: &RuleContext, report: &mut Reporter) {
+    let Some((new, before, quorum)) = change(context) else {
         return;
     };
     let is_change = |(a, b): &(Leader, Leader)| a.node != b.node;
@@ -415,7 +417,7 @@ fn leader_changes_often(case: &RuleContext, report: &mut Reporter) {
     };
     if new.began - first.began <= EPISODE_GAP {
         let remedy = "Check the controllers for long pauses, and the network between them for packet loss";
-        of_quorum(case, report).find(
+        of_quorum(context, report).find(
             ByteRange::WHOLE_PDU,
             Some(first.pdu),
             "The leader changes often",
@@ -425,11 +427,12 @@ fn leader_changes_often(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Reported once per epoch.
-fn leader_gave_up(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn leader_gave_up(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
-    let Some(Resignation { node, epoch, .. }) = resigned_leader(case, quorum_case.quorum_message, case.state) else {
+    let Some(Resignation { node, epoch, .. }) = resigned_leader(context, quorum_case.quorum_message, context.state)
+    else {
         return;
     };
     let led = quorum_case
@@ -437,7 +440,7 @@ fn leader_gave_up(case: &RuleContext, report: &mut Reporter) {
         .and_then(Quorum::leader)
         .filter(|leader| (leader.node, leader.epoch) == (node, epoch));
     let is_repeated = quorum_case
-        .node(case, node)
+        .node(context, node)
         .is_some_and(|known| known.has_resigned(epoch));
     if let (Some(led), false) = (led, is_repeated) {
         let cause = say!("Node {node} has resigned as leader", node);
@@ -447,26 +450,26 @@ fn leader_gave_up(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Reported once per epoch, and only if the cluster id is known. Otherwise, the leaders may belong to different clusters.
-fn two_leaders(case: &RuleContext, report: &mut Reporter) {
-    let Some((new, quorum)) = named(case) else { return };
-    let is_named =
-        QuorumContext::of(case).is_some_and(|quorum_case| !case.state.names.bytes(quorum_case.cluster).is_empty());
+fn two_leaders(context: &RuleContext, report: &mut Reporter) {
+    let Some((new, quorum)) = named(context) else { return };
+    let is_named = QuorumContext::of(context)
+        .is_some_and(|quorum_case| !context.state.names.bytes(quorum_case.cluster).is_empty());
 
     if let (LeaderUpdate::Conflict(known), true) = (quorum.compare_leader(new), is_named) {
         let one = known.node.min(new.node);
         let other = known.node.max(new.node);
         let cause = say!("Nodes {one} and {other} lead the same epoch", one, other);
         let remedy = "Has a controller lost its metadata log, or do two clusters have the same id?";
-        of_quorum(case, report).find_once(new.epoch, ByteRange::WHOLE_PDU, Some(known.pdu), cause, remedy);
+        of_quorum(context, report).find_once(new.epoch, ByteRange::WHOLE_PDU, Some(known.pdu), cause, remedy);
     }
 }
 
 /// Reported once for each period without a leader, and only if the current message shows that it still lasts.
-fn no_leader(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn no_leader(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
-    let Some(lost) = lost_leader(case, quorum_case.quorum_message, quorum_case.cluster, case.state) else {
+    let Some(lost) = lost_leader(context, quorum_case.quorum_message, quorum_case.cluster, context.state) else {
         return;
     };
     let LeaderlessPeriod {
@@ -475,7 +478,7 @@ fn no_leader(case: &RuleContext, report: &mut Reporter) {
         last_epoch,
         ..
     } = lost.period;
-    if !of_quorum(case, report).is_new(since) {
+    if !of_quorum(context, report).is_new(since) {
         return;
     }
     let mut say = |evidence, cause: Sentence, remedy: &'static str| {
@@ -495,7 +498,7 @@ fn no_leader(case: &RuleContext, report: &mut Reporter) {
     }
     let is_one_epoch = first_epoch == last_epoch.max(epoch_of(&quorum_case));
     let lacks_votes = quorum_case.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch;
-    if let Some((cause, remedy)) = lacks_votes.then(|| why_nobody_asks_for_votes(case)).flatten() {
+    if let Some((cause, remedy)) = lacks_votes.then(|| why_nobody_asks_for_votes(context)).flatten() {
         return say(since, Sentence::from(cause).likely(), remedy);
     }
     let cause = if is_one_epoch {
@@ -512,9 +515,9 @@ fn no_leader(case: &RuleContext, report: &mut Reporter) {
 
 /// The cause and the remedy, if the traffic between the controllers was captured. An observer goes on fetching. A voter stops after a few
 /// seconds to ask for votes, which nobody sees if it cannot resolve the names of the others.
-fn why_nobody_asks_for_votes(case: &RuleContext) -> Option<(&'static str, &'static str)> {
+fn why_nobody_asks_for_votes(context: &RuleContext) -> Option<(&'static str, &'static str)> {
     // Controllers on different machines are clients of each other.
-    let is_up = |server: Endpoint| case.state.servers.get(server).is_up;
+    let is_up = |server: Endpoint| context.state.servers.get(server).is_up;
     let is_of_peers = |client: Endpoint, server: Endpoint| {
         client.host != server.host
             && is_up(server)
@@ -523,24 +526,26 @@ fn why_nobody_asks_for_votes(case: &RuleContext) -> Option<(&'static str, &'stat
                 ..client
             })
     };
-    let of_peers = case
+    let of_peers = context
         .state
         .connections()
         .filter(|it| is_of_peers(it.endpoints[0], it.endpoints[1]) || is_of_peers(it.endpoints[1], it.endpoints[0]));
     let last_at = of_peers
         .map(|connection| connection.activity.map(|work| work.last_request_at))
         .max()?;
-    Some(if last_at.is_some_and(|last_at| case.now - last_at >= VOTER_SILENCE) {
-        (
-            "No leader, because no Vote requests are sent: can the voters' host names be resolved?",
-            "Check the names in --initial-controllers or controller.quorum.voters, and DNS",
-        )
-    } else {
-        (
-            "No leader, because the cluster has no voters: the controllers wait for each other",
-            "Were all formatted with --no-initial-controllers? Format one of them with --standalone",
-        )
-    })
+    Some(
+        if last_at.is_some_and(|last_at| context.now - last_at >= VOTER_SILENCE) {
+            (
+                "No leader, because no Vote requests are sent: can the voters' host names be resolved?",
+                "Check the names in --initial-controllers or controller.quorum.voters, and DNS",
+            )
+        } else {
+            (
+                "No leader, because the cluster has no voters: the controllers wait for each other",
+                "Were all formatted with --no-initial-controllers? Format one of them with --standalone",
+            )
+        },
+    )
 }
 
 fn epoch_of(quorum_case: &QuorumContext) -> i32 {

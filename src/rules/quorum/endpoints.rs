@@ -72,29 +72,29 @@ const LAYOUTS: [EndpointFields; 5] = [
 ];
 
 /// A controller in the response that only processes on its own machine can reach: its id, its address, and the bytes of the host.
-pub(crate) fn unreachable_controller(case: &RuleContext) -> Option<(i64, Endpoint, ByteRange)> {
-    let (_, [endpoints, node, host, port]) = LAYOUTS.iter().find(|(message, _)| *message == case.kind.id)?;
+pub(crate) fn unreachable_controller(context: &RuleContext) -> Option<(i64, Endpoint, ByteRange)> {
+    let (_, [endpoints, node, host, port]) = LAYOUTS.iter().find(|(message, _)| *message == context.kind.id)?;
     // If all nodes run on the same machine, loopback addresses work.
-    if case.is_local {
+    if context.is_local {
         return None;
     }
-    case.message.structs(*endpoints).find_map(|endpoint| {
+    context.message.structs(*endpoints).find_map(|endpoint| {
         let found = endpoint.find(*host)?;
         let port = endpoint.int(*port)?.try_into().ok()?;
         let host = found.text().filter(|host| is_loopback(host))?;
         let machine = Endpoint {
-            host: case.name(NameKind::Host, host),
+            host: context.name(NameKind::Host, host),
             port,
         };
         Some((endpoint.int(*node)?, machine, found.range()))
     })
 }
 
-fn local_controller(case: &RuleContext, report: &mut Reporter) {
-    let Some((node, address, place)) = unreachable_controller(case) else {
+fn local_controller(context: &RuleContext, report: &mut Reporter) {
+    let Some((node, address, place)) = unreachable_controller(context) else {
         return;
     };
-    of_quorum(case, report).find_once(
+    of_quorum(context, report).find_once(
         node,
         place,
         None,
@@ -109,16 +109,17 @@ fn local_controller(case: &RuleContext, report: &mut Reporter) {
 
 /// Only the leader answers without an error. If the same address has answered as another node before, something in front of the
 /// controllers distributes the connections.
-fn shared_address(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case).filter(|quorum_case| quorum_case.quorum_message.error == 0) else {
+fn shared_address(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context).filter(|quorum_case| quorum_case.quorum_message.error == 0)
+    else {
         return;
     };
-    let known = case
+    let known = context
         .state
         .servers
-        .get(case.server)
+        .get(context.server)
         .node
-        .and_then(|number| case.state.quorum_nodes.get(number));
+        .and_then(|number| context.state.quorum_nodes.get(number));
     let now = quorum_case.quorum_message.leader.and_then(|claim| claim.node);
     let Some((known, now)) = known
         .map(|known| known.node)
@@ -127,9 +128,9 @@ fn shared_address(case: &RuleContext, report: &mut Reporter) {
     else {
         return;
     };
-    let is_answer = case.kind.id == FETCHED.id || case.kind.id == LOADED.id;
+    let is_answer = context.kind.id == FETCHED.id || context.kind.id == LOADED.id;
     if is_answer {
-        let server = case.server;
+        let server = context.server;
         let one = known.min(now);
         let other = known.max(now);
         let cause = say!(
@@ -139,6 +140,6 @@ fn shared_address(case: &RuleContext, report: &mut Reporter) {
             other
         );
         let remedy = "Is it a load balancer or a service? List each controller in controller.quorum.bootstrap.servers";
-        of_quorum(case, report).find_once(case.server, ByteRange::WHOLE_PDU, None, cause, remedy);
+        of_quorum(context, report).find_once(context.server, ByteRange::WHOLE_PDU, None, cause, remedy);
     }
 }

@@ -153,23 +153,23 @@ fn answer(facts: &Facts) -> Option<FetchOutcome> {
 }
 
 /// The response, if it has one of these errors.
-fn refused(case: &RuleContext, codes: &[i64]) -> Option<FetchOutcome> {
-    answer(case).filter(|answer| codes.contains(&answer.code))
+fn refused(context: &RuleContext, codes: &[i64]) -> Option<FetchOutcome> {
+    answer(context).filter(|answer| codes.contains(&answer.code))
 }
 
 /// Distinguishes causes by server and node.
-fn server_and_node(case: &RuleContext, answer: &FetchOutcome) -> (Endpoint, Option<i32>) {
-    (case.server, answer.question.node)
+fn server_and_node(context: &RuleContext, answer: &FetchOutcome) -> (Endpoint, Option<i32>) {
+    (context.server, answer.question.node)
 }
 
-fn wrong_listener(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION]) else {
+fn wrong_listener(context: &RuleContext, report: &mut Reporter) {
+    let Some(answer) = refused(context, &[UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION]) else {
         return;
     };
     let range = answer.range;
-    let server = case.server;
-    let proof = brokers_listener(case);
-    let key = (server_and_node(case, &answer), proof.is_some());
+    let server = context.server;
+    let proof = brokers_listener(context);
+    let key = (server_and_node(context, &answer), proof.is_some());
     let remedy = "Check controller.quorum.voters or controller.quorum.bootstrap.servers";
     match (answer.question.node, proof) {
         (Some(node), Some(seen)) => {
@@ -201,8 +201,8 @@ fn wrong_listener(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The ApiVersions response that proves that the client is connected to a broker. Only brokers support Produce.
-fn brokers_listener(case: &RuleContext) -> Option<PduId> {
-    let offer = case.session.api_versions?;
+fn brokers_listener(context: &RuleContext) -> Option<PduId> {
+    let offer = context.session.api_versions?;
     if offer.supports(PRODUCE_REQUEST.key) {
         Some(offer.response)
     } else {
@@ -210,13 +210,13 @@ fn brokers_listener(case: &RuleContext) -> Option<PduId> {
     }
 }
 
-fn voter_set(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[INCONSISTENT_VOTER_SET]) else {
+fn voter_set(context: &RuleContext, report: &mut Reporter) {
+    let Some(answer) = refused(context, &[INCONSISTENT_VOTER_SET]) else {
         return;
     };
-    let key = server_and_node(case, &answer);
+    let key = server_and_node(context, &answer);
     let range = answer.range;
-    let server = case.server;
+    let server = context.server;
     let remedy = "controller.quorum.voters must be the same on all nodes";
     match answer.question.node {
         Some(node) => {
@@ -237,18 +237,18 @@ fn voter_set(case: &RuleContext, report: &mut Reporter) {
 
 const NO_DIRECTORY: [u8; 16] = [0; 16];
 
-fn voter_key(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[INVALID_VOTER_KEY]) else {
+fn voter_key(context: &RuleContext, report: &mut Reporter) {
+    let Some(answer) = refused(context, &[INVALID_VOTER_KEY]) else {
         return;
     };
     report.meant_for(answer.question.voter.map(|(voter, _)| voter));
-    let key = server_and_node(case, &answer);
+    let key = server_and_node(context, &answer);
     let range = answer.range;
-    let server = case.server;
-    if let Some([one, other]) = case
+    let server = context.server;
+    if let Some([one, other]) = context
         .state
         .servers
-        .get(case.server)
+        .get(context.server)
         .voters
         .filter(|[lowest, highest]| lowest != highest)
     {
@@ -293,8 +293,8 @@ fn voter_key(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn out_of_range(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[OFFSET_OUT_OF_RANGE, POSITION_OUT_OF_RANGE]) else {
+fn out_of_range(context: &RuleContext, report: &mut Reporter) {
+    let Some(answer) = refused(context, &[OFFSET_OUT_OF_RANGE, POSITION_OUT_OF_RANGE]) else {
         return;
     };
     let who = answer
@@ -306,41 +306,41 @@ fn out_of_range(case: &RuleContext, report: &mut Reporter) {
         who
     );
     let remedy = "If this repeats, compare the logs of both";
-    report.find_once(server_and_node(case, &answer), answer.range, None, cause, remedy);
+    report.find_once(server_and_node(context, &answer), answer.range, None, cause, remedy);
 }
 
 /// Whether a controller fails on a request before there has been any leader.
-fn is_before_leader(case: &RuleContext, answer: &FetchOutcome) -> bool {
-    let quorum = case
+fn is_before_leader(context: &RuleContext, answer: &FetchOutcome) -> bool {
+    let quorum = context
         .quorum_message
-        .and_then(|(_, cluster)| case.state.quorums.get(cluster));
+        .and_then(|(_, cluster)| context.state.quorums.get(cluster));
     answer.code == UNKNOWN_SERVER_ERROR && quorum.is_none_or(|quorum| quorum.leader().is_none())
 }
 
 /// The authorizer reads its rules in the metadata log, which it cannot read before there is a leader. Until then, it only knows the
 /// super users (Kafka's `AuthorizerNotReadyException`).
-fn authorizer_not_ready(case: &RuleContext, report: &mut Reporter) {
-    let answer = answer(case).filter(|answer| is_before_leader(case, answer));
+fn authorizer_not_ready(context: &RuleContext, report: &mut Reporter) {
+    let answer = answer(context).filter(|answer| is_before_leader(context, answer));
     if let Some(answer) = answer {
         let cause = say!(
             "Controller {server} likely cannot authorize requests before there is a leader",
-            server = case.server
+            server = context.server
         )
         .likely();
         let remedy =
             "Add the controllers to super.users on all of them: without SASL or mutual TLS, that is User:ANONYMOUS";
-        of_quorum(case, report).find_once(case.server, answer.range, None, cause, remedy);
+        of_quorum(context, report).find_once(context.server, answer.range, None, cause, remedy);
     }
 }
 
-fn unknown_epoch(case: &RuleContext, report: &mut Reporter) {
-    if let Some(answer) = refused(case, &[UNKNOWN_LEADER_EPOCH]) {
+fn unknown_epoch(context: &RuleContext, report: &mut Reporter) {
+    if let Some(answer) = refused(context, &[UNKNOWN_LEADER_EPOCH]) {
         let cause = say!(
             "{server} is still in an older epoch than the node that asks",
-            server = case.server
+            server = context.server
         );
         report.find_once(
-            server_and_node(case, &answer),
+            server_and_node(context, &answer),
             answer.range,
             None,
             cause,
@@ -349,14 +349,14 @@ fn unknown_epoch(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn snapshot_gone(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[SNAPSHOT_NOT_FOUND]) else {
+fn snapshot_gone(context: &RuleContext, report: &mut Reporter) {
+    let Some(answer) = refused(context, &[SNAPSHOT_NOT_FOUND]) else {
         return;
     };
     let whose = answer.question.node.map(|node| say!(" that node {node} fetches", node));
     let cause = say!("The snapshot{whose} no longer exists", whose);
     report.find_once(
-        server_and_node(case, &answer),
+        server_and_node(context, &answer),
         answer.range,
         None,
         cause,
@@ -364,11 +364,11 @@ fn snapshot_gone(case: &RuleContext, report: &mut Reporter) {
     );
 }
 
-fn shutting_down(case: &RuleContext, report: &mut Reporter) {
-    if let Some(answer) = refused(case, &[BROKER_NOT_AVAILABLE]) {
-        let cause = say!("Controller {server} is likely shutting down", server = case.server).likely();
+fn shutting_down(context: &RuleContext, report: &mut Reporter) {
+    if let Some(answer) = refused(context, &[BROKER_NOT_AVAILABLE]) {
+        let cause = say!("Controller {server} is likely shutting down", server = context.server).likely();
         report.find_once(
-            case.server,
+            context.server,
             answer.range,
             None,
             cause,
@@ -377,8 +377,8 @@ fn shutting_down(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn fenced_epoch(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[FENCED_LEADER_EPOCH]) else {
+fn fenced_epoch(context: &RuleContext, report: &mut Reporter) {
+    let Some(answer) = refused(context, &[FENCED_LEADER_EPOCH]) else {
         return;
     };
     let then = match (answer.question.epoch.and(answer.epoch), answer.leader) {
@@ -389,7 +389,7 @@ fn fenced_epoch(case: &RuleContext, report: &mut Reporter) {
     let cause = say!("The request has a stale epoch{then}", then);
     report.find_once(
         (
-            case.server,
+            context.server,
             answer.question.epoch.and(answer.epoch).map(|_| answer.leader),
         ),
         answer.range,
@@ -399,12 +399,12 @@ fn fenced_epoch(case: &RuleContext, report: &mut Reporter) {
     );
 }
 
-fn never_registers(case: &RuleContext, report: &mut Reporter) {
-    let node = case.request_info.quorum_request().and_then(|question| question.node);
-    let Some((node, reader)) = node.and_then(|node| Some((node, case.state.unidentified_log_reader(node)?))) else {
+fn never_registers(context: &RuleContext, report: &mut Reporter) {
+    let node = context.request_info.quorum_request().and_then(|question| question.node);
+    let Some((node, reader)) = node.and_then(|node| Some((node, context.state.unidentified_log_reader(node)?))) else {
         return;
     };
-    if case.now - reader.began >= PATIENCE {
+    if context.now - reader.began >= PATIENCE {
         let cause = say!("Node {node} fetches the metadata log but does not register", node);
         let remedy = "If it is a broker: does its controller.quorum.voters name the leader? See its log for what it is waiting for";
         report.find_once(node, ByteRange::WHOLE_PDU, Some(reader.first), cause, remedy);

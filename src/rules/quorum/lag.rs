@@ -118,8 +118,8 @@ const SNAPSHOT_CHECKS: &[Check] = &[Check::new(
 )];
 
 /// The node that sends a Fetch request: its id and offset, and what was known about it and its quorum.
-fn asking<'a>(case: &RuleContext<'a>) -> Option<(i32, i64, &'a NodeState, &'a Quorum)> {
-    let quorum_case = QuorumContext::of(case)?;
+fn asking<'a>(context: &RuleContext<'a>) -> Option<(i32, i64, &'a NodeState, &'a Quorum)> {
+    let quorum_case = QuorumContext::of(context)?;
     let QuorumContent::FetchRequest {
         replica: Some(replica),
         offset,
@@ -128,24 +128,29 @@ fn asking<'a>(case: &RuleContext<'a>) -> Option<(i32, i64, &'a NodeState, &'a Qu
     else {
         return None;
     };
-    Some((replica, offset, quorum_case.node(case, replica)?, quorum_case.quorum?))
+    Some((
+        replica,
+        offset,
+        quorum_case.node(context, replica)?,
+        quorum_case.quorum?,
+    ))
 }
 
 /// Reported once per node.
-fn node_id_twice(case: &RuleContext, report: &mut Reporter) {
-    let Some((replica, _, node, _)) = asking(case) else {
+fn node_id_twice(context: &RuleContext, report: &mut Reporter) {
+    let Some((replica, _, node, _)) = asking(context) else {
         return;
     };
-    let Some(rival) = log_fetch(case).and_then(|turn| node.fetches.newly_proven_duplicate(turn)) else {
+    let Some(rival) = log_fetch(context).and_then(|turn| node.fetches.newly_proven_duplicate(turn)) else {
         return;
     };
-    let rivals = case.state.connection(rival.connection);
+    let rivals = context.state.connection(rival.connection);
     let other = rivals.client.map_or(Endpoint::UNKNOWN, |side| {
         Endpoint::host_only(rivals.endpoints[side as usize].host)
     });
-    let clients = [other, Endpoint::host_only(case.client.host)];
+    let clients = [other, Endpoint::host_only(context.client.host)];
     let remedy = "Both fetch the metadata log";
-    match twins::pair(clients).or_else(|| registered(case, replica)) {
+    match twins::pair(clients).or_else(|| registered(context, replica)) {
         Some([one, other]) => {
             let cause = say!(
                 "Two processes have node.id {replica}, change one: {one} and {other}",
@@ -163,8 +168,8 @@ fn node_id_twice(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Another process than the controller has its id. It asks that controller for the log.
-fn controller_id_twice(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn controller_id_twice(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
     let QuorumContent::FetchRequest {
@@ -174,11 +179,11 @@ fn controller_id_twice(case: &RuleContext, report: &mut Reporter) {
         return;
     };
     let cluster = quorum_case.cluster;
-    if fetches_from_itself(case.facts, cluster, node, case.state)
-        && is_duplicate_node(case.facts, quorum_case.quorum_message, cluster, node, case.state)
+    if fetches_from_itself(context.facts, cluster, node, context.state)
+        && is_duplicate_node(context.facts, quorum_case.quorum_message, cluster, node, context.state)
     {
-        let server = case.server;
-        let client = case.client.host;
+        let server = context.server;
+        let client = context.client.host;
         report.find_once(
             (quorum_case.cluster, node),
             ByteRange::WHOLE_PDU,
@@ -195,17 +200,18 @@ fn controller_id_twice(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Reported when the node learns the same leader again, after its process has ended right after the first time.
-fn stops_at_leader(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case).filter(|quorum_case| quorum_case.quorum_message.error != 0) else {
+fn stops_at_leader(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context).filter(|quorum_case| quorum_case.quorum_message.error != 0)
+    else {
         return;
     };
-    let replica = case.session.replica;
+    let replica = context.session.replica;
     let leader = quorum_case.quorum_message.leader.and_then(|claim| claim.node);
     let Some((node, leader)) = replica.zip(leader) else {
         return;
     };
     if quorum_case
-        .node(case, node)
+        .node(context, node)
         .and_then(|known| known.stopped_after_redirect_to)
         == Some(leader)
     {
@@ -230,8 +236,8 @@ fn stops_at_leader(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Reported once per snapshot.
-fn snapshot_again(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn snapshot_again(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
     let QuorumContent::SnapshotRequest {
@@ -243,7 +249,7 @@ fn snapshot_again(case: &RuleContext, report: &mut Reporter) {
         return;
     };
     let known = quorum_case
-        .node(case, node)
+        .node(context, node)
         .filter(|known| known.snapshot_starts + 1 == REPEATED);
     let Some(known) = known else { return };
     let Some(SnapshotFetch {
@@ -261,19 +267,19 @@ fn snapshot_again(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The addresses of two processes that have registered, or tried to, as the same broker.
-fn registered(case: &RuleContext, id: i32) -> Option<[Endpoint; 2]> {
-    let broker = case.state.broker(QuorumContext::of(case)?.cluster, id)?;
+fn registered(context: &RuleContext, id: i32) -> Option<[Endpoint; 2]> {
+    let broker = context.state.broker(QuorumContext::of(context)?.cluster, id)?;
     let accepted = broker.accepted?;
     let last = broker.last_attempt?;
     (accepted.incarnation != last.incarnation).then(|| twins::locate(accepted.origin, last.origin))?
 }
 
 /// Reported once per offset. Without a leader, no node makes progress, and another rule reports that.
-fn replica_stalled(case: &RuleContext, report: &mut Reporter) {
-    let Some((replica, offset, node, quorum)) = asking(case) else {
+fn replica_stalled(context: &RuleContext, report: &mut Reporter) {
+    let Some((replica, offset, node, quorum)) = asking(context) else {
         return;
     };
-    let Some(stalled) = node.stalled_for(case.now) else {
+    let Some(stalled) = node.stalled_for(context.now) else {
         return;
     };
     let Some(reading) = node.progress.filter(|reading| reading.offset == offset) else {
@@ -295,18 +301,18 @@ fn replica_stalled(case: &RuleContext, report: &mut Reporter) {
 
 /// Reported only if the previous request was answered and the connection is older. Otherwise, the node was restarted or
 /// disconnected.
-fn fetch_gap(case: &RuleContext, report: &mut Reporter) {
-    let Some((replica, _, node, quorum)) = asking(case) else {
+fn fetch_gap(context: &RuleContext, report: &mut Reporter) {
+    let Some((replica, _, node, quorum)) = asking(context) else {
         return;
     };
-    let is_known = case.session.replica == Some(replica);
+    let is_known = context.session.replica == Some(replica);
     let (Some(reading), true) = (node.progress, is_known) else {
         return;
     };
     let (Some(answered), Some(_)) = (reading.response_at, reading.growth(quorum)) else {
         return;
     };
-    let silent = case.state.silence_since(answered);
+    let silent = context.state.silence_since(answered);
     if silent >= LONG_FETCH_PAUSE {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
         let remedy = "Was its process paused (garbage collection, SIGSTOP, a frozen machine)?";
@@ -315,11 +321,11 @@ fn fetch_gap(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Reported once, and not if the node is stopped soon after its removal.
-fn removed_voter_goes_on(case: &RuleContext, report: &mut Reporter) {
-    let Some((replica, _, node, _)) = asking(case) else {
+fn removed_voter_goes_on(context: &RuleContext, report: &mut Reporter) {
+    let Some((replica, _, node, _)) = asking(context) else {
         return;
     };
-    if let (Some((removed, _)), true) = (node.removed, node.is_running_after_removal(case.now)) {
+    if let (Some((removed, _)), true) = (node.removed, node.is_running_after_removal(context.now)) {
         let cause = say!(
             "Node {replica} was removed from the voters but is still running, as an observer",
             replica
@@ -335,16 +341,21 @@ fn removed_voter_goes_on(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Reported once, until one of the voters fetches again.
-fn majority_silent(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn majority_silent(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
 
-    let silent = silent_voters(quorum_case.quorum_message, quorum_case.cluster, case.now, case.state);
+    let silent = silent_voters(
+        quorum_case.quorum_message,
+        quorum_case.cluster,
+        context.now,
+        context.state,
+    );
     let Some((silent, last)) = silent else { return };
     let voters = Argument::nodes(silent.iter().copied());
     let cause = say!("No majority, because voters {voters} have stopped fetching", voters);
-    of_quorum(case, report).find_once(
+    of_quorum(context, report).find_once(
         last.last,
         ByteRange::WHOLE_PDU,
         Some(last.last),
@@ -354,15 +365,15 @@ fn majority_silent(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// Reported once per snapshot.
-fn snapshot_slow(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn snapshot_slow(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
     let QuorumContent::SnapshotResponse { read, size } = quorum_case.quorum_message.content else {
         return;
     };
-    let Some(replica) = case.session.replica else { return };
-    let Some(node) = quorum_case.node(case, replica) else {
+    let Some(replica) = context.session.replica else { return };
+    let Some(node) = quorum_case.node(context, replica) else {
         return;
     };
     let Some(SnapshotFetch {
@@ -373,7 +384,7 @@ fn snapshot_slow(case: &RuleContext, report: &mut Reporter) {
     else {
         return;
     };
-    let lasted = case.now - began;
+    let lasted = context.now - began;
     if lasted >= SLOW_SNAPSHOT && quorum_case.quorum_message.error == 0 && read < size {
         let cause = say!("Node {replica} fetches the metadata snapshot slowly", replica);
         report.find_once(

@@ -27,8 +27,8 @@ const CHECKS: &[Check] = &[Check::new(
 
 /// Only reported if the process is a new one: it ends each time that it reads the level. A broker goes on and is refused when it
 /// registers, which other rules explain.
-fn old_node(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn old_node(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
     let QuorumContent::FetchRequest {
@@ -37,13 +37,13 @@ fn old_node(case: &RuleContext, report: &mut Reporter) {
     else {
         return;
     };
-    let known_node = quorum_case.node(case, node).zip(log_fetch(case));
+    let known_node = quorum_case.node(context, node).zip(log_fetch(context));
     if !known_node.is_some_and(|(known, fetch)| known.fetches.is_restart(fetch)) {
         return;
     }
-    let Some(release) = case.session.release else { return };
-    let feature = case.name(NameKind::Keyword, METADATA_VERSION);
-    let known = case
+    let Some(release) = context.session.release else { return };
+    let feature = context.name(NameKind::Keyword, METADATA_VERSION);
+    let known = context
         .state
         .log(quorum_case.cluster)
         .and_then(|log| log.feature_levels.get(&feature));

@@ -45,42 +45,42 @@ const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
 const DUPLICATE_VOTER: i64 = error_codes::code("DUPLICATE_VOTER");
 const VOTER_NOT_FOUND: i64 = error_codes::code("VOTER_NOT_FOUND");
 
-fn asked(case: &RuleContext) -> PendingQuorumRequest {
-    case.request_info.quorum_request().copied().unwrap_or_default()
+fn asked(context: &RuleContext) -> PendingQuorumRequest {
+    context.request_info.quorum_request().copied().unwrap_or_default()
 }
 
 /// The voter that is changed.
-fn voter(case: &RuleContext) -> Option<i32> {
-    asked(case).voter.map(|(voter, _)| voter)
+fn voter(context: &RuleContext) -> Option<i32> {
+    asked(context).voter.map(|(voter, _)| voter)
 }
 
 /// Distinguishes causes by server, message and node.
-fn key(case: &RuleContext) -> (Endpoint, i16, Option<i32>) {
-    (case.server, case.kind.key, voter(case).or(asked(case).node))
+fn key(context: &RuleContext) -> (Endpoint, i16, Option<i32>) {
+    (context.server, context.kind.key, voter(context).or(asked(context).node))
 }
 
-fn unsupported(case: &RuleContext, report: &mut Reporter) {
+fn unsupported(context: &RuleContext, report: &mut Reporter) {
     let cause = say!("The voters cannot be changed: they are likely static, with kraft.version 0").likely();
     report.find_once(
-        key(case),
-        case.error_range(),
+        key(context),
+        context.error_range(),
         None,
         cause,
         "Run kafka-features.sh describe",
     );
 }
 
-fn duplicate_voter(case: &RuleContext, report: &mut Reporter) {
-    let who = voter(case).map_or(say!("The voter"), |voter| say!("Voter {voter}", voter));
+fn duplicate_voter(context: &RuleContext, report: &mut Reporter) {
+    let who = voter(context).map_or(say!("The voter"), |voter| say!("Voter {voter}", voter));
     let cause = say!("{who} is already in the voter set", who);
     let remedy = "If its storage was reformatted, remove it with its old directory id first";
-    report.find_once(key(case), case.error_range(), None, cause, remedy);
+    report.find_once(key(context), context.error_range(), None, cause, remedy);
 }
 
-fn voter_not_found(case: &RuleContext, report: &mut Reporter) {
-    let place = case.error_range();
+fn voter_not_found(context: &RuleContext, report: &mut Reporter) {
+    let place = context.error_range();
     let remedy = "Run kafka-metadata-quorum.sh describe --replication";
-    match asked(case).voter {
+    match asked(context).voter {
         Some((voter, Some(directory))) => {
             let directory = Argument::Uuid(directory);
             let cause = say!(
@@ -88,8 +88,8 @@ fn voter_not_found(case: &RuleContext, report: &mut Reporter) {
                 voter,
                 directory
             );
-            report.find_once(key(case), place, None, cause, remedy);
+            report.find_once(key(context), place, None, cause, remedy);
         }
-        _ => report.find_once(key(case), place, None, "The voter is not in the voter set", remedy),
+        _ => report.find_once(key(context), place, None, "The voter is not in the voter set", remedy),
     }
 }

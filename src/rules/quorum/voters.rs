@@ -51,47 +51,47 @@ const REGISTRATION_CHECKS: &[Check] = &[Check::new(
 )];
 
 /// The voter of a change that has succeeded.
-fn changed(case: &RuleContext, change: VoterChange) -> Option<i32> {
-    let quorum_case = QuorumContext::of(case).filter(|quorum_case| quorum_case.quorum_message.error == 0)?;
-    match quorum_case.asked(case) {
+fn changed(context: &RuleContext, change: VoterChange) -> Option<i32> {
+    let quorum_case = QuorumContext::of(context).filter(|quorum_case| quorum_case.quorum_message.error == 0)?;
+    match quorum_case.asked(context) {
         Some(QuorumContent::VoterChangeRequest(asked, voter)) if asked == change => Some(voter),
         _ => None,
     }
 }
 
-fn added(case: &RuleContext, report: &mut Reporter) {
-    if let Some(voter) = changed(case, VoterChange::Add) {
+fn added(context: &RuleContext, report: &mut Reporter) {
+    if let Some(voter) = changed(context, VoterChange::Add) {
         report.find(
             ByteRange::WHOLE_PDU,
-            case.request,
+            context.request,
             say!("Controller {voter} was added to the voters", voter),
             "",
         );
     }
 }
 
-fn removed(case: &RuleContext, report: &mut Reporter) {
-    if let Some(voter) = changed(case, VoterChange::Remove) {
+fn removed(context: &RuleContext, report: &mut Reporter) {
+    if let Some(voter) = changed(context, VoterChange::Remove) {
         let cause = say!("Controller {voter} was removed from the voters", voter);
         report.find(
             ByteRange::WHOLE_PDU,
-            case.request,
+            context.request,
             cause,
             "Stop it, unless it should stay as an observer",
         );
     }
 }
 
-fn updated(case: &RuleContext, report: &mut Reporter) {
-    if let Some(voter) = changed(case, VoterChange::Update) {
+fn updated(context: &RuleContext, report: &mut Reporter) {
+    if let Some(voter) = changed(context, VoterChange::Update) {
         let cause = say!("The leader updated the listeners and versions of voter {voter}", voter);
-        report.find(ByteRange::WHOLE_PDU, case.request, cause, "");
+        report.find(ByteRange::WHOLE_PDU, context.request, cause, "");
     }
 }
 
 /// Reported once, after enough failed attempts.
-fn controller_unregistered(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else {
+fn controller_unregistered(context: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
         return;
     };
     let QuorumContent::RegistrationRequest { controller } = quorum_case.quorum_message.content else {
@@ -101,7 +101,7 @@ fn controller_unregistered(case: &RuleContext, report: &mut Reporter) {
         first,
         attempts: tries,
         last_error: error,
-    }) = quorum_case.node(case, controller).and_then(|node| node.registering)
+    }) = quorum_case.node(context, controller).and_then(|node| node.registering)
     else {
         return;
     };

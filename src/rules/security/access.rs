@@ -46,29 +46,29 @@ const ADD: &str = "Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to p
 const IDEMPOTENT: &str =
     "Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but no cluster ACL is needed";
 
-fn access_denied(case: &RuleContext, report: &mut Reporter) {
+fn access_denied(context: &RuleContext, report: &mut Reporter) {
     // A change of the voters already has its finding.
-    if report.has_finding_for(CLUSTER) {
+    if report.codes_with_finding().contains(&CLUSTER) {
         return;
     }
-    for refusal in case.errors.with_code(CODES) {
+    for rejection in context.errors.with_code(CODES) {
         let key = (
-            refusal.code,
-            case.kind.key,
-            refusal.group,
-            refusal.resource.and(refusal.name),
-            implied(case, refusal),
+            rejection.code,
+            context.kind.key,
+            rejection.group,
+            rejection.resource.and(rejection.name),
+            implied(context, rejection),
         );
         if report
-            .of_user(case.user)
-            .about(refusal.topic.map(TopicPartition::topic))
+            .of_user(context.user)
+            .about(rejection.topic.map(TopicPartition::topic))
             .is_new(key)
         {
-            let (missing, remedy) = missing(case, refusal);
+            let (missing, remedy) = missing(context, rejection);
             report.say(
-                refusal.range,
+                rejection.range,
                 None,
-                say!("{who} {missing}", who = user_or_client(case), missing),
+                say!("{who} {missing}", who = user_or_client(context), missing),
                 remedy,
             );
         }
@@ -76,35 +76,35 @@ fn access_denied(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The resource of an error that does not name one: the last one that the client has requested.
-fn implied(case: &RuleContext, refusal: &ResponseError) -> Option<Name> {
-    let client = case.known_client();
-    match refusal.code {
-        GROUP if refusal.group.is_none() => case.group_or_transaction().or_else(|| client?.coordinator_group),
+fn implied(context: &RuleContext, rejection: &ResponseError) -> Option<Name> {
+    let client = context.known_client();
+    match rejection.code {
+        GROUP if rejection.group.is_none() => context.group_or_transaction().or_else(|| client?.coordinator_group),
         TRANSACTION => client?.transactional_id,
-        CLUSTER if case.kind.key == INIT_PRODUCER_ID_REQUEST.key => client?.topic,
+        CLUSTER if context.kind.key == INIT_PRODUCER_ID_REQUEST.key => client?.topic,
         _ => None,
     }
 }
 
 /// The right that is missing, and what to do.
-fn missing(case: &RuleContext, refusal: &ResponseError) -> (Sentence, &'static str) {
-    let key = case.kind.key;
-    let implied = implied(case, refusal);
+fn missing(context: &RuleContext, rejection: &ResponseError) -> (Sentence, &'static str) {
+    let key = context.kind.key;
+    let implied = implied(context, rejection);
     let lacks = |right: &'static str, kind: &'static str, name: Option<Name>| match name {
         Some(name) => say!("is not authorized for {right} on {kind} {name}", right, kind, name),
         None => say!("is not authorized for {right} on its {kind}", right, kind),
     };
-    match refusal.code {
+    match rejection.code {
         TOPIC => {
             let right = RIGHTS
                 .iter()
                 .find(|(of, _)| *of == key)
                 .map_or("DESCRIBE", |(_, right)| right);
-            let resource = || Some(case.name(NameKind::Topic, refusal.resource.and(refusal.name)?));
-            (lacks(right, "topic", refusal.topic.or_else(resource)), ADD)
+            let resource = || Some(context.name(NameKind::Topic, rejection.resource.and(rejection.name)?));
+            (lacks(right, "topic", rejection.topic.or_else(resource)), ADD)
         }
         GROUP => {
-            let group = refusal.group.map(|group| case.name(NameKind::Group, group));
+            let group = rejection.group.map(|group| context.name(NameKind::Group, group));
             (lacks("READ", "group", group.or(implied)), ADD)
         }
         TRANSACTION => (lacks("WRITE", "transactional.id", implied), ADD),

@@ -34,7 +34,7 @@ pub(crate) static ASKED: Rules = Rules::of_each(&[
     CONTROLLER_REGISTRATION_REQUEST.id,
     VOTE_REQUEST.id,
 ])
-.only_if(|case| case.session.expires.is_some() && case.state.connection(case.connection).is_complete())
+.only_if(|context| context.session.expires.is_some() && context.state.connection(context.connection).is_complete())
 .checks(SESSION_CHECKS);
 
 const MECHANISM_CHECKS: &[Check] = &[
@@ -98,12 +98,12 @@ const MOST_MECHANISMS: usize = 4;
 /// The maximum length of a mechanism in a text.
 const MAX_NAME: usize = 64;
 
-fn mechanism_refused(case: &RuleContext, report: &mut Reporter) {
-    let asked = case.session.mechanism;
-    let enabled = enabled(case);
-    let key = (case.server, asked, enabled);
+fn mechanism_refused(context: &RuleContext, report: &mut Reporter) {
+    let asked = context.session.mechanism;
+    let enabled = enabled(context);
+    let key = (context.server, asked, enabled);
     let mut find =
-        |cause: Sentence, remedy: &'static str| report.find_once(key, case.error_range(), None, cause, remedy);
+        |cause: Sentence, remedy: &'static str| report.find_once(key, context.error_range(), None, cause, remedy);
     let compare = "Compare sasl.enabled.mechanisms and `sasl.mechanism`";
     match (asked, enabled) {
         (Some(asked), Some(only)) => {
@@ -133,17 +133,17 @@ fn mechanism_refused(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn listener_without_sasl(case: &RuleContext, report: &mut Reporter) {
-    let server = case.server;
+fn listener_without_sasl(context: &RuleContext, report: &mut Reporter) {
+    let server = context.server;
     let cause = say!("{server} does not use SASL, but a client tries to authenticate", server);
     let remedy = "Check `security.protocol` of the client: this listener needs PLAINTEXT or SSL";
-    report.find_once(case.server, case.error_range(), None, cause, remedy);
+    report.find_once(context.server, context.error_range(), None, cause, remedy);
 }
 
 /// The enabled mechanisms of the server, as one text.
-fn enabled(case: &RuleContext) -> Option<Name> {
+fn enabled(context: &RuleContext) -> Option<Name> {
     let mut all = Vec::new();
-    for mechanism in case
+    for mechanism in context
         .message
         .values(SHAKEN.ord("Mechanisms"))
         .take(MOST_MECHANISMS)
@@ -154,49 +154,50 @@ fn enabled(case: &RuleContext) -> Option<Name> {
         }
         all.extend_from_slice(truncate_utf8(mechanism, MAX_NAME / 2));
     }
-    (!all.is_empty()).then(|| case.name(NameKind::Keyword, &all))
+    (!all.is_empty()).then(|| context.name(NameKind::Keyword, &all))
 }
 
 /// Whether somebody logs in to a controller with a password that only the metadata log has.
-fn needs_log(case: &RuleContext) -> bool {
-    let is_scram = case
+fn needs_log(context: &RuleContext) -> bool {
+    let is_scram = context
         .session
         .mechanism
-        .is_some_and(|name| case.state.names.bytes(name).starts_with(b"SCRAM"));
+        .is_some_and(|name| context.state.names.bytes(name).starts_with(b"SCRAM"));
     // Brokers offer Produce, controllers do not.
     is_scram
-        && case
+        && context
             .session
             .api_versions
             .is_some_and(|offer| !offer.supports(PRODUCE_REQUEST.key))
 }
 
 /// Whether a quorum has stopped working. Its nodes fetch twice a second.
-fn is_quorum_silent(case: &RuleContext) -> bool {
-    case.state
+fn is_quorum_silent(context: &RuleContext) -> bool {
+    context
+        .state
         .last_quorum_response_at
-        .is_some_and(|heard_at| case.now - heard_at >= LATE_RESPONSE)
+        .is_some_and(|heard_at| context.now - heard_at >= LATE_RESPONSE)
 }
 
-fn login_refused(case: &RuleContext, report: &mut Reporter) {
-    report.of_user(case.user);
-    let said = case
+fn login_refused(context: &RuleContext, report: &mut Reporter) {
+    report.of_user(context.user);
+    let said = context
         .message
         .text(AUTHENTICATED.ord("ErrorMessage"))
         .filter(|said| !said.is_empty());
 
-    let user = case.session.user;
-    let key = (case.server, user, said);
-    let place = case.error_range();
-    if let Some(late) = case.session.token_expired_for {
-        return report_expired(late, place, case, report);
+    let user = context.session.user;
+    let key = (context.server, user, said);
+    let place = context.error_range();
+    if let Some(late) = context.session.token_expired_for {
+        return report_expired(late, place, context, report);
     }
-    if case.session.repeats_nonce {
-        let (cause, remedy) = repeated_nonce(case);
+    if context.session.repeats_nonce {
+        let (cause, remedy) = repeated_nonce(context);
         return report.find_once((key, "nonce"), place, None, cause, remedy);
     }
-    if needs_log(case)
-        && case
+    if needs_log(context)
+        && context
             .state
             .quorums
             .clusters()
@@ -211,8 +212,8 @@ fn login_refused(case: &RuleContext, report: &mut Reporter) {
             "Use PLAIN or mutual TLS between controllers, or kafka-storage.sh format --add-scram on each of them";
         return report.find_once(key, place, None, cause, remedy);
     }
-    let is_known = user.is_some_and(|user| case.state.clients.users.get(&user).is_some());
-    if is_known && needs_log(case) && is_quorum_silent(case) {
+    let is_known = user.is_some_and(|user| context.state.clients.users.get(&user).is_some());
+    if is_known && needs_log(context) && is_quorum_silent(context) {
         let cause = say!(
             "SCRAM authentication worked earlier but now fails: the passwords are in the metadata log, and there is likely no leader"
         )
@@ -225,20 +226,20 @@ fn login_refused(case: &RuleContext, report: &mut Reporter) {
         Some(user) => say!("SASL user {user} failed to authenticate", user),
         None => say!("SASL authentication failed"),
     };
-    let check = what_to_check(case, is_known);
+    let check = what_to_check(context, is_known);
     let said = said.map_or(say!("See the server log"), |said| {
-        say!("The server says: {words}", words = words::said(case, said))
+        say!("The server says: {words}", words = words::said(context, said))
     });
     report.find_once(key, place, None, cause, say!("{check} {said}", check, said));
 }
 
 /// Kafka refuses such a login from 3.8.1 on, with the same words as for a wrong password. Older releases accept it.
-fn repeated_nonce(case: &RuleContext) -> (Sentence, &'static str) {
-    let who = case
+fn repeated_nonce(context: &RuleContext) -> (Sentence, &'static str) {
+    let who = context
         .session
         .user
         .map_or(say!("The client"), |user| say!("SASL user {user}", user));
-    if case.session.api_versions.is_some_and(|offer| offer.is_kafka_4) {
+    if context.session.api_versions.is_some_and(|offer| offer.is_kafka_4) {
         (
             say!(
                 "{who} failed to authenticate because its librdkafka repeats the SCRAM nonce",
@@ -258,24 +259,24 @@ fn repeated_nonce(case: &RuleContext) -> (Sentence, &'static str) {
     }
 }
 
-fn token_expired(case: &RuleContext, report: &mut Reporter) {
-    let MessageContent::Sasl(step) = case.content else {
+fn token_expired(context: &RuleContext, report: &mut Reporter) {
+    let MessageContent::Sasl(step) = context.content else {
         return;
     };
-    if let Some((late, place)) = step.expired_for(case.now) {
-        report_expired(late, place, case, report);
+    if let Some((late, place)) = step.expired_for(context.now) {
+        report_expired(late, place, context, report);
     }
 }
 
 /// The request and its refusal have the same text, so the report tells them once.
-fn report_expired(late: TimeDelta, place: ByteRange, case: &RuleContext, report: &mut Reporter) {
+fn report_expired(late: TimeDelta, place: ByteRange, context: &RuleContext, report: &mut Reporter) {
     let (late, unit) = match late.as_secs_f64() as i64 {
         seconds @ ..120 => (seconds, "s"),
         seconds @ 120..7200 => (seconds / 60, "min"),
         seconds => (seconds / 3600, "h"),
     };
     report.find_once(
-        case.server,
+        context.server,
         place,
         None,
         say!(
@@ -288,14 +289,14 @@ fn report_expired(late: TimeDelta, place: ByteRange, case: &RuleContext, report:
 }
 
 /// A server checks the expiry time when it receives a request. Only a new login keeps the connection alive.
-fn session_expired(case: &RuleContext, report: &mut Reporter) {
-    let session = case.session;
-    let Some((_, seen)) = session.expires.filter(|(ends_at, _)| case.now > *ends_at) else {
+fn session_expired(context: &RuleContext, report: &mut Reporter) {
+    let session = context.session;
+    let Some((_, seen)) = session.expires.filter(|(ends_at, _)| context.now > *ends_at) else {
         return;
     };
     let whose = session.user.map(|user| say!(" of {user}", user));
     report.find_once(
-        (case.server, session.user),
+        (context.server, session.user),
         ByteRange::WHOLE_PDU,
         Some(seen),
         say!(
@@ -307,11 +308,11 @@ fn session_expired(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The advice for rejected credentials. Only some mechanisms have a password.
-fn what_to_check(case: &RuleContext, has_logged_in: bool) -> &'static str {
-    match case
+fn what_to_check(context: &RuleContext, has_logged_in: bool) -> &'static str {
+    match context
         .session
         .mechanism
-        .map(|name| case.state.names.bytes(name))
+        .map(|name| context.state.names.bytes(name))
         .as_deref()
     {
         Some(b"OAUTHBEARER") => {

@@ -33,24 +33,24 @@ static UNREADABLE: Rule = Rule::new(
     "Encrypted connections cannot be read without their secrets",
 );
 
-fn fails(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let NetworkEvent::Tls(TlsEvent::Failed(failure)) = case.event else {
+fn fails(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let NetworkEvent::Tls(TlsEvent::Failed(failure)) = context.event else {
         return None;
     };
-    report.count(failure.cause, &[Goal::Encrypts(case.server)], |_| true);
-    let (cause, remedy) = explain(failure, case);
+    report.count(failure.cause, &[Goal::Encrypts(context.server)], |_| true);
+    let (cause, remedy) = explain(failure, context);
     report.raise(&HANDSHAKE_FAILED, cause, remedy);
     Some(())
 }
 
-fn hides(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let NetworkEvent::Tls(TlsEvent::Undecrypted { has_start }) = case.event else {
+fn hides(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let NetworkEvent::Tls(TlsEvent::Undecrypted { has_start }) = context.event else {
         return None;
     };
     // It does not matter whose they are.
     report
         .of(Who::Client(ClientKey {
-            host: case.server.host,
+            host: context.server.host,
             id: None,
         }))
         .count((), &[], |_| true);
@@ -59,21 +59,23 @@ fn hides(case: &EventContext, report: &mut Reporter) -> Option<()> {
     } else {
         "the capture lacks the start of this one"
     };
-    let server = case.state.server_by_sni(case.server, case.connection?.undecrypted()?);
+    let server = context
+        .state
+        .server_by_sni(context.server, context.connection?.undecrypted()?);
     let cause = say!("{server} encrypts its connections (TLS), and {lacks}", server, lacks);
     report.raise(&UNREADABLE, cause, "To decrypt TLS, see docs/tls.md");
     Some(())
 }
 
 /// The cause, and what to do.
-fn explain(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
-    let server = case.server;
-    let client = case.client.host;
+fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence) {
+    let server = context.server;
+    let client = context.client.host;
     let (cause, remedy) = match failure.cause {
         TlsFailureCause::ServerCertificate => {
-            return out_of_date(failure, server, case).unwrap_or_else(|| server_certificate(failure, case));
+            return out_of_date(failure, server, context).unwrap_or_else(|| server_certificate(failure, context));
         }
-        TlsFailureCause::ClientCertificate => match out_of_date(failure, Endpoint::host_only(client), case) {
+        TlsFailureCause::ClientCertificate => match out_of_date(failure, Endpoint::host_only(client), context) {
             Some(words) => return words,
             None => (
                 say!("{server} rejects the certificate of {client}", server, client).symptom(),
@@ -108,10 +110,10 @@ fn explain(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
     (cause, remedy.into())
 }
 
-fn server_certificate(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
-    let server = case.server;
-    let client = Argument::Party(case.client.host);
-    let name = |host: &str| case.state.names.intern(NameKind::Host, host.as_bytes());
+fn server_certificate(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence) {
+    let server = context.server;
+    let client = Argument::Party(context.client.host);
+    let name = |host: &str| context.state.names.intern(NameKind::Host, host.as_bytes());
     let refuses = say!("{client} rejects the certificate of {server}", client, server);
     let is_other = |certificate: &&Certificate| {
         !certificate.names.is_empty()
@@ -158,10 +160,10 @@ fn server_certificate(failure: &TlsFailure, case: &EventContext) -> (Sentence, S
 }
 
 /// The words if a refused certificate is not valid at the time of the frame.
-fn out_of_date(failure: &TlsFailure, owner: Endpoint, case: &EventContext) -> Option<(Sentence, Sentence)> {
+fn out_of_date(failure: &TlsFailure, owner: Endpoint, context: &EventContext) -> Option<(Sentence, Sentence)> {
     let valid = &failure.certificate.as_ref()?.validity;
     let [start, end] = [valid.start, valid.end].map(Timestamp::from_secs);
-    if case.at.time > end {
+    if context.at.time > end {
         let cause = say!(
             "The certificate of {owner} expired on {day}",
             owner,
@@ -169,7 +171,7 @@ fn out_of_date(failure: &TlsFailure, owner: Endpoint, case: &EventContext) -> Op
         );
         return Some((cause, "Renew it in the keystore there (ssl.keystore.location)".into()));
     }
-    (case.at.time < start).then(|| {
+    (context.at.time < start).then(|| {
         let cause = say!(
             "The certificate of {owner} is only valid from {day} on",
             owner,

@@ -46,13 +46,13 @@ pub(crate) static NAME: EventCheck = EventCheck {
     look: name,
 };
 
-fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let is_delayed = closed_after_response(case)?;
-    let streak = report.count((), &[Goal::Admits(case.server)], goes_on(case));
+fn login(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let is_delayed = closed_after_response(context)?;
+    let streak = report.count((), &[Goal::Admits(context.server)], goes_on(context));
     let cause = say!(
         "{server} likely rejects the SASL authentication of {client}",
-        server = server_name(case),
-        client = case.client
+        server = server_name(context),
+        client = context.client
     );
     let remedy = "It ends the encrypted connection after its first responses. Check user and password (`sasl.jaas.config`), \
                   `sasl.mechanism`, and the broker log";
@@ -61,24 +61,24 @@ fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
 
 /// Before an authentication, a broker only responds to ApiVersions. A broker that stops closes connections like this, too,
 /// but not one after the other.
-fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    if !is_closed_at_request(case) {
+fn no_login(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    if !is_closed_at_request(context) {
         return None;
     }
-    let streak = report.count((), &[Goal::Admits(case.server)], goes_on(case));
-    let is_repeated = streak.count >= REPEATED && case.known_server().accepted_frame > streak.first.frame;
+    let streak = report.count((), &[Goal::Admits(context.server)], goes_on(context));
+    let is_repeated = streak.count >= REPEATED && context.known_server().accepted_frame > streak.first.frame;
     let cause = say!(
         "{server} likely requires SASL, but its clients do not authenticate",
-        server = server_name(case)
+        server = server_name(context)
     );
     let remedy = "It closes each encrypted connection at its first requests. Set `security.protocol` to SASL_SSL, with \
                   `sasl.mechanism` and a user. Otherwise see the broker log";
     is_repeated.then(|| report.raise(&SASL_REQUIRED, cause.likely(), remedy))
 }
 
-fn hangs(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let (server, waited) = unanswered_request(case)?;
-    let streak = report.count((), &[Goal::Served(case.server)], goes_on(case));
+fn hangs(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let (server, waited) = unanswered_request(context)?;
+    let streak = report.count((), &[Goal::Served(context.server)], goes_on(context));
     let cause = say!("{server} receives encrypted requests but does not respond", server);
     let remedy = "It likely hangs: check its process, its load, its disks and its log. If it is a load balancer, check its targets";
     let has_lasted = waited >= CONNECT_TIMEOUT || (streak.count >= REPEATED && streak.duration() >= CONNECT_TIMEOUT);
@@ -86,24 +86,24 @@ fn hangs(case: &EventContext, report: &mut Reporter) -> Option<()> {
 }
 
 /// Counts each attempt at a port of brokers, even without a finding: later rules would assume that the client knows no broker.
-fn address(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let is_refused = client_fails(case)?;
-    let state = case.state;
-    let server = case.server;
-    let contact = state.encrypted.contact_of(case.client.host, &state.names)?;
+fn address(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let is_refused = client_fails(context)?;
+    let state = context.state;
+    let server = context.server;
+    let contact = state.encrypted.contact_of(context.client.host, &state.names)?;
     let has_same_port = server.port == contact.server.port;
     let has_broker_port = state.ports.is_server_port(server.port)
         || state.ports.is_tls_only_port(server.port)
         || resembles_default_port(server.port);
-    let may_be_broker = has_same_port || (has_broker_port && !case.tcp?.is_controller_port);
-    if case.known_server().is_kafka || !may_be_broker {
+    let may_be_broker = has_same_port || (has_broker_port && !context.tcp?.is_controller_port);
+    if context.known_server().is_kafka || !may_be_broker {
         return None;
     }
 
-    let streak = report.count(is_refused, &[Goal::Connects(server)], still_fails(case));
+    let streak = report.count(is_refused, &[Goal::Connects(server)], still_fails(context));
     let is_local = |machine: Endpoint| is_loopback(&state.names.bytes(machine.host));
     // A client tries an address soon after it has learned it.
-    let is_new = !case.known_server().is_up && contact.opened_at.is_some_and(|at| streak.first.time - at <= BRIEF);
+    let is_new = !context.known_server().is_up && contact.opened_at.is_some_and(|at| streak.first.time - at <= BRIEF);
     // A broker that restarts refuses connections, too. But then its clients have others to go on with.
     let is_wrong = is_new && (!contact.has_moved_on || (is_local(server) && !is_local(contact.server)));
     if streak.count < REPEATED || streak.duration() < if is_wrong { LOSS_TIMEOUT } else { RESTART } {
@@ -129,9 +129,14 @@ fn address(case: &EventContext, report: &mut Reporter) -> Option<()> {
     Some(())
 }
 
-fn name(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let name = unresolvable_name(case)?;
-    let server = case.state.encrypted.contacts.get(&case.client.host)?.server_by_name;
+fn name(context: &EventContext, report: &mut Reporter) -> Option<()> {
+    let name = unresolvable_name(context)?;
+    let server = context
+        .state
+        .encrypted
+        .contacts
+        .get(&context.client.host)?
+        .server_by_name;
     report.count(name, &[Goal::Connects(Endpoint::host_only(name))], |_| true);
     let cause = say!(
         "{server} likely advertises {name}, which DNS cannot resolve",

@@ -101,7 +101,7 @@ impl AssessedBreakdown<'_> {
     }
 
     /// The last slow calls, if they were a problem; and whether fast ones have followed for a while.
-    pub(crate) fn slow_calls(&self) -> Option<(&SlowRequests, bool)> {
+    pub(crate) fn slow_requests(&self) -> Option<(&SlowRequests, bool)> {
         let slow = self.slow.as_deref().filter(|slow| slow.is_sustained())?;
         Some((slow, self.exchanges.last.time - slow.responses.last.time >= BRIEF))
     }

@@ -58,7 +58,7 @@ impl Slow<'_> {
         }
         let is_long = self.queue + self.service >= NOTICEABLE_DELAY * 2 || self.elsewhere.is_some();
         self.of.phases.captured() >= BRIEF
-            && ((is_long && self.of.is_saturated()) || self.of.slow_calls().is_some_and(|(_, is_over)| !is_over))
+            && ((is_long && self.of.is_saturated()) || self.of.slow_requests().is_some_and(|(_, is_over)| !is_over))
     }
 }
 
@@ -93,7 +93,7 @@ pub(crate) fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
             _ => SlowCause::Broker,
         };
         let is_past = it
-            .slow_calls()
+            .slow_requests()
             .is_some_and(|(slow, is_over)| is_over && slow.phases.sum(&Phase::SERVING) * 2 >= serving);
         let is_slow = usual >= NOTICEABLE_DELAY || is_full || elsewhere.is_some();
         if !is_slow || is_past {
