@@ -1,11 +1,13 @@
 //! Reads the messages between a group coordinator and the members. No other module knows their fields.
 
 use std::hash::BuildHasher;
+use std::rc::Rc;
 
 use foldhash::HashSet;
 use foldhash::quality::FixedState;
 use smallvec::SmallVec;
 
+use super::client::intern_client_id;
 use super::errors::TopicPartition;
 use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::tape::{ByteRange, StructView};
@@ -40,6 +42,8 @@ pub(crate) const RESPONSES: &[u16] = &[
 
 /// The error that tells a member to rejoin because the group is rebalancing.
 pub(crate) const REBALANCE_IN_PROGRESS: i64 = error_codes::code("REBALANCE_IN_PROGRESS");
+/// The error that gives a new member its id, with which it joins again (KIP-394).
+pub(crate) const MEMBER_ID_REQUIRED: i64 = error_codes::code("MEMBER_ID_REQUIRED");
 /// The errors for a member that the group does not know, or no longer knows.
 pub(crate) const UNKNOWN_MEMBER_ERRORS: [i64; 2] = [
     error_codes::code("UNKNOWN_MEMBER_ID"),
@@ -64,6 +68,20 @@ pub(crate) fn is_member_api(key: i16) -> bool {
     schema::api(key).is_some_and(|api| REQUESTS.contains(&api.request.id))
 }
 
+/// The name of the group protocol with JoinGroup and SyncGroup, as in `group.protocol`.
+pub(crate) const CLASSIC_PROTOCOL: &str = "classic";
+
+/// The group protocol of one of the [`REQUESTS`] or [`RESPONSES`]. Returns `None` for a commit, which several protocols use.
+pub(crate) fn protocol_of(message: &MessageSpec) -> Option<&'static str> {
+    match message.key {
+        key if key == OFFSET_COMMIT_REQUEST.key => None,
+        key if key == CONSUMER_GROUP_HEARTBEAT_REQUEST.key => Some("consumer"),
+        key if key == SHARE_GROUP_HEARTBEAT_REQUEST.key => Some("share"),
+        key if key == STREAMS_GROUP_HEARTBEAT_REQUEST.key => Some("streams"),
+        _ => Some(CLASSIC_PROTOCOL),
+    }
+}
+
 /// A hash of a member id. The ids are long and random, and are never shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct MemberId(u64);
@@ -75,6 +93,15 @@ impl MemberId {
             return None;
         }
         Some(MemberId(FixedState::default().hash_one(member_id)))
+    }
+
+    /// The client id or instance id in a member id of the classic protocol, to which the coordinator has appended a dash
+    /// and a UUID. Returns `None` if the id has another form.
+    pub(crate) fn prefix(member_id: &[u8], names: &NameTable) -> Option<Name> {
+        const UUID_LENGTH: usize = 36;
+        let before_uuid = &member_id[..member_id.len().checked_sub(UUID_LENGTH)?];
+        let prefix = before_uuid.strip_suffix(b"-").filter(|prefix| !prefix.is_empty())?;
+        intern_client_id(prefix, names)
     }
 }
 
@@ -137,6 +164,8 @@ pub(crate) struct GroupRequest<'a> {
     pub(crate) action: MemberAction,
     /// The timeouts, which only a joining member sends.
     pub(crate) timeouts: MemberTimeouts,
+    /// The generation or the member epoch, if the request has one.
+    pub(crate) generation: Option<i32>,
     /// The id of the message type.
     message: u16,
     view: StructView<'a>,
@@ -150,7 +179,11 @@ impl<'a> GroupRequest<'a> {
             let millis = view.int(message.top_level(field)?).filter(|millis| *millis >= 0)?;
             Some(TimeDelta::from_millis(millis))
         };
+        let generation = message
+            .top_level("GenerationId")
+            .or_else(|| message.top_level("MemberEpoch"));
         Some(GroupRequest {
+            generation: generation.and_then(|ord| view.int(ord)?.try_into().ok()),
             group: text("GroupId")?,
             member_id: text("MemberId").unwrap_or_default(),
             instance_id: text("GroupInstanceId").or_else(|| text("InstanceId")),
@@ -202,35 +235,75 @@ impl<'a> GroupRequest<'a> {
         Some(subscription.values(TOPICS).filter_map(|topic| topic.text()))
     }
 
+    /// The subscription in a JoinGroup request or in a heartbeat, sorted.
+    ///
+    /// Returns `None` if the request has none, or if the coordinator resolves a regular expression for the member.
+    pub(crate) fn subscribed_topics(&self, names: &NameTable) -> Option<Rc<[Name]>> {
+        const CONSUMER_TOPICS: u16 = CONSUMER_GROUP_HEARTBEAT_REQUEST.ord("SubscribedTopicNames");
+        const SHARE_TOPICS: u16 = SHARE_GROUP_HEARTBEAT_REQUEST.ord("SubscribedTopicNames");
+
+        let intern = |topic| names.intern(NameKind::Topic, topic);
+        let listed = |ord| self.view.values(ord).filter_map(|topic| topic.text()).map(intern);
+        let mut topics: Vec<Name> = match self.message {
+            id if id == CONSUMER_GROUP_HEARTBEAT_REQUEST.id => listed(CONSUMER_TOPICS).collect(),
+            id if id == SHARE_GROUP_HEARTBEAT_REQUEST.id => listed(SHARE_TOPICS).collect(),
+            _ => self.subscription()?.map(intern).collect(),
+        };
+        if topics.is_empty() && self.message != JOIN_GROUP_REQUEST.id {
+            return None;
+        }
+        topics.sort_unstable();
+        topics.dedup();
+        Some(topics.into())
+    }
+
+    /// Whether this is the JoinGroup request of a consumer that keeps partitions during the rebalance (KIP-429).
+    pub(crate) fn owns_partitions(&self) -> bool {
+        const OWNED: u16 = CONSUMER_PROTOCOL_SUBSCRIPTION.ord("OwnedPartitions");
+        let subscription = StructView::nested(self.view.events(), self.view.pdu(), CONSUMER_PROTOCOL_SUBSCRIPTION.id);
+        subscription.is_some_and(|subscription| subscription.structs(OWNED).next().is_some())
+    }
+
+    /// Whether a static member leaves with the member epoch -2, which keeps its partitions for its return (KIP-848).
+    pub(crate) fn is_temporary_leave(&self) -> bool {
+        self.generation == Some(-2)
+    }
+
+    /// The assignment of each member. Empty unless this is the SyncGroup request of the group leader.
+    pub(crate) fn proposed_assignments(&self, names: &NameTable) -> Vec<ProposedAssignment<'a>> {
+        const MEMBERS: u16 = SYNC_GROUP_REQUEST.ord("Assignments");
+        const ID: u16 = SYNC_GROUP_REQUEST.ord("Assignments.Assignment.MemberId");
+        const BYTES: u16 = SYNC_GROUP_REQUEST.ord("Assignments.Assignment.Assignment");
+
+        let Some(view) = self.view_as(SYNC_GROUP_REQUEST.id) else {
+            return Vec::new();
+        };
+        let read = |member: StructView<'a>| ProposedAssignment {
+            member_id: member.text(ID).unwrap_or_default(),
+            partitions: classic_assignment(&member, BYTES, names),
+        };
+        view.structs(MEMBERS).map(read).collect()
+    }
+
     /// The partitions that the leader of a consumer group assigns to all members together.
     ///
     /// Returns `None` unless this is the leader's SyncGroup request and every assignment in it can be read.
     pub(crate) fn assigned_partitions(&self, names: &NameTable) -> Option<HashSet<TopicPartition>> {
-        const MEMBERS: u16 = SYNC_GROUP_REQUEST.ord("Assignments");
-        const BYTES: u16 = SYNC_GROUP_REQUEST.ord("Assignments.Assignment.Assignment");
-        const TOPIC_NAME: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions.AssignedPartition.Topic");
-
-        let view = self.view_as(SYNC_GROUP_REQUEST.id)?;
-        // Only the leader sends assignments.
-        view.structs(MEMBERS).next()?;
-
+        let assignments = self.proposed_assignments(names);
+        if assignments.is_empty() {
+            return None;
+        }
         let mut partitions = HashSet::default();
-        for member in view.structs(MEMBERS) {
-            if member.find(BYTES).is_some_and(|bytes| bytes.size() == 0) {
-                continue;
-            }
-            let assignment = StructView::nested(member.events(), member.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?;
-            for assigned in assignment.structs(ASSIGNED_TOPICS) {
-                let topic = names.intern(NameKind::Topic, assigned.text(TOPIC_NAME)?);
-                for index in assigned.values(ASSIGNED_PARTITIONS) {
-                    partitions.insert(TopicPartition {
-                        topic,
-                        partition: index.int().map(|index| index as i32),
-                    });
-                }
-            }
+        for assignment in assignments {
+            partitions.extend(assignment.partitions?.iter());
         }
         Some(partitions)
+    }
+
+    /// The assignor that a member asks the coordinator to use (`group.remote.assignor`), if the request names one.
+    pub(crate) fn server_assignor(&self) -> Option<&'a [u8]> {
+        const ASSIGNOR: u16 = CONSUMER_GROUP_HEARTBEAT_REQUEST.ord("ServerAssignor");
+        self.view_as(CONSUMER_GROUP_HEARTBEAT_REQUEST.id)?.text(ASSIGNOR)
     }
 
     /// The first assignors in a JoinGroup request, such as `range, cooperative-sticky`. Empty for other requests.
@@ -246,6 +319,15 @@ impl<'a> GroupRequest<'a> {
         let names: Vec<&[u8]> = protocols.filter_map(|protocol| protocol.text(NAME)).collect();
         names.join(&b", "[..])
     }
+}
+
+/// The partitions that a group leader assigns to one member.
+#[derive(Clone, Debug)]
+pub(crate) struct ProposedAssignment<'a> {
+    /// The member id.
+    pub(crate) member_id: &'a [u8],
+    /// The partitions, sorted; `None` if the assignment is not that of a consumer.
+    pub(crate) partitions: Option<Rc<[TopicPartition]>>,
 }
 
 /// A member that leaves its group.
@@ -272,7 +354,7 @@ impl LeavingMember<'_> {
 }
 
 /// The data that is kept of a member's request until its response arrives.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct PendingGroupRequest {
     /// The group id.
     pub(crate) group: Name,
@@ -280,10 +362,14 @@ pub(crate) struct PendingGroupRequest {
     pub(crate) member: Option<MemberId>,
     /// The `group.instance.id` of a static member.
     pub(crate) instance_id: Option<Name>,
-    /// The assignors in a JoinGroup request.
+    /// The assignors in a JoinGroup request, or the one that a heartbeat asks for.
     pub(crate) assignors: Option<Name>,
     /// The timeouts, which only a joining member sends.
     pub(crate) timeouts: MemberTimeouts,
+    /// The topics that the member subscribes to, sorted, if the request lists them.
+    pub(crate) subscription: Option<Rc<[Name]>>,
+    /// The generation or the member epoch; `None` unless it is positive.
+    pub(crate) generation: Option<i32>,
     /// Whether the request joins the group.
     pub(crate) is_join: bool,
     /// Whether the member had been silent for its session timeout before this request.
@@ -347,14 +433,12 @@ impl<'a> GroupResponse<'a> {
     /// The number of partitions that are assigned to the member, or `None` if the response has no consumer assignment.
     pub(crate) fn assigned_partition_count(&self, message: &MessageSpec) -> Option<u32> {
         const CLASSIC_ASSIGNMENT: u16 = SYNC_GROUP_RESPONSE.ord("Assignment");
-        const ASSIGNMENT: u16 = CONSUMER_GROUP_HEARTBEAT_RESPONSE.ord("Assignment");
-        const TOPICS: u16 = CONSUMER_GROUP_HEARTBEAT_RESPONSE.ord("Assignment.TopicPartitions");
-        const PARTITIONS: u16 =
-            CONSUMER_GROUP_HEARTBEAT_RESPONSE.ord("Assignment.TopicPartitions.TopicPartition.Partitions");
 
         let view = self.view;
         if message.id == CONSUMER_GROUP_HEARTBEAT_RESPONSE.id {
-            return Some(count_partitions(&view.nested_struct(ASSIGNMENT)?, TOPICS, PARTITIONS));
+            let fields = CONSUMER_ASSIGNMENT;
+            let assignment = view.nested_struct(fields.assignment)?;
+            return Some(count_partitions(&assignment, fields.topics, fields.partitions));
         }
         if message.id != SYNC_GROUP_RESPONSE.id {
             return None;
@@ -364,6 +448,26 @@ impl<'a> GroupResponse<'a> {
         }
         let assignment = StructView::nested(view.events(), view.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?;
         Some(count_partitions(&assignment, ASSIGNED_TOPICS, ASSIGNED_PARTITIONS))
+    }
+
+    /// The partitions that are assigned to the member, sorted. Returns `None` if the response has no such assignment.
+    pub(crate) fn assigned_partitions(&self, message: &MessageSpec, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
+        const CLASSIC_ASSIGNMENT: u16 = SYNC_GROUP_RESPONSE.ord("Assignment");
+        match message.id {
+            id if id == SYNC_GROUP_RESPONSE.id => classic_assignment(&self.view, CLASSIC_ASSIGNMENT, names),
+            id if id == CONSUMER_GROUP_HEARTBEAT_RESPONSE.id => CONSUMER_ASSIGNMENT.read(&self.view, names),
+            id if id == SHARE_GROUP_HEARTBEAT_RESPONSE.id => SHARE_ASSIGNMENT.read(&self.view, names),
+            _ => None,
+        }
+    }
+
+    /// The assignor that the coordinator has chosen. Returns `None` unless this is a JoinGroup response.
+    pub(crate) fn assignor(&self, message: &MessageSpec) -> Option<&'a [u8]> {
+        const NAME: u16 = JOIN_GROUP_RESPONSE.ord("ProtocolName");
+        if message.id != JOIN_GROUP_RESPONSE.id {
+            return None;
+        }
+        self.view.text(NAME).filter(|name| !name.is_empty())
     }
 
     /// The coordinator's message about missing source topics of a streams application, and its bytes in the PDU.
@@ -384,6 +488,67 @@ impl<'a> GroupResponse<'a> {
         let detail = status.find(DETAIL)?;
         Some((detail.text()?, detail.range()))
     }
+}
+
+/// Reads the consumer assignment in the field `bytes` of `parent`. Returns `None` if the field has other contents.
+fn classic_assignment(parent: &StructView, bytes: u16, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
+    const TOPIC_NAME: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions.AssignedPartition.Topic");
+    if parent.find(bytes).is_some_and(|bytes| bytes.size() == 0) {
+        return Some(Rc::default());
+    }
+    let assignment = StructView::nested(parent.events(), parent.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?;
+    sorted_partitions(&assignment, ASSIGNED_TOPICS, ASSIGNED_PARTITIONS, |topic| {
+        Some(names.intern(NameKind::Topic, topic.text(TOPIC_NAME)?))
+    })
+}
+
+/// The ordinals of the assignment in a heartbeat response.
+struct AssignmentFields {
+    assignment: u16,
+    topics: u16,
+    topic_id: u16,
+    partitions: u16,
+}
+
+const CONSUMER_ASSIGNMENT: AssignmentFields = AssignmentFields::of(&CONSUMER_GROUP_HEARTBEAT_RESPONSE);
+const SHARE_ASSIGNMENT: AssignmentFields = AssignmentFields::of(&SHARE_GROUP_HEARTBEAT_RESPONSE);
+
+impl AssignmentFields {
+    const fn of(message: &MessageSpec) -> AssignmentFields {
+        AssignmentFields {
+            assignment: message.ord("Assignment"),
+            topics: message.ord("Assignment.TopicPartitions"),
+            topic_id: message.ord("Assignment.TopicPartitions.TopicPartition.TopicId"),
+            partitions: message.ord("Assignment.TopicPartitions.TopicPartition.Partitions"),
+        }
+    }
+
+    fn read(&self, response: &StructView, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
+        let assignment = response.nested_struct(self.assignment)?;
+        sorted_partitions(&assignment, self.topics, self.partitions, |topic| {
+            Some(names.topic_name_or_id(topic.uuid(self.topic_id)?))
+        })
+    }
+}
+
+/// Lists the partitions of all topics in an assignment. `topics` and `partitions` are the ordinals of the two arrays.
+fn sorted_partitions(
+    assignment: &StructView,
+    topics: u16,
+    partitions: u16,
+    name_of: impl Fn(&StructView) -> Option<Name>,
+) -> Option<Rc<[TopicPartition]>> {
+    let mut all = Vec::new();
+    for assigned in assignment.structs(topics) {
+        let topic = name_of(&assigned)?;
+        for index in assigned.values(partitions) {
+            let partition = index.int().map(|index| index as i32);
+            all.push(TopicPartition { topic, partition });
+        }
+    }
+    all.sort_unstable();
+    all.dedup();
+    Some(all.into())
 }
 
 /// Counts the partitions of all topics in an assignment. `topics` and `partitions` are the ordinals of the two arrays.

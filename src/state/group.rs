@@ -1,6 +1,7 @@
 //! The state of consumer groups: their members, their rebalances, and their consumer lag.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use foldhash::HashSet;
 
@@ -29,7 +30,7 @@ const MAX_HISTORIES: usize = 1_000;
 pub(crate) type Groups = BoundedMap<Name, ConsumerGroup, MAX_GROUPS>;
 
 /// A member of a consumer group.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct GroupMember {
     /// The client.
     pub(crate) client: ClientKey,
@@ -47,6 +48,11 @@ pub(crate) struct GroupMember {
     pub(crate) connection: ConnectionId,
     /// The number of assigned partitions, and the response with the assignment.
     pub(crate) assigned: Option<(u32, PduRef)>,
+    /// The partitions of the member's latest assignment, sorted; `None` if that was not captured. A topic may be the
+    /// placeholder of an id, whose name `InferredTopics::latest_name` finds.
+    pub(crate) partitions: Option<Rc<[TopicPartition]>>,
+    /// The topics that the member subscribes to; `None` if they were not captured.
+    pub(crate) subscription: Option<Rc<[Name]>>,
     /// The response to the member's first commit, or to its last commit of a higher offset.
     pub(crate) last_advance: Option<PduRef>,
 }
@@ -83,20 +89,23 @@ impl GroupMembers {
         &self.by_id
     }
 
-    /// Adds a member, or updates the last request of a known one. Returns whether the member is new.
+    /// Adds a member, or updates the last request and the subscription of a known one. Returns whether the member is new.
     pub(crate) fn record(&mut self, id: MemberId, member: GroupMember) -> bool {
         if let Some(known) = self.by_id.get_mut(&id) {
             self.session_ends.remove(&(known.session_end(), id));
             known.last_request = member.last_request;
             known.connection = member.connection;
+            if member.subscription.is_some() {
+                known.subscription = member.subscription;
+            }
             self.session_ends.insert((known.session_end(), id));
             return false;
         }
 
+        self.session_ends.insert((member.session_end(), id));
         if let Some((evicted_id, evicted)) = self.by_id.insert(id, member) {
             self.session_ends.remove(&(evicted.session_end(), evicted_id));
         }
-        self.session_ends.insert((member.session_end(), id));
         true
     }
 
@@ -104,6 +113,13 @@ impl GroupMembers {
     pub(crate) fn record_assignment(&mut self, id: MemberId, count: u32, response: PduRef) {
         if let Some(member) = self.by_id.get_mut(&id) {
             member.assigned = Some((count, response));
+        }
+    }
+
+    /// Records the partitions that are assigned to a member, if the member is known.
+    pub(crate) fn record_partitions(&mut self, id: MemberId, partitions: Option<Rc<[TopicPartition]>>) {
+        if let Some(member) = self.by_id.get_mut(&id) {
+            member.partitions = partitions;
         }
     }
 
@@ -124,6 +140,12 @@ impl GroupMembers {
     /// Whether the session of any member has not expired.
     fn is_any_live(&self, now: Timestamp) -> bool {
         self.session_ends.last().is_some_and(|(end, _)| now < *end)
+    }
+
+    /// Whether the session of any member other than `id` has not expired.
+    pub(crate) fn is_any_live_except(&self, id: Option<MemberId>, now: Timestamp) -> bool {
+        let latest = self.session_ends.iter().rfind(|(_, other)| Some(*other) != id);
+        latest.is_some_and(|(end, _)| now < *end)
     }
 }
 
@@ -498,6 +520,10 @@ pub(crate) struct GroupHistory {
 pub(crate) struct ConsumerGroup {
     /// The latest generation. In the consumer protocol of KIP-848, this is the highest member epoch.
     pub(crate) generation: Option<i64>,
+    /// The group protocol: `classic`, `consumer`, `share` or `streams`; `None` if only commits were captured.
+    pub(crate) protocol: Option<&'static str>,
+    /// The assignor; `None` if it was not captured, or if the coordinator uses its default, which no message names.
+    pub(crate) assignor: Option<Name>,
     /// The client that joined last.
     pub(crate) last_joined: Option<ClientKey>,
     /// The messages of the current rebalance; `None` if the group is not rebalancing.
@@ -526,6 +552,13 @@ impl ConsumerGroup {
         let is_newer = self.generation.is_some_and(|known| generation > known);
         self.generation = self.generation.max(Some(generation));
         is_newer
+    }
+
+    /// Records the protocol that a response proves. An assignor belongs to one protocol.
+    pub(crate) fn record_protocol(&mut self, protocol: &'static str) {
+        if self.protocol.replace(protocol) != Some(protocol) {
+            self.assignor = None;
+        }
     }
 
     /// Records a message that shows that the group is rebalancing.

@@ -27,6 +27,7 @@ pub(crate) mod process;
 pub mod quorum;
 pub(crate) mod quorum_node;
 pub(crate) mod raft;
+pub(crate) mod rebalance;
 pub(crate) mod replicas;
 pub(crate) mod server;
 pub(crate) mod status;
@@ -68,6 +69,7 @@ use crate::state::partition::{ConsumedPartitions, ProducedPartitions, Truncation
 use crate::state::process::BrokerProcesses;
 use crate::state::quorum::{Leader, Quorums};
 use crate::state::quorum_node::QuorumNodes;
+use crate::state::rebalance::Rebalances;
 use crate::state::replicas::ReplicaSets;
 use crate::state::server::Servers;
 use crate::state::topic::{ConsumedTopics, FailingTopics, InferredTopics};
@@ -122,6 +124,8 @@ pub struct State {
     pub(crate) encrypted: EncryptedClients,
     /// The consumer groups.
     pub(crate) groups: Groups,
+    /// The rebalances of all groups.
+    pub(crate) rebalances: Rebalances,
     /// The partitions that each client consumes.
     pub(crate) consumed: ConsumedPartitions,
     /// The partitions that each client produces to.

@@ -118,6 +118,9 @@ impl Table for GroupTable {
         let open = selection.open_problems(analysis);
         self.groups
             .update_all(|group, row| row.problems.update(RowOwner::Group(group), &open));
-        vec![self.groups.section(analysis)]
+        vec![
+            self.groups.section(analysis),
+            super::rebalances::section(analysis, selection),
+        ]
     }
 }

@@ -11,6 +11,7 @@ pub(crate) mod groups;
 pub(super) mod latency;
 mod problems;
 pub(crate) mod quorum;
+mod rebalances;
 pub(crate) mod table;
 pub(crate) mod topics;
 

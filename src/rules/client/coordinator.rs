@@ -126,7 +126,11 @@ fn no_member(context: &RuleContext, report: &mut Reporter) {
         .known_client()
         .and_then(|client| client.membership)
         .is_some_and(|it| it.join_count > 0);
-    if let Some(asked) = commit.member.filter(|asked| asked.member.is_none() && !was_member) {
+    if let Some(asked) = commit
+        .member
+        .as_ref()
+        .filter(|asked| asked.member.is_none() && !was_member)
+    {
         let who = the_client(context.client);
         let group = asked.group;
         let cause = say!(

@@ -1,10 +1,11 @@
 //! Updates the state from the messages between a group coordinator and the members.
 
+use super::rebalance;
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::{Name, NameKind};
 use crate::facts::group::{
-    DUPLICATE_INSTANCE_ERRORS, GroupRequest, GroupResponse, MemberAction, MemberId, PendingGroupRequest,
-    REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS,
+    CLASSIC_PROTOCOL, DUPLICATE_INSTANCE_ERRORS, GroupRequest, GroupResponse, MemberAction, MemberId,
+    PendingGroupRequest, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
 };
 use crate::facts::message::Facts;
 use crate::schema::messages::{JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, SYNC_GROUP_RESPONSE};
@@ -16,6 +17,7 @@ use crate::state::group::{Assignment, GroupMember, record_state};
 /// Applies a request of a member. Returns the data to keep for its response.
 pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {
     let pending = to_pending(facts, request, state);
+    rebalance::on_request(facts, request, &pending, state);
 
     let client = state.clients.all.entry(facts.client);
     let mut membership = Membership::after_request(client.membership, pending.group);
@@ -28,6 +30,9 @@ pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut Stat
         MemberAction::Join => on_join_request(facts, request, pending.group, state),
         MemberAction::Stay => on_member_request(facts, request, &pending, state),
         MemberAction::Leave => on_leave_request(facts, request, pending.group, state),
+    }
+    if let Some(group) = state.groups.get_mut(&pending.group) {
+        group.protocol = group.protocol.or(protocol_of(facts.kind));
     }
     record_state(&mut state.groups, pending.group, facts.now);
     pending
@@ -46,9 +51,18 @@ fn to_pending(facts: &Facts, request: &GroupRequest, state: &State) -> PendingGr
     let assignors = if facts.kind.id == JOIN_GROUP_REQUEST.id {
         Some(state.names.intern(NameKind::Keyword, &request.assignors()))
     } else {
+        request
+            .server_assignor()
+            .map(|name| state.names.intern(NameKind::Keyword, name))
+    };
+    let subscription = if facts.is_complete {
+        request.subscribed_topics(&state.names)
+    } else {
         None
     };
     PendingGroupRequest {
+        subscription,
+        generation: request.generation.filter(|generation| *generation > 0),
         group,
         member: member_id,
         instance_id,
@@ -107,6 +121,8 @@ fn new_member(request: &PendingGroupRequest, facts: &Facts) -> GroupMember {
         last_request: facts.pdu_ref(),
         connection: facts.connection,
         assigned: None,
+        partitions: None,
+        subscription: request.subscription.clone(),
         last_advance: None,
     }
 }
@@ -117,7 +133,7 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &m
             (Some(group), Some(id)) => group.members.remove(id),
             _ => None,
         };
-        let client = member.map_or(facts.client, |member| member.client);
+        let client = member.as_ref().map_or(facts.client, |member| member.client);
 
         // The connection only matters for a long-standing member that does not say why it leaves.
         let is_long_standing = member.is_some_and(|member| member.has_outlasted_poll_interval(facts.now));
@@ -146,11 +162,50 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
     };
     let (error, _) = response.error;
     if error == 0 {
+        let assigned = response.assigned_partitions(facts.kind, &state.names);
+        let has_assignment = assigned.is_some();
+        // A part of an assignment must not pass for all of it.
+        let assigned = if facts.is_complete { assigned } else { None };
+        rebalance::on_success(facts, request, response, assigned.as_ref(), state);
         on_success(facts, request, response, state);
+        record_protocol(facts, request, response, state);
+        if has_assignment {
+            if let Some(id) = request.member.or_else(|| MemberId::of(response.member_id)) {
+                state
+                    .groups
+                    .entry(request.group)
+                    .members
+                    .record_partitions(id, assigned);
+            }
+        }
     } else {
+        rebalance::on_error(facts, request, response, state);
         on_error(facts, request, error, state);
     }
     record_state(&mut state.groups, request.group, facts.now);
+}
+
+/// Records the protocol and the assignor that a successful response shows.
+fn record_protocol(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
+    let Some(protocol) = protocol_of(facts.kind) else {
+        return;
+    };
+    let group = state.groups.entry(request.group);
+    if protocol != CLASSIC_PROTOCOL {
+        group.record_protocol(protocol);
+        group.assignor = request.assignors.or(group.assignor);
+        return;
+    }
+
+    // A group of the consumer protocol accepts classic members, too, but makes none of them its leader.
+    if !response.listed_members(facts.kind).is_empty() {
+        group.record_protocol(protocol);
+    }
+    if group.protocol == Some(protocol) {
+        if let Some(assignor) = response.assignor(facts.kind) {
+            group.assignor = Some(state.names.intern(NameKind::Keyword, assignor));
+        }
+    }
 }
 
 fn on_error(facts: &Facts, request: &PendingGroupRequest, error: i64, state: &mut State) {

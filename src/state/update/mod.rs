@@ -7,6 +7,7 @@ pub(crate) mod latency;
 mod log;
 pub(crate) mod progress;
 mod quorum;
+mod rebalance;
 mod session;
 
 use super::State;
@@ -61,7 +62,7 @@ pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     let mut info = apply_content(facts, state);
 
     if let Some(commit) = OffsetCommit::read(facts.kind, &facts.message, &state.names) {
-        let member = info.group_request().copied();
+        let member = info.group_request().cloned();
         info = RequestInfo::Commit(Box::new(PendingCommit { commit, member }));
     } else if let RequestInfo::Commit(pending) = facts.request_info {
         if facts.is_complete {

@@ -263,7 +263,7 @@ pub(super) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: 
 
     if !advanced.is_empty() {
         group.advanced_at = Some(response.time);
-        if let Some(id) = pending.member.and_then(|request| request.member) {
+        if let Some(id) = pending.member.as_ref().and_then(|request| request.member) {
             group.members.record_advance(id, response);
         }
     }
