@@ -150,6 +150,7 @@ fn to_problem(
         .map(|place| (place.at, place.pdu));
     Problem {
         explanations: smallvec![explanation],
+        frames: judgment.frames.clone(),
         resolved_at: if judgment.is_ongoing { None } else { recovered_at },
         ..Problem::new(subject, Occurrences::new(first.at, last.at, attempts), 0)
     }

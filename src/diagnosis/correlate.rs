@@ -62,12 +62,14 @@ impl<'a> Diagnosed<'a> {
     /// The symptom, if the headline is its cause. A finding that names no cause only describes it more precisely.
     pub(crate) fn explained_symptom(&self) -> Option<ExplainedProblem<'a>> {
         let symptom = self.symptom?;
-        // A proven cause may cover other attempts than the symptom. One entry must not have two counts.
+        // A proven cause stands alone if it covers other attempts than the symptom, such as those for another topic.
+        let cause = self.headline.problem;
         let attempts = symptom.problem.occurrences.count;
-        let has_other_count = attempts > 1 && attempts != self.headline.problem.occurrences.count;
+        let has_other_count = attempts > 1 && attempts != cause.occurrences.count;
+        let has_other_attempts = has_other_count && !cause.frames.is_subset_of(&symptom.problem.frames);
         match self.headline.explanation.certainty() {
             Certainty::Symptom => None,
-            Certainty::Proven if has_other_count => None,
+            Certainty::Proven if has_other_attempts => None,
             Certainty::Proven | Certainty::Likely => Some(symptom),
         }
     }

@@ -9,6 +9,7 @@ use crate::bytes::bounded::BoundedMap;
 use crate::bytes::pdu::{FrameRef, PduId, PduRef};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
+use crate::findings::frames::FrameSet;
 use crate::net::clock::CaptureClock;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, EPISODE_GAP, MANY_BLIPS, REPEATED, SAME_EVENT, WINDOW};
@@ -159,6 +160,15 @@ impl Failure {
         self
     }
 
+    /// The frame of a single failed attempt. The frames of a state or of a series of attempts are unknown.
+    fn frames(&self) -> FrameSet {
+        if self.attempts == 1 && !self.symptom.is_state() {
+            FrameSet::of(self.last.at)
+        } else {
+            FrameSet::unknown()
+        }
+    }
+
     /// The length of the episode at the time `now`. A transient failure has only lasted until its latest evidence.
     pub(super) fn length(&self, now: Timestamp, clock: &CaptureClock) -> TimeDelta {
         let end = match self.persistence {
@@ -191,6 +201,10 @@ pub(super) struct SymptomHistory {
     pub(super) current: Option<Failure>,
     /// The episodes that have ended.
     pub(super) past: Option<PastEpisodes>,
+    /// The frames in which the attempts of `current` have failed.
+    pub(super) current_frames: FrameSet,
+    /// The frames in which the attempts of `past` have failed.
+    pub(super) past_frames: FrameSet,
     /// The start of each episode in the sliding window, and whether it was more than a blip.
     window: SmallVec<[(Timestamp, bool); 1]>,
 }
@@ -200,6 +214,7 @@ impl SymptomHistory {
     pub(super) fn of(failure: Failure) -> SymptomHistory {
         SymptomHistory {
             current: Some(failure),
+            current_frames: failure.frames(),
             ..SymptomHistory::default()
         }
     }
@@ -216,6 +231,7 @@ impl SymptomHistory {
                 self.end(None, clock);
             }
         }
+        self.current_frames.extend(&failure.frames());
         self.current = Some(match self.current {
             Some(current) => Failure {
                 first: current.first,
@@ -235,6 +251,7 @@ impl SymptomHistory {
         else {
             return;
         };
+        let frames = std::mem::take(&mut self.current_frames);
         let length = episode.length(recovery.unwrap_or(episode.last).at.time, clock);
         if length < episode.grace {
             return;
@@ -257,6 +274,13 @@ impl SymptomHistory {
         past.longest = past.longest.max(length);
         past.recovered_at = recovery;
         past.is_recurring |= is_recurring;
+        self.past_frames.extend(&frames);
+    }
+
+    /// Makes the episodes that have ended the current one, because the component has not worked since.
+    pub(super) fn reopen(&mut self) {
+        self.current = self.past.take().map(|past| past.total);
+        self.current_frames = std::mem::take(&mut self.past_frames);
     }
 
     /// Adds an episode to the sliding window, and returns whether that now has too many.

@@ -2,6 +2,7 @@
 
 use super::marks::{Failure, PastEpisodes, Persistence, SymptomHistory};
 use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::findings::frames::FrameSet;
 use crate::net::clock::CaptureClock;
 use crate::thresholds::{BRIEF, LONG, REPEATED, STALE};
 
@@ -22,12 +23,14 @@ pub enum Status {
 }
 
 /// The status of a component with regard to one symptom, and the numbers behind it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Judgment {
     /// The status.
     pub(super) status: Status,
     /// The episode that decides the status, or all episodes together.
     pub(super) failure: Failure,
+    /// The frames in which the attempts of `failure` have failed.
+    pub(super) frames: FrameSet,
     /// The length of that episode, or of the longest one.
     pub(super) length: TimeDelta,
     /// The episodes together, if they decide the status.
@@ -49,6 +52,7 @@ pub(super) fn judge(
         Some(Judgment {
             status,
             failure: episode,
+            frames: history.current_frames.clone(),
             length,
             past: None,
             is_ongoing: true,
@@ -60,6 +64,7 @@ pub(super) fn judge(
     let over_time = ended.past.map(|past| Judgment {
         status: status_over_time(&past),
         failure: past.total,
+        frames: ended.past_frames,
         length: past.longest,
         past: Some(past),
         is_ongoing: at_end.is_some(),

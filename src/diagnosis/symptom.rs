@@ -193,6 +193,40 @@ pub(crate) enum Symptom {
 }
 
 impl Symptom {
+    /// Whether the symptom is a state that lasts. Its marks only confirm it, so they are no occurrences to be counted.
+    pub(super) const fn is_state(self) -> bool {
+        matches!(
+            self,
+            Symptom::NeverConnects { .. }
+                | Symptom::HeldUp { .. }
+                | Symptom::HighLatency { .. }
+                | Symptom::FetchStalled { .. }
+                | Symptom::LagGrowing { .. }
+                | Symptom::OpenTransaction { .. }
+                | Symptom::RefetchLoop { .. }
+                | Symptom::GroupStuck { .. }
+                | Symptom::CommitsStopped { .. }
+                | Symptom::RestartLoop { .. }
+                | Symptom::PartitionNotFetched
+                | Symptom::PartitionUnassigned { .. }
+                | Symptom::MemberIdle
+                | Symptom::MemberWithoutPartition
+                | Symptom::RebalanceStuck { .. }
+                | Symptom::RebalanceStorm
+                | Symptom::GroupAbandoned { .. }
+                | Symptom::NotRegistered { .. }
+                | Symptom::Fenced
+                | Symptom::StaysFenced
+                | Symptom::HeartbeatsStopped { .. }
+                | Symptom::ShutdownPending
+                | Symptom::OutOfSync { .. }
+                | Symptom::NoQuorumLeader
+                | Symptom::VotesRejected
+                | Symptom::NeverRegisters { .. }
+                | Symptom::PartitionOffline { .. }
+        )
+    }
+
     /// Whether two observations belong to the same problem of a component. Their numbers may differ.
     pub(super) fn is_same_as(self, other: Symptom) -> bool {
         match (self, other) {

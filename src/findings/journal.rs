@@ -189,7 +189,7 @@ impl Journal {
             let problem = self.pools[*pool as usize]
                 .get_mut(id)
                 .filter(|problem| goes_on(&problem.occurrences));
-            problem.map(|it| it.occurrences.record(at)).is_some()
+            problem.map(|it| it.record(at)).is_some()
         });
         let (id, pool) = repeated.unwrap_or_else(|| {
             let id = ProblemId(self.next);

@@ -3,6 +3,7 @@
 //! same party reaches its goal.
 
 pub mod check;
+pub(crate) mod frames;
 pub(crate) mod journal;
 pub mod problem;
 pub mod reporter;

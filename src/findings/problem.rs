@@ -2,6 +2,7 @@
 
 use smallvec::SmallVec;
 
+use super::frames::FrameSet;
 use super::rule::{Rule, Until};
 use super::sentence::{Certainty, Sentence};
 use super::subject::{Goal, Subject, Who};
@@ -75,6 +76,8 @@ pub struct Problem {
     pub(crate) others: Vec<Who>,
     /// How often it was found.
     pub occurrences: Occurrences,
+    /// The frames of those occurrences.
+    pub(crate) frames: FrameSet,
     /// The explanations, the most severe last. A first occurrence may have none yet.
     pub(crate) explanations: SmallVec<[Explanation; 1]>,
     /// Where the party has reached its goal, if it has: the frame, and the PDU if one shows it.
@@ -86,17 +89,28 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// One of which nothing is said yet.
+    /// Creates a problem of which nothing is said yet. Its frames are only known if it has occurred once.
     pub(crate) fn new(subject: Subject, streak: Occurrences, key: u64) -> Problem {
         Problem {
             subject,
             others: Vec::new(),
             occurrences: streak,
+            frames: if streak.count == 1 {
+                FrameSet::of(streak.last)
+            } else {
+                FrameSet::unknown()
+            },
             explanations: SmallVec::new(),
             resolved_at: None,
             awaits: SmallVec::new(),
             key,
         }
+    }
+
+    /// Adds an occurrence.
+    pub(super) fn record(&mut self, at: FrameRef) {
+        self.occurrences.record(at);
+        self.frames.insert(at);
     }
 
     /// All who have it. One may come several times.

@@ -291,6 +291,14 @@ impl Sentence {
             .get(self.template.names.iter().position(|known| *known == name)?)
     }
 
+    /// Replaces the value with this name, if the sentence has one.
+    pub(crate) fn with_value(mut self, name: &str, value: Argument) -> Sentence {
+        if let Some(index) = self.template.names.iter().position(|known| *known == name) {
+            self.values[index] = value;
+        }
+        self
+    }
+
     /// The topic or partition that it names, if the same cause may hit others.
     pub(crate) fn target(&self) -> Option<TopicPartition> {
         if let Argument::Target(target) = self.find(&|value| matches!(value, Argument::Target(_)))? {

@@ -61,7 +61,7 @@ struct DiagnosisRow {
     /// `None` is shown as the start of the capture.
     time: Option<Timestamp>,
     frame: u32,
-    count: u64,
+    count: Option<u64>,
     last_frame: u32,
     description: RedactableText,
     filter: String,
@@ -93,7 +93,7 @@ impl DiagnosisRow {
         DiagnosisRow {
             time: Some(event.time),
             frame: event.frame,
-            count: event.count.into(),
+            count: Some(event.count.into()),
             last_frame: event.last_frame,
             description: event.text,
             filter: String::new(),
@@ -109,7 +109,7 @@ impl DiagnosisRow {
         DiagnosisRow {
             time: None,
             frame: 0,
-            count,
+            count: Some(count),
             last_frame: 0,
             description,
             filter: String::new(),
@@ -121,7 +121,7 @@ impl DiagnosisRow {
         vec![
             Cell::Seconds(relative_time.as_secs_f64()),
             Cell::Number(self.frame.into()),
-            Cell::Number(self.count as i64),
+            self.count.map_or(Cell::Unknown, |count| Cell::Number(count as i64)),
             Cell::Number(self.last_frame.into()),
             Cell::from(self.description),
             Cell::from(RedactableText::from(self.filter)),

@@ -5,25 +5,25 @@ use std::fmt::Write;
 
 use foldhash::{HashMap, HashSet};
 
+use super::filter;
 use super::rows::{Cell, Cells};
 use crate::bytes::expert::Severity;
 use crate::bytes::name::{Name, NameKind, NameTable, RedactableText};
+use crate::bytes::pdu::FrameRef;
 use crate::bytes::time::Timestamp;
 use crate::diagnosis::component::ComponentKind;
 use crate::diagnosis::correlate::Diagnosed;
 use crate::diagnosis::fold::EntryGroup;
 use crate::diagnosis::status::Status;
 use crate::facts::client::ClientKey;
+use crate::findings::frames::FrameSet;
 use crate::findings::problem::{ExplainedProblem, Explanation};
-use crate::findings::sentence::{Argument, Certainty, say};
+use crate::findings::sentence::{Argument, Certainty, Sentence, say};
 use crate::findings::subject::Who;
 use crate::state::State;
 
 /// The maximum number of parties or partitions that the text of an entry lists.
 const MAX_LISTED: usize = 3;
-
-/// The maximum number of problems whose frames a filter lists.
-const MAX_FILTER_FRAMES: usize = 20;
 
 /// The maximum number of entries in each list of the text and HTML output.
 pub(crate) const MAX_ENTRIES_SHOWN: usize = 50;
@@ -52,8 +52,9 @@ pub struct Entry {
     pub who: Vec<RedactableText>,
     /// The values in `text` and `remedy`, by name.
     pub values: Cells,
-    /// The number of occurrences.
-    pub count: u64,
+    /// The number of frames in which it has occurred, which are those that `filter` finds. Copies of a packet do not count.
+    /// `None` for a state, such as a stalled consumer, and beyond 1000 frames.
+    pub count: Option<u64>,
     /// The frame of the first occurrence.
     pub first_frame: u32,
     /// The frame of the last occurrence.
@@ -62,7 +63,7 @@ pub struct Entry {
     pub first_time: Timestamp,
     /// The time of the last occurrence.
     pub last_time: Timestamp,
-    /// A Wireshark display filter for the relevant packets.
+    /// A Wireshark display filter for the frames that `count` counts. Without a count, it shows the traffic of the component.
     pub filter: String,
     /// A few messages that show the problem, in capture order. Only the first 50 entries of a list have them.
     #[serde(default)]
@@ -115,33 +116,84 @@ impl Entry {
         self.cause.as_ref().map_or(&self.text, |cause| &cause.text)
     }
 
+    /// The filter as the text report prints it: `Filter: frame.number in {7, 9}`. A long list of frames is shortened.
+    pub(crate) fn labeled_filter(&self) -> String {
+        let (label, filter) = filter::for_people(&self.filter);
+        format!("{label}: {filter}")
+    }
+
     /// This entry, followed by those that are folded under it.
     pub fn with_related(&self) -> impl Iterator<Item = &Entry> {
         std::iter::once(self).chain(&self.related)
     }
 }
 
+/// The occurrences that an entry stands for. Its count, its filter and the number in its text all come from here.
+struct Tally {
+    frames: FrameSet,
+    first: FrameRef,
+    last: FrameRef,
+}
+
+impl Tally {
+    /// Adds up what the text of an entry describes: the symptom if it is shown, and otherwise the finding.
+    fn of(group: &EntryGroup) -> Tally {
+        let main = group.main();
+        let shown_symptom = main.explained_symptom();
+        let described = shown_symptom.unwrap_or(main.headline);
+        let mut tally = Tally {
+            frames: FrameSet::default(),
+            first: described.problem.occurrences.first,
+            last: described.problem.occurrences.last,
+        };
+        for member in &group.members {
+            let observed = match (shown_symptom, member.symptom) {
+                (Some(_), Some(symptom)) => symptom,
+                _ => member.headline,
+            };
+            // Two rules may find the same cause, in a request and in its error response. That is one occurrence.
+            if observed.explanation.rule != described.explanation.rule {
+                continue;
+            }
+            let occurrences = observed.problem.occurrences;
+            tally.frames.extend(&observed.problem.frames);
+            tally.first = std::cmp::min_by_key(tally.first, occurrences.first, |at| at.frame);
+            tally.last = std::cmp::max_by_key(tally.last, occurrences.last, |at| at.frame);
+        }
+        // The evidence may begin before the first occurrence, for example with the request of a late response.
+        tally.first = tally.frames.first().unwrap_or(tally.first);
+        tally
+    }
+
+    fn count(&self) -> Option<u64> {
+        Some(self.frames.numbers()?.len() as u64)
+    }
+
+    /// The words of a problem. They do not say how often it has occurred if the entry has another count, because it also
+    /// stands for others, or because several attempts have failed in one frame.
+    fn words_of(&self, explained: &ExplainedProblem) -> Sentence {
+        let words = explained.explanation.cause.clone();
+        let attempts = u64::from(explained.problem.occurrences.count);
+        if self.count().is_none_or(|count| count == attempts) {
+            return words;
+        }
+        let often = if attempts == 1 { "at least once" } else { "repeatedly" };
+        words.with_value("often", often.into())
+    }
+}
+
 /// Writes the entries of one report.
 pub(crate) struct EntryBuilder<'a> {
     state: &'a State,
-    /// The number of entries with each rule. If there are several, their filters have to list frames.
-    rule_uses: HashMap<&'static str, usize>,
     /// The topic names that are inferred, each with the placeholder of its id.
     inferred_ids: HashMap<Name, Name>,
 }
 
 impl<'a> EntryBuilder<'a> {
-    /// Prepares for a report with these entries.
-    pub(crate) fn new<'g>(groups: impl Iterator<Item = &'g EntryGroup<'g>>, state: &'a State) -> EntryBuilder<'a> {
-        let mut rule_uses = HashMap::default();
-        for group in groups.flat_map(|group| std::iter::once(group).chain(&group.related)) {
-            *rule_uses
-                .entry(group.main().headline.explanation.rule.name)
-                .or_default() += 1;
-        }
+    /// Prepares for a report on this state.
+    pub(crate) fn new(state: &'a State) -> EntryBuilder<'a> {
         EntryBuilder {
             state,
-            rule_uses,
             inferred_ids: state.inferred_topics.ids_by_name(),
         }
     }
@@ -155,29 +207,13 @@ impl<'a> EntryBuilder<'a> {
         let mut known = HashSet::default();
         let mut headlines: Vec<ExplainedProblem> = group.members.iter().map(|member| member.headline).collect();
         headlines.retain(|headline| known.insert(std::ptr::from_ref(headline.problem)));
-        let (mut text, cause) = self.text_and_cause(group, &headlines);
+        let tally = Tally::of(group);
+        let (mut text, cause) = self.text_and_cause(group, &headlines, &tally);
         // The text of a finding is in the present tense, and the section does not say that a warning has ended.
         let has_ended = |member: &Diagnosed| member.recovery.is_some() && !member.headline.found_at_end;
         if main.status == Status::Degraded && group.members.iter().all(has_ended) {
             say!("It works again at the end of the capture").write_next(names, &mut text);
         }
-
-        // Two rules may find the same cause, in a request and in its error response. That counts as one occurrence.
-        let same_rule = headlines
-            .iter()
-            .filter(|other| other.explanation.rule == explanation.rule);
-        let mut total = main.headline.problem.occurrences;
-        let mut count = 0;
-        for occurred in same_rule.clone().map(|other| other.problem.occurrences) {
-            total.first = std::cmp::min_by_key(total.first, occurred.first, |at| at.frame);
-            total.last = std::cmp::max_by_key(total.last, occurred.last, |at| at.frame);
-            count += u64::from(occurred.count);
-        }
-        let frames = same_rule
-            .take(MAX_FILTER_FRAMES)
-            .map(|other| other.explanation.at.frame)
-            .collect();
-        let shares_rule = self.rule_uses.get(explanation.rule.name) != Some(&1);
 
         Entry {
             rule: explanation.rule.name.to_owned(),
@@ -200,29 +236,37 @@ impl<'a> EntryBuilder<'a> {
                 .iter()
                 .map(|who| build_text(|out| write_who(*who, names, out)))
                 .collect(),
-            values: named_values(main.symptom.map(|symptom| symptom.explanation), explanation, names),
-            count,
-            first_frame: total.first.frame,
-            last_frame: total.last.frame,
-            first_time: total.first.time,
-            last_time: total.last.time,
-            filter: display_filter(&main.headline, frames, total.first.frame, shares_rule),
+            values: named_values(main, &tally, names),
+            count: tally.count(),
+            first_frame: tally.first.frame,
+            last_frame: tally.last.frame,
+            first_time: tally.first.time,
+            last_time: tally.last.time,
+            filter: match tally.frames.numbers() {
+                Some(frames) => filter::of_frames(frames),
+                None => filter::of_component(main.component, [tally.first.frame, tally.last.frame], names),
+            },
             proof: Vec::new(),
             related: group.related.iter().map(|related| self.entry(related)).collect(),
         }
     }
 
     /// The observation and its cause. `headlines` are those of the group's members.
-    fn text_and_cause(&self, group: &EntryGroup, headlines: &[ExplainedProblem]) -> (RedactableText, Option<Cause>) {
+    fn text_and_cause(
+        &self,
+        group: &EntryGroup,
+        headlines: &[ExplainedProblem],
+        tally: &Tally,
+    ) -> (RedactableText, Option<Cause>) {
         let names = &self.state.names;
-        let headline = describe(headlines, names);
+        let headline = describe(headlines, tally, names);
         match group.main().explained_symptom() {
             Some(symptom) => {
                 let cause = Cause {
                     text: headline,
                     certainty: headlines[0].explanation.certainty(),
                 };
-                (describe(&[symptom], names), Some(cause))
+                (describe(&[symptom], tally, names), Some(cause))
             }
             None => (headline, None),
         }
@@ -254,14 +298,14 @@ impl<'a> EntryBuilder<'a> {
 }
 
 /// The words of the first of several problems that say the same, with the parties and partitions of all of them.
-fn describe(problems: &[ExplainedProblem], names: &NameTable) -> RedactableText {
+fn describe(problems: &[ExplainedProblem], tally: &Tally, names: &NameTable) -> RedactableText {
     let main = &problems[0];
     let affected = affected_parties(problems);
     let mut text = RedactableText::default();
     if affected.len() == 1 {
         write_label(main.problem.subject.who, main.explanation, &mut text);
     }
-    main.explanation.cause.write(names, &mut text);
+    tally.words_of(main).write(names, &mut text);
     write_affected(&affected, names, &mut text);
     write_other_targets(problems, names, &mut text);
     text.compact()
@@ -279,35 +323,14 @@ fn affected_parties(problems: &[ExplainedProblem]) -> Vec<Who> {
     parties
 }
 
-/// The display filter of an entry. `frames` are those with an expert item, and `first_frame` is its first occurrence.
-fn display_filter(main: &ExplainedProblem, mut frames: Vec<u32>, first_frame: u32, shares_rule: bool) -> String {
-    if main.found_at_end {
-        frames.push(first_frame);
-    }
-    frames.sort_unstable();
-    frames.dedup();
-    let frame_list = frames.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
-    if main.found_at_end {
-        return format!("frame.number in {{{frame_list}}}");
-    }
-
-    let mut filter = format!("kraft.expert.{}", main.explanation.rule.name);
-    if shares_rule {
-        let _ = write!(filter, " and frame.number in {{{frame_list}}}");
-    }
-    // The first failures of a connection are counted, but get no expert item yet.
-    if !frames.contains(&first_frame) {
-        let _ = write!(filter, " or frame.number == {first_frame}");
-    }
-    filter
-}
-
 /// The named arguments of a symptom and its explanation, sorted by name. Those of the cause take precedence.
-fn named_values(symptom: Option<&Explanation>, explanation: &Explanation, names: &NameTable) -> Cells {
+fn named_values(problem: &Diagnosed, tally: &Tally, names: &NameTable) -> Cells {
+    let symptom = problem.symptom.map(|symptom| tally.words_of(&symptom));
+    let headline = tally.words_of(&problem.headline);
     let mut arguments = BTreeMap::new();
-    arguments.extend(symptom.into_iter().flat_map(|symptom| symptom.cause.values()));
-    arguments.extend(explanation.remedy.values());
-    arguments.extend(explanation.cause.values());
+    arguments.extend(symptom.iter().flat_map(Sentence::values));
+    arguments.extend(problem.headline.explanation.remedy.values());
+    arguments.extend(headline.values());
     arguments
         .into_iter()
         .filter(|(name, _)| !name.is_empty())

@@ -6,6 +6,7 @@ pub mod diagnosis_table;
 pub mod entry;
 pub(crate) mod events;
 mod evidence;
+mod filter;
 mod html;
 pub(crate) mod mask;
 pub mod message;
@@ -255,7 +256,7 @@ fn diagnose(analysis: &Analysis, selection: &Selection, details: Option<&DetailC
     let problems = observations.problems();
     selection.store_open_problems(&problems, analysis);
     let diagnosis = Diagnosis::new(&problems, state);
-    let builder = EntryBuilder::new(diagnosis.sections().into_iter().flatten(), state);
+    let builder = EntryBuilder::new(state);
 
     let lists = diagnosis.sections().map(|groups| {
         let mut entries: Vec<Entry> = groups.iter().map(|group| builder.entry(group)).collect();

@@ -428,10 +428,8 @@ pub(crate) fn write_time_and_frame(at: FrameRef, analysis: &Analysis, out: &mut 
 /// Writes a display filter for a name: `kraft.group_id == "billing"`. Writes nothing if the name is long or has special
 /// characters.
 pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &mut RedactableText) {
-    const MAX_LENGTH: usize = 255;
     let bytes = analysis.state.names.bytes(name);
-    let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'|');
-    if name.is_known() && bytes.len() <= MAX_LENGTH && bytes.iter().all(is_plain) {
+    if name.is_known() && super::filter::is_quotable(&bytes) {
         let _ = write!(out.text, "{field} == \"");
         out.write_name(name.kind(), |text| {
             text.extend(bytes.iter().map(|byte| char::from(*byte)));

@@ -80,7 +80,7 @@ impl ProblemTracker {
         let state = &analysis.state;
         let observations = Selection::all().observations(analysis);
         let problems = observations.problems();
-        let builder = EntryBuilder::new(std::iter::empty(), state);
+        let builder = EntryBuilder::new(state);
         let is_news = |problem: &&Diagnosed| {
             let end = problem.recovery.unwrap_or(problem.headline.problem.occurrences.last);
             let has_recovered = problem.recovery.is_some() && !problem.is_ongoing;

@@ -88,7 +88,7 @@ fn closed_connections_are_evicted_silently() {
         report
             .problems
             .iter()
-            .all(|entry| entry.rule == "connection_per_message" && entry.count == 40_000),
+            .all(|entry| entry.rule == "connection_per_message" && entry.first_frame < 20),
         "{report}"
     );
     assert!(megabytes < 64, "{megabytes} MB");

@@ -32,7 +32,7 @@ fn the_parts_of_a_report_compare_with_plain_values() {
     let problem = &report.problems[0];
     let broker = &report.tables["brokers"][1];
     assert!(
-        problem.rule == "duplicate_registration" && problem.text.contains("node.id 1"),
+        problem.rule == "duplicate_registration" && problem.headline().contains("node.id 1"),
         "{report}"
     );
     assert!(
@@ -80,7 +80,7 @@ fn refused_connections_are_counted() {
     let [problem] = &report.problems[..] else {
         panic!("{report}")
     };
-    assert_eq!((problem.count, problem.last_frame), (80, 160));
+    assert_eq!((problem.count, problem.last_frame), (Some(80), 160));
     assert_eq!(report.tables["failed_connections"][0]["state"], "refused");
 }
 

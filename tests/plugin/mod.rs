@@ -2,6 +2,7 @@
 
 mod connect;
 mod copies;
+mod counts;
 mod cut_packets;
 mod damaged_batches;
 mod decryption;

@@ -127,7 +127,7 @@ fn entries_have_a_subject_a_count_and_a_certainty() {
                 &entry["last_frame"],
                 &report["capture"]["frames"],
             ];
-            assert!(frames.map(number).is_sorted() && number(&entry["count"]) > 0, "{entry}");
+            assert!(frames.map(number).is_sorted() && entry["count"] != 0, "{entry}");
             let times = [&entry["first_time"], &entry["last_time"], &report["capture"]["start"]].map(text);
             assert!(
                 times
@@ -137,49 +137,6 @@ fn entries_have_a_subject_a_count_and_a_certainty() {
             );
         }
     });
-}
-
-#[test]
-fn each_filter_of_an_entry_finds_its_packets() {
-    let filter_counts = in_parallel(&all_captures(), |capture| {
-        let first = |entry: &Value| {
-            format!(
-                "({}) and frame.number == {}",
-                text(&entry["filter"]),
-                entry["first_frame"]
-            )
-        };
-        let filters: Vec<String> = entries(report(capture)).map(first).collect();
-        assert_each_finds_a_frame(capture, &filters);
-        filters.len()
-    });
-    assert!(filter_counts.iter().sum::<usize>() > 100);
-}
-
-/// Asserts that each filter matches one frame. Each gets its own protocol hierarchy, so one tshark run is enough.
-fn assert_each_finds_a_frame(capture: &Path, filters: &[String]) {
-    if filters.is_empty() {
-        return;
-    }
-    let file = tshark().readable_copy(capture);
-    let options = filters.iter().map(|filter| format!("-zio,phs,{filter}"));
-    let options: Vec<String> = options.collect();
-    let arguments: Vec<&str> = ["-q", "-r", &file]
-        .into_iter()
-        .chain(options.iter().map(String::as_str))
-        .collect();
-    let printed = tshark().run(&arguments);
-    for filter in filters {
-        let (_, rest) = printed
-            .split_once(&format!("Filter: {filter}\n"))
-            .expect("tshark repeats each filter");
-        let mut protocols = rest.lines().take_while(|line| !line.starts_with('='));
-        assert!(
-            protocols.any(|line| line.contains(" frames:1 ")),
-            "{filter} finds nothing in {}",
-            name(capture)
-        );
-    }
 }
 
 #[test]
@@ -195,7 +152,7 @@ fn the_diagnosis_window_matches_the_report() {
             for (row, entry) in rows.iter().zip(entries) {
                 assert_eq!(
                     row[1..4],
-                    ["first_frame", "count", "last_frame"].map(|key| entry[key].to_string())
+                    ["first_frame", "count", "last_frame"].map(|key| entry[key].to_string().replace("null", ""))
                 );
                 // After `Error, `, the text continues in lower case.
                 let row_contains = |key| row[4].to_lowercase().contains(&text(&entry[key]).to_lowercase());

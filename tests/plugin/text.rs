@@ -71,7 +71,8 @@ fn in_a_pipe_each_entry_is_printed_once_on_one_line() {
             let parts = [
                 format!("\n  {}", entry.text),
                 entry.remedy.to_string(),
-                format!(" Filter: {}\n", entry.filter),
+                // A long list of frames is shortened.
+                format!(": {}", entry.filter.split(',').next().unwrap_or_default()),
             ];
             assert!(parts.iter().all(|part| text.contains(part)), "{entry}\n{text}");
             assert!(!timeline.contains(&format!("{} (", entry.text)), "{entry}\n{text}");
@@ -102,7 +103,7 @@ fn only_problems_may_overflow_the_screen() {
     let cut = in_parallel(&all_captures(), |capture| {
         let report = tshark_report(capture);
         let text = text_of(&report, SCREEN);
-        let is_unbreakable = |line: &str| line.starts_with("  Filter: ") || !line.trim().contains(' ');
+        let is_unbreakable = |line: &str| line.starts_with("  Filter") || !line.trim().contains(' ');
         assert!(
             text.lines()
                 .all(|line| line.chars().count() <= 80 || is_unbreakable(line)),
@@ -154,13 +155,13 @@ fn times_have_a_date_if_the_capture_goes_past_midnight() {
     assert!(
         report
             .to_string()
-            .contains("\n  21:04:36 to 21:04:42, 4 times, first in frame 123."),
+            .contains("\n  21:04:34 to 21:04:42, 5 times, first in frame 93."),
         "{report}"
     );
     report.capture.end = report.capture.end.map(|end| end + TimeDelta::from_secs(86_400));
     for part in [
         "21:04:30 to 2026-12-01 21:04:42 UTC",
-        "\n  2026-11-30 21:04:36 to 2026-11-30 21:04:42, 4 times",
+        "\n  2026-11-30 21:04:34 to 2026-11-30 21:04:42, 5 times",
     ] {
         assert!(report.to_string().contains(part), "{report}");
     }
@@ -173,6 +174,7 @@ fn updates_show_when_a_problem_begins_and_is_resolved() {
         .remove(0);
     let problem = Entry {
         text: "It fails".to_owned().into(),
+        cause: None,
         remedy: "Mend it".to_owned().into(),
         ..problem
     };
@@ -185,7 +187,7 @@ fn updates_show_when_a_problem_begins_and_is_resolved() {
     assert_eq!(
         update,
         [
-            "Problem since 21:04:36 UTC: It fails.\n  Mend it.\n",
+            "Problem since 21:04:34 UTC: It fails.\n  Mend it.\n",
             "Resolved at 21:04:42 UTC: It fails.\n"
         ]
     );

@@ -84,7 +84,11 @@ fn one_cause_that_hits_many_producers_is_one_entry() {
     let [entry] = &report.problems[..] else {
         panic!("{} entries", report.problems.len())
     };
-    assert_eq!((entry.count, entry.who.len()), (2000, 2000));
+    assert_eq!(
+        (entry.count, entry.who.len()),
+        (None, 2000),
+        "too many frames for a filter"
+    );
     assert!(entry.headline().ends_with(" and 1997 more"), "{entry}");
 }
 

@@ -93,7 +93,8 @@ fn span(judgment: &Judgment) -> Argument {
     seconds(judgment.failure.last.at.time - judgment.failure.first.at.time)
 }
 
-/// How often an attempt has failed: `once`, or `9 times in 7 s`.
+/// How often an attempt has failed: `once`, or `9 times in 7 s`. Name the value `often`: an entry with another count
+/// replaces it.
 fn how_often(judgment: &Judgment) -> Sentence {
     match judgment.failure.attempts {
         1 => say!("once"),

@@ -278,7 +278,7 @@ fn reopen_timeouts(end: &mut MarksAtEnd) {
         };
         let membership = state.clients.get(client).and_then(|client| client.membership);
         if !membership.is_some_and(|membership| membership.is_stable(state.now)) {
-            history.current = history.past.take().map(|past| past.total);
+            history.reopen();
         }
     }
 }

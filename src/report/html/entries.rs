@@ -6,6 +6,7 @@ use super::limits::{PageLimits, omitted_note};
 use crate::bytes::expert::Severity;
 use crate::findings::sentence::Certainty;
 use crate::report::entry::EvidenceItem;
+use crate::report::filter::for_people;
 use crate::report::text::lines::TimeFormat;
 use crate::report::text::report::{EntryList, with_full_stop};
 
@@ -58,7 +59,8 @@ fn entry(list: EntryList, index: usize, time_format: TimeFormat, limits: PageLim
                 p.cause[index == 0] { (limits.truncate(statement)) }
             }
             @if !entry.remedy.is_empty() { p { (with_full_stop(&limits.truncate(&entry.remedy))) } }
-            p.faint { (entry.occurrence_text(time_format)) " Filter: " code { (limits.truncate(&entry.filter)) } }
+            @let (label, filter) = for_people(&entry.filter);
+            p.faint { (entry.occurrence_text(time_format)) " " (label) ": " code { (limits.truncate(&filter)) } }
             @if !entry.related.is_empty() {
                 p { "Related:" }
                 ul {

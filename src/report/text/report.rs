@@ -252,8 +252,9 @@ impl Entry {
         let times = time_format.range(self.first_time, self.last_time);
         let frame = self.first_frame;
         match self.count {
-            1 => format!("{times}, frame {frame}."),
-            count => format!("{times}, {count} times, first in frame {frame}."),
+            Some(1) => format!("{times}, frame {frame}."),
+            Some(count) => format!("{times}, {count} times, first in frame {frame}."),
+            None => format!("{times}, from frame {frame}."),
         }
     }
 
@@ -278,13 +279,13 @@ impl Entry {
         }
         add_remedy(&self.remedy, &mut lines);
         let when = self.occurrence_text(time_format);
-        let one_line = format!("{INDENT}{when} Filter: {}", self.filter);
+        let one_line = format!("{INDENT}{when} {}", self.labeled_filter());
         if lines.fits(&one_line) {
             lines.line(FAINT, &one_line);
         } else {
             lines.paragraph(FAINT, INDENT, &when);
             // A filter with line breaks could not be pasted.
-            lines.line(FAINT, &format!("{INDENT}Filter: {}", self.filter));
+            lines.line(FAINT, &format!("{INDENT}{}", self.labeled_filter()));
         }
 
         let margin = format!("{INDENT}Related: ");

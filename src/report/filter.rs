@@ -1,0 +1,95 @@
+//! The display filters of entries.
+//!
+//! Occurrences are listed by frame number. A filter on fields would also find copies of a packet and the occurrences of
+//! other entries, and would miss those that have no expert item.
+
+use std::fmt::Write;
+use std::net::IpAddr;
+
+use crate::bytes::name::{Name, NameKind, NameTable};
+use crate::diagnosis::component::{Component, ReaderId};
+use crate::facts::client::ClientKey;
+
+/// The start of a filter that lists frames.
+const FRAME_LIST: &str = "frame.number in {";
+
+/// The maximum number of frames in a filter that is printed for people.
+const MAX_PRINTED_FRAMES: usize = 12;
+
+/// The filter for exactly these frames.
+pub(super) fn of_frames(frames: &[u32]) -> String {
+    let mut filter = FRAME_LIST.to_owned();
+    for (index, frame) in frames.iter().enumerate() {
+        let separator = if index == 0 { "" } else { ", " };
+        let _ = write!(filter, "{separator}{frame}");
+    }
+    filter.push('}');
+    filter
+}
+
+/// The filter for the traffic of a component. `evidence` are the first and the last frame that show its state.
+pub(super) fn of_component(component: Component, evidence: [u32; 2], names: &NameTable) -> String {
+    let [first, last] = evidence;
+    let frames = of_frames(if first == last { &evidence[..1] } else { &evidence });
+    // The traffic of others may be all that the capture has about a node or a partition.
+    let or_evidence = |filter: String| format!("{filter} or {frames}");
+    let filter = match component {
+        Component::Group(group)
+        | Component::GroupPartition(group, _)
+        | Component::Reader(ReaderId::ShareGroup(group), _) => of_name("kraft.group_id", group, names),
+        Component::Client(client, _)
+        | Component::Producer(client, _)
+        | Component::Reader(ReaderId::Consumer(client), _) => of_client(client, names),
+        Component::Endpoint { client_host, server } => of_host(client_host, names)
+            .zip(of_host(server.host, names))
+            .map(|(client, host)| format!("{client} and {host} and tcp.port == {}", server.port)),
+        Component::Broker { id, .. } => Some(or_evidence(format!("kraft.broker_id == {id}"))),
+        Component::Node(id) | Component::Reader(ReaderId::Replica(id), _) => Some(or_evidence(format!(
+            "kraft.replica_id == {id} or kraft.replica_state.replica_id == {id}"
+        ))),
+        // Vote, BeginQuorumEpoch and EndQuorumEpoch.
+        Component::Quorum(_) => Some(or_evidence("kraft.api_key in {52..54}".to_owned())),
+        Component::Partition(target) if target.topic.kind() == NameKind::Id => None,
+        Component::Partition(target) => of_name("kraft.topic.name", target.topic, names).map(or_evidence),
+    };
+    filter.unwrap_or(frames)
+}
+
+fn of_client(client: ClientKey, names: &NameTable) -> Option<String> {
+    let by_id = client.id.and_then(|id| of_name("kraft.client_id", id, names));
+    by_id.or_else(|| of_host(client.host, names))
+}
+
+/// The filter for the packets of a host. Returns `None` unless its name is an IP address.
+fn of_host(host: Name, names: &NameTable) -> Option<String> {
+    let address: IpAddr = std::str::from_utf8(&names.bytes(host)).ok()?.parse().ok()?;
+    let field = if address.is_ipv4() { "ip.addr" } else { "ipv6.addr" };
+    Some(format!("{field} == {address}"))
+}
+
+/// The filter for a name: `kraft.group_id == "billing"`. Returns `None` if the name is long or has special characters.
+fn of_name(field: &str, name: Name, names: &NameTable) -> Option<String> {
+    let bytes = names.bytes(name);
+    if !name.is_known() || !is_quotable(&bytes) {
+        return None;
+    }
+    Some(format!("{field} == \"{}\"", String::from_utf8_lossy(&bytes)))
+}
+
+/// Whether a name is short enough for a filter, and needs no escaping there or in a table.
+pub(super) fn is_quotable(name: &[u8]) -> bool {
+    const MAX_LENGTH: usize = 255;
+    let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'|');
+    name.len() <= MAX_LENGTH && name.iter().all(is_plain)
+}
+
+/// The label and the text of a filter, as they are printed for people. Of many frames, only the first ones are listed.
+pub(super) fn for_people(filter: &str) -> (String, String) {
+    match filter.match_indices(',').nth(MAX_PRINTED_FRAMES - 1) {
+        Some((end, _)) if filter.starts_with(FRAME_LIST) => (
+            format!("Filter for the first {MAX_PRINTED_FRAMES}"),
+            format!("{}}}", &filter[..end]),
+        ),
+        _ => ("Filter".to_owned(), filter.to_owned()),
+    }
+}
