@@ -19,6 +19,8 @@ pub struct MessageDef {
     pub listeners: Vec<String>,
     /// The known versions.
     pub versions: VersionRange,
+    /// The lowest version of a request that any release of Kafka 4 accepts; `None` if they accept no version.
+    pub lowest_in_kafka_4: Option<i64>,
     /// The flexible versions, with compact lengths and tagged field sections.
     pub flexible: VersionRange,
     /// The top-level fields, in wire order.
@@ -92,7 +94,16 @@ pub fn parse(text: &str, file: &str) -> Vec<MessageDef> {
 }
 
 /// The JSON keys that a message may have.
-const MESSAGE_KEYS: &[&str] = &["type", "name", "apiKey", "listeners", "versions", "flexible", "fields"];
+const MESSAGE_KEYS: &[&str] = &[
+    "type",
+    "name",
+    "apiKey",
+    "listeners",
+    "versions",
+    "flexible",
+    "lowestInKafka4",
+    "fields",
+];
 /// The JSON keys that a field may have. `default` and `entityType` are only for human readers; `tagged` repeats
 /// `versions`.
 const FIELD_KEYS: &[&str] = &[
@@ -135,6 +146,7 @@ fn parse_message(value: &Value, file: &str) -> MessageDef {
             .filter_map(Value::as_str)
             .map(str::to_owned)
             .collect(),
+        lowest_in_kafka_4: object.get("lowestInKafka4").and_then(Value::as_i64),
         flexible: parse_versions(object, "flexible", &location),
         fields: parse_fields(object, &location),
     };

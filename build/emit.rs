@@ -501,11 +501,12 @@ fn api_rows(messages: &[MessageDef]) -> Vec<String> {
             Some((_, fields)) => format!("ApiQuirks {{ {fields}, ..ApiQuirks::NONE }}"),
             None => "ApiQuirks::NONE".to_owned(),
         };
+        let lowest = request.lowest_in_kafka_4.unwrap_or(0);
         let request = message_reference(request);
         let response = message_reference(response);
         rows.push(format!(
             "Api {{ name: {name:?}, request: {request}, response: {response}, on_controllers: {on_controllers}, \
-             quirks: {quirks} }}"
+             lowest_in_kafka_4: {lowest}, quirks: {quirks} }}"
         ));
     }
     rows

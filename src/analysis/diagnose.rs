@@ -10,7 +10,7 @@ use crate::bytes::tape::{ByteRange, FieldIndex, StructView, Tape};
 use crate::bytes::time::TimeDelta;
 use crate::decode::message::ForwardedMessage;
 use crate::diagnosis::health::{Health, SeenMessage};
-use crate::facts::client::{ClientKey, ForwardedClient, raft_node_id};
+use crate::facts::client::{ClientKey, ForwardedClient, is_replica_fetcher, raft_node_id};
 use crate::facts::errors::ResponseErrors;
 use crate::facts::fetch::{self, FetchConfig, FetchedPartition};
 use crate::facts::group::{self, GroupRequest, GroupResponse};
@@ -91,6 +91,9 @@ pub(crate) fn diagnose(
         .count_oversized_batches(tape.oversized_batches(), pdu.frame.frame);
     if let Some(message) = message {
         message.process_with_forwarded(&mut pending, state, journal, health);
+        if !health.is_skipped && (!is_request || !expects_response) {
+            message.record_outdated_request(state);
+        }
         if is_request {
             state.connection_mut(pdu.connection).is_one_way = !expects_response;
         }
@@ -232,6 +235,34 @@ impl<'a> MessageContext<'a> {
             return RequestInfo::Other;
         }
         self.process_facts(&errors, state, journal, health)
+    }
+
+    /// Records the request of a finished exchange, if its client has chosen a version that Kafka 4 has removed.
+    fn record_outdated_request(&self, state: &mut State) {
+        /// The APIs with removed versions that only brokers send. Brokers raise their versions during the upgrade.
+        const BROKER_APIS: [i16; 2] = [WRITE_TXN_MARKERS_REQUEST.key, ALTER_PARTITION_REQUEST.key];
+
+        let Some(api @ (key, _)) = self.summary.api else { return };
+        if schema::removed_in_kafka_4(api).is_none() || BROKER_APIS.contains(&key) {
+            return;
+        }
+        let connection = state.connection(self.pdu.connection);
+        let client = self.client(state);
+        let is_follower = connection.fetch_config.replica_id.is_some()
+            || client.id.is_some_and(|id| is_replica_fetcher(&state.names.bytes(id)));
+        // A client that has to adapt to an old server may support newer versions, too.
+        let has_adapted = connection
+            .session
+            .api_versions
+            .is_some_and(|server| server.forces_removed_versions);
+        if is_follower || has_adapted {
+            return;
+        }
+
+        let request = self.summary.request.unwrap_or(self.new_pdu.id);
+        if let Some(frame) = state.pdus.frame_ref(request) {
+            state.clients.record_outdated(client, api, PduRef::new(request, frame));
+        }
     }
 
     /// The sender of the request. Inside an Envelope, the client id is that of the original sender.

@@ -7,6 +7,7 @@ use crate::schema::messages::{
     API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESPONSE as RESPONSE, BROKER_REGISTRATION_REQUEST, FETCH_REQUEST,
     METADATA_REQUEST,
 };
+use crate::schema::removed_in_kafka_4;
 
 /// The maximum number of APIs that are read from a response. Kafka has about ninety.
 const MAX_APIS: usize = 200;
@@ -23,6 +24,8 @@ pub(crate) struct ApiVersions {
     pub(crate) keys: u128,
     /// Whether the server lacks the old versions that Kafka 4 has removed.
     pub(crate) is_kafka_4: bool,
+    /// Whether the server is so old that it supports an API only in versions that Kafka 4 has removed.
+    pub(crate) forces_removed_versions: bool,
 }
 
 impl ApiVersions {
@@ -31,17 +34,24 @@ impl ApiVersions {
         const APIS: u16 = RESPONSE.ord("ApiKeys");
         const KEY: u16 = RESPONSE.ord("ApiKeys.SupportedApi.ApiKey");
         const MIN_VERSION: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MinVersion");
+        const MAX_VERSION: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MaxVersion");
 
         let mut versions = ApiVersions {
             response,
             keys: 0,
             is_kafka_4: false,
+            forces_removed_versions: false,
         };
         for api in view.structs(APIS).take(MAX_APIS) {
             let Some(key @ 0..128) = api.int(KEY) else { continue };
             versions.keys |= 1 << key;
-            // Kafka 4 supports Fetch only from v4 on (KIP-896).
-            if key == i64::from(FETCH_REQUEST.key) && api.int(MIN_VERSION).is_some_and(|version| version >= 4) {
+            let (Some(min), Some(max)) = (api.int(MIN_VERSION), api.int(MAX_VERSION)) else {
+                continue;
+            };
+            let is_removed = |version: i64| removed_in_kafka_4((key as i16, version as i16)).is_some();
+            versions.forces_removed_versions |= is_removed(max);
+            // Produce does not tell: Kafka 4 still lists v0, because some clients need to see it there.
+            if key == i64::from(FETCH_REQUEST.key) && !is_removed(min) {
                 versions.is_kafka_4 = true;
             }
         }

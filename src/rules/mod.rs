@@ -98,6 +98,7 @@ pub static END_RULES: &[&EndCheck] = &[
     &client::advertised::TWO_CLUSTERS,
     &client::losses::OLD_TIMESTAMPS,
     &client::losses::MISSED,
+    &client::outdated::REMOVED_VERSIONS,
     &slow::link::LOSS,
     &slow::link::UNREAD,
     &slow::link::WINDOW,

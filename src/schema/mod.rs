@@ -100,6 +100,16 @@ pub fn api(key: i16) -> Option<&'static Api> {
     APIS.get(usize::try_from(key).ok()?)
 }
 
+/// If Kafka 4 has removed this version of the API with this key, returns the lowest version that it accepts.
+pub(crate) fn removed_in_kafka_4((key, version): (i16, i16)) -> Option<i16> {
+    let lowest = api(key)?.lowest_in_kafka_4;
+    if (0..lowest).contains(&version) {
+        Some(lowest)
+    } else {
+        None
+    }
+}
+
 /// The metadata record with this type number, or `None` if the schema does not have it.
 pub fn metadata_record(number: i16) -> Option<&'static MessageSpec> {
     *METADATA_RECORDS.get(usize::try_from(number).ok()?)?

@@ -364,6 +364,9 @@ pub struct Api {
     pub response: &'static MessageSpec,
     /// Whether controllers support the API. If so, a connection to a controller may start with it.
     pub(crate) on_controllers: bool,
+    /// The lowest version that any release of Kafka 4 accepts (KIP-896), according to its message definitions. This is 0
+    /// for the APIs of ZooKeeper clusters, which no client uses.
+    pub(crate) lowest_in_kafka_4: i16,
     /// Differences from other APIs.
     pub(crate) quirks: ApiQuirks,
 }

@@ -15,6 +15,8 @@ use crate::facts::metadata::BrokerList;
 
 /// The maximum number of clients that are stored, and of transactional ids.
 const MAX_CLIENTS: usize = 100_000;
+/// The maximum number of clients whose [`OutdatedRequests`] are stored.
+const MAX_OUTDATED_CLIENTS: usize = 1_000;
 /// The number of connections that are stored per client. The newest are kept, and open ones are preferred.
 pub(super) const MAX_CONNECTIONS: usize = 8;
 
@@ -91,6 +93,33 @@ impl Client {
     /// The client's group, or `None` unless it is a member of exactly one.
     pub(crate) fn group(&self) -> Option<Name> {
         self.membership?.group
+    }
+}
+
+/// The requests of a client in versions that Kafka 4 has removed, but that their server has accepted.
+#[derive(Clone, Debug)]
+pub(crate) struct OutdatedRequests {
+    /// The API keys in ascending order, each with the first such version.
+    pub(crate) apis: Vec<(i16, i16)>,
+    /// The requests.
+    pub(crate) requests: Occurrences<PduRef>,
+}
+
+impl Clients {
+    /// Records an accepted request of a client with an API key and a version that Kafka 4 has removed.
+    pub(crate) fn record_outdated(&mut self, client: ClientKey, (key, version): (i16, i16), request: PduRef) {
+        let Some(outdated) = self.outdated.get_mut(&client) else {
+            let first = OutdatedRequests {
+                apis: vec![(key, version)],
+                requests: Occurrences::once(request),
+            };
+            self.outdated.insert(client, first);
+            return;
+        };
+        outdated.requests.record(request);
+        if let Err(index) = outdated.apis.binary_search_by_key(&key, |(known, _)| *known) {
+            outdated.apis.insert(index, (key, version));
+        }
     }
 }
 
@@ -262,6 +291,8 @@ pub(crate) struct Clients {
     pub(crate) producers: BoundedMap<Name, TransactionalProducer, MAX_CLIENTS>,
     /// For each client host and server, the last request that was lost on an idle connection.
     pub(crate) lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, PduId), MAX_CLIENTS>,
+    /// The clients that use versions which Kafka 4 has removed.
+    pub(crate) outdated: BoundedMap<ClientKey, OutdatedRequests, MAX_OUTDATED_CLIENTS>,
     /// The users that have authenticated with SASL.
     pub(crate) users: BoundedMap<Name, (), MAX_CLIENTS>,
     /// Whether any client has got beyond bootstrapping, and so has found a broker.

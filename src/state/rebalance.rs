@@ -60,7 +60,7 @@ pub(crate) enum TriggerKind {
 pub(crate) struct Trigger {
     /// The member.
     pub(crate) member: MemberLabel,
-    /// What the member did.
+    /// The action of the member.
     pub(crate) kind: TriggerKind,
 }
 
@@ -150,6 +150,15 @@ struct PendingRebalance {
     is_confirmed: bool,
     /// The time by which the rebalance must be over. Later messages belong to another one.
     deadline: Timestamp,
+    /// The sender of the latest JoinGroup request, which waits for the rebalance to end.
+    joiner: Option<Joiner>,
+}
+
+/// The sender of a JoinGroup request.
+#[derive(Clone, Copy, Debug)]
+struct Joiner {
+    /// The member id; `None` if the coordinator has not given it one yet.
+    id: Option<MemberId>,
 }
 
 /// The progress of one group.
@@ -162,7 +171,7 @@ struct GroupRebalances {
     recent: VecDeque<u64>,
 }
 
-/// What the earlier messages of a member of a classic group say about its next JoinGroup request.
+/// The reason for the next JoinGroup request of a member, as far as its earlier messages show it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum JoinStage {
     /// The member has just received its id (KIP-394), so it is new.
@@ -223,8 +232,23 @@ impl Rebalances {
             start,
             is_confirmed: false,
             deadline,
+            joiner: None,
         });
         pending.deadline = pending.deadline.max(deadline);
+    }
+
+    /// Records that the member with this `id` waits for the pending rebalance of a group.
+    pub(crate) fn record_joiner(&mut self, group: Name, id: Option<MemberId>) {
+        if let Some(pending) = &mut self.groups.entry(group).pending {
+            pending.joiner = Some(Joiner { id });
+        }
+    }
+
+    /// Whether a member other than `id` waits for the pending rebalance of a group.
+    pub(crate) fn has_other_joiner(&self, group: Name, id: Option<MemberId>) -> bool {
+        let pending = self.groups.get(&group).and_then(|group| group.pending);
+        let joiner = pending.and_then(|pending| pending.joiner);
+        joiner.is_some_and(|joiner| joiner.id != id)
     }
 
     /// Records a response that proves that a group is rebalancing.

@@ -28,6 +28,8 @@ pub(crate) struct Server {
     pub(crate) is_kafka: bool,
     /// Whether the server has sent a controller response.
     pub(crate) is_controller: bool,
+    /// Whether the last ApiVersions response of the server lacked the versions that Kafka 4 has removed.
+    pub(crate) is_kafka_4: bool,
     /// Whether the server has responded without TLS.
     pub(crate) is_plaintext: bool,
     /// The last cluster id that the server accepted in a quorum request, and the response.

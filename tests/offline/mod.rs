@@ -14,6 +14,8 @@ mod html;
 mod latency;
 mod mask;
 mod messages;
+mod old_clients;
+mod rebalances;
 mod report;
 mod tcp;
 mod timeline;

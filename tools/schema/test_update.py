@@ -29,10 +29,12 @@ class Update(unittest.TestCase):
     def tearDown(self):
         self.folder.cleanup()
 
-    def release(self, *definitions, code=0, options=()):
+    def release(self, *definitions, code=0, options=(), version=None):
         """Merges a release and returns the printed output."""
         jar = os.path.join(self.folder.name, "release.jar")
         with zipfile.ZipFile(jar, "w") as files:
+            if version:
+                files.writestr("kafka/kafka-version.properties", f"commitId=0\nversion={version}")
             for definition in definitions:
                 text = "// A comment.\n" + json.dumps(definition, indent=1).replace("\n", " // and another\n", 1)
                 files.writestr(f"common/message/{definition['name']}.json", text)
@@ -69,6 +71,18 @@ class Update(unittest.TestCase):
     def test_dropped_api_stays(self):
         self.release({"apiKey": 0, "type": "request", "name": "PingRequest", "validVersions": "none"})
         self.assertEqual(self.fields()[0], "0-2")
+
+    def test_lowest_version_that_any_release_of_kafka_4_accepts(self):
+        def lowest_after(version, versions):
+            self.release(request(versions, *FIRST["fields"]), version=version)
+            with open(self.facts, encoding="utf-8") as file:
+                return json.load(file)[0].get("lowestInKafka4")
+
+        self.assertEqual(lowest_after("3.9.2", "0-2"), None)
+        self.assertEqual(lowest_after("4.0.0", "2"), 2)
+        self.assertEqual(lowest_after("4.0.1", "1-2"), 1)
+        self.assertEqual(lowest_after("4.1.0", "2-3"), 1)
+        self.assertEqual(lowest_after("3.9.2", "0-2"), 1)
 
     def test_tag_in_a_known_version(self):
         self.release(request("0-2", *FIRST["fields"], field("Extra", "int8", "2+", tag=0, taggedVersions="2+")))

@@ -9,11 +9,14 @@ the metadata log. Other jars are not needed. docs/newer-kafka.md explains how to
 The program adds versions that are not known yet. It keeps everything else: versions that the release has dropped, because older
 brokers use them, and names, because users filter by them. It prints what is new, and other differences. If the release contradicts
 a known version, the program writes nothing and exits with code 1.
+
+For a release of Kafka 4, it also records the lowest version of each request that any such release accepts.
 """
 import argparse, json, os, re, sys, zipfile
 
 FACTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../src/schema/messages.json")
 DEFINITION = re.compile(r"common/(message|metadata)/\w+\.json")
+RELEASE_FILE = "kafka/kafka-version.properties"
 COMMENT = re.compile(r'("(?:\\.|[^"\\])*")|//[^\n]*')
 # The keys that are read from a definition, with our names for them, in our order.
 OF_MESSAGE = {"type": "type", "name": "name", "apiKey": "apiKey", "validVersions": "versions", "flexibleVersions": "flexible",
@@ -42,6 +45,8 @@ def main():
         sys.exit("these jars contain no message definitions")
     change_log, wrong = [], []
     merged = merge_all(facts, release, change_log, wrong)
+    if 4 in map(major_version, arguments.jars):
+        merged = with_lowest_versions(merged, release, change_log)
     print(*change_log, sep="\n", end="\n" if change_log else "")
     if wrong:
         print(*wrong, sep="\n", file=sys.stderr)
@@ -73,6 +78,14 @@ def definitions(jar):
             if DEFINITION.fullmatch(name):
                 text = COMMENT.sub(lambda match: match[1] or "", files.read(name).decode("utf-8"))
                 yield message_of(json.loads(text))
+
+
+def major_version(jar):
+    """The major version of the release, or None if the jar does not say. kafka-clients does."""
+    with zipfile.ZipFile(jar) as files:
+        if RELEASE_FILE not in files.namelist():
+            return None
+        return int(re.search(rb"^version=(\d+)", files.read(RELEASE_FILE), re.MULTILINE)[1])
 
 
 def message_of(definition):
@@ -188,6 +201,21 @@ def merge_all(facts, release, change_log, wrong):
     return sorted(merged.values(), key=lambda message: (message["type"], message.get("apiKey", -1), message["name"]))
 
 
+def with_lowest_versions(facts, release, change_log):
+    """Records the lowest versions of a release of Kafka 4. A version counts as accepted if any such release accepts it."""
+    accepted = {identity(message): span(message["versions"]) for message in release if message["type"] == "request"}
+    result = []
+    for message in facts:
+        first, last = accepted.get(identity(message), span("none"))
+        if first <= last and first < message.get("lowestInKafka4", LAST):
+            if first > 0 or "lowestInKafka4" in message:
+                change_log.append(f"{message['name']}: Kafka 4 accepts v{first} and higher")
+            head = {key: value for key, value in message.items() if key != "fields"}
+            message = {**head, "lowestInKafka4": first, "fields": message["fields"]}
+        result.append(message)
+    return result
+
+
 def unsure(message, unstable):
     is_of_api = message["type"] in ("request", "response")
     return "; its newest version is unstable" if is_of_api and message["apiKey"] in unstable else ""
@@ -217,6 +245,8 @@ def merge(known, released, change_log, remark=""):
     message = {**(released if ranges.is_newer else known), "name": name}
     message["versions"] = texted(first, last)
     message["flexible"] = ranges.text(name, known["flexible"], released["flexible"]) or "none"
+    if "lowestInKafka4" in known:
+        message["lowestInKafka4"] = known["lowestInKafka4"]
     message["fields"] = fields
     return message
 

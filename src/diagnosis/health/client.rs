@@ -19,7 +19,7 @@ use crate::findings::check::{EventContext, RuleContext};
 use crate::net::correlation::Exchange;
 use crate::net::framing::Framer;
 use crate::rules::client::advertised::unused_address;
-use crate::rules::network::brokers::unfinished_request_size;
+use crate::rules::network::brokers::{is_closed_at_removed_version, unfinished_request_size};
 use crate::rules::network::cut::{abandoned_request, is_closed_after_records};
 use crate::rules::network::waiting::request_of_client;
 use crate::schema::Direction;
@@ -234,10 +234,11 @@ fn disconnected(event: &EventContext) -> Option<(i16, Failure)> {
         None if is_closed_after_records(event) || unfinished_request_size(event).is_some() => PRODUCE_REQUEST.key,
         _ => return None,
     };
-    Some((
-        api,
-        Failure::new(Symptom::Disconnected { server: event.server }, event.at),
-    ))
+    let failure = Failure::new(Symptom::Disconnected { server: event.server }, event.at);
+    if is_closed_at_removed_version(event) {
+        return Some((api, failure.lasting(Persistence::Final)));
+    }
+    Some((api, failure))
 }
 
 /// The thing that an error is about.
@@ -515,7 +516,8 @@ pub(super) fn at_end(end: &mut MarksAtEnd, marks: &Marks) {
                 }
                 // All its attempts have failed. With acks=0, no attempt is known to succeed.
                 Symptom::Disconnected { .. }
-                    if !marks.has_worked(*component)
+                    if episode.persistence != Persistence::Final
+                        && !marks.has_worked(*component)
                         && !state.connections_of(client).any(|connection| connection.is_one_way) =>
                 {
                     episode.persistence = Persistence::Final;

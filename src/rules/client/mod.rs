@@ -6,6 +6,7 @@ pub(crate) mod errors;
 pub(crate) mod fencing;
 pub(crate) mod losses;
 mod operations;
+pub(crate) mod outdated;
 pub(crate) mod quota;
 pub(crate) mod reading;
 pub(crate) mod records;

@@ -15,9 +15,8 @@ use crate::rules::words::{api_name, the_client};
 use crate::thresholds::REPEATED;
 use crate::thresholds::{BRIEF, MANY_BLIPS};
 
-use crate::schema::messages::{
-    FETCH_REQUEST, LIST_OFFSETS_REQUEST, OFFSET_COMMIT_REQUEST, OFFSET_FETCH_REQUEST, PRODUCE_REQUEST,
-};
+use crate::schema::messages::PRODUCE_REQUEST;
+use crate::schema::removed_in_kafka_4;
 use crate::state::connection::{Connection, is_workload_api};
 
 /// Finds brokers that do not answer.
@@ -86,16 +85,6 @@ static CONNECTION_PER_MESSAGE: Rule = Rule::new(
 )
 .tier(Tier::Mark { may_be_intended: true });
 
-/// The oldest versions that Kafka 4 accepts (KIP-896), of the APIs that every client uses. ApiVersions responses contain Produce v0,
-/// because some clients need to see it there.
-const OLDEST: [(i16, i16); 5] = [
-    (PRODUCE_REQUEST.key, 3),
-    (FETCH_REQUEST.key, 4),
-    (LIST_OFFSETS_REQUEST.key, 1),
-    (OFFSET_COMMIT_REQUEST.key, 2),
-    (OFFSET_FETCH_REQUEST.key, 1),
-];
-
 /// The connection, if a broker closes it before it has done anything for the client.
 fn refused<'a>(context: &EventContext<'a>) -> Option<&'a Connection> {
     if context.closed_by_server().is_none() || context.asks_controller_in_vain() {
@@ -124,13 +113,33 @@ fn hangs(context: &EventContext, report: &mut Reporter) -> Option<()> {
     Some(())
 }
 
+/// Whether the server is known to be Kafka 4: from ApiVersions on this connection, or else on another one.
+fn is_kafka_4(context: &EventContext) -> bool {
+    match context
+        .connection
+        .and_then(|connection| connection.session.api_versions)
+    {
+        Some(versions) => versions.is_kafka_4,
+        None => context.known_server().is_kafka_4,
+    }
+}
+
+/// Whether a server closes the connection at a request whose version it is known not to support. No retry can succeed.
+pub(crate) fn is_closed_at_removed_version(context: &EventContext) -> bool {
+    let is_removed = request_of_client(context).is_some_and(|request| removed_in_kafka_4(request.api).is_some());
+    is_removed && context.closed_by_server().is_some() && is_kafka_4(context)
+}
+
 fn too_old(context: &EventContext, report: &mut Reporter) -> Option<()> {
-    let connection = refused(context)?;
     let (key, version) = request_of_client(context)?.api;
-    let &(_, oldest) = OLDEST.iter().find(|(of, oldest)| *of == key && version < *oldest)?;
-    // A client whose greeting is not answered may try older and older requests.
-    let offer = connection.session.api_versions;
-    if !offer.map_or(!closes_at_once(context, report), |offer| offer.is_kafka_4) {
+    let oldest = removed_in_kafka_4((key, version))?;
+    // A client whose ApiVersions request is not answered may try older and older requests.
+    if context.connection?.session.api_versions.is_none() && closes_at_once(context, report) {
+        return None;
+    }
+    // A client whose version is pinned does not ask the server for its versions.
+    let is_pinned = refused(context).is_some_and(|connection| connection.session.api_versions.is_none());
+    if !is_pinned && !is_closed_at_removed_version(context) {
         return None;
     }
     report.count((), &[Goal::Succeeds(key, None)], goes_on(context));

@@ -86,6 +86,7 @@ fn on_join_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroup
     };
     let timeout = pending.timeouts.max_poll_interval() + pending.timeouts.session();
     state.rebalances.expect(pending.group, start, timeout);
+    state.rebalances.record_joiner(pending.group, pending.member);
 
     if let Some(id) = pending.member {
         if request.owns_partitions() {
@@ -101,7 +102,8 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, pending: &PendingGrou
         return;
     }
     let id = MemberId::of(first.member_id);
-    if !has_other_members(pending.group, id, facts.now, state) {
+    if !has_other_members(pending.group, id, facts.now, state) && !state.rebalances.has_other_joiner(pending.group, id)
+    {
         state.rebalances.abandon(pending.group, facts.now);
         return;
     }

@@ -45,6 +45,7 @@ pub(crate) fn on_api_versions_response(facts: &Facts, api_versions: &ApiVersions
         return;
     }
     session.api_versions = Some(*api_versions);
+    state.servers.all.entry(facts.server).is_kafka_4 = api_versions.is_kafka_4;
 
     let Some(client) = state.clients.all.get_mut(&facts.client) else {
         return;
