@@ -12,9 +12,22 @@ use crate::findings::reporter::Trigger;
 use crate::findings::subject::{Goal, Party};
 use crate::net::correlation::Exchange;
 use crate::net::tcp::LARGE_SEGMENT;
-use crate::schema::messages::{DESCRIBE_TOPIC_PARTITIONS_REQUEST, METADATA_REQUEST};
+use crate::schema::messages::{
+    DESCRIBE_TOPIC_PARTITIONS_REQUEST, FETCH_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
+    SHARE_FETCH_REQUEST,
+};
 use crate::state::State;
 use crate::state::connection::{PendingRequest, is_regular_api, is_workload_api};
+
+/// The APIs whose success shows that a topic exists. Others, such as OffsetFetch, repeat any name without an error.
+const FAILS_FOR_UNKNOWN_TOPICS: [i16; 6] = [
+    METADATA_REQUEST.key,
+    DESCRIBE_TOPIC_PARTITIONS_REQUEST.key,
+    PRODUCE_REQUEST.key,
+    FETCH_REQUEST.key,
+    SHARE_FETCH_REQUEST.key,
+    LIST_OFFSETS_REQUEST.key,
+];
 
 /// Resolves the problems that wait for a server to respond, whatever the result of the request is.
 pub(crate) fn on_response(
@@ -103,10 +116,11 @@ pub(crate) fn on_checked_response(
     }
 
     // A client that can use a topic has also found it, so the problems of its metadata requests are resolved too.
-    let awaited_apis: SmallVec<[i16; 3]> = [api, METADATA_REQUEST.key, DESCRIBE_TOPIC_PARTITIONS_REQUEST.key]
-        .into_iter()
-        .filter(|api| journal.awaits_target(party, *api))
-        .collect();
+    let mut awaited_apis = SmallVec::<[i16; 3]>::from_slice(&[api]);
+    if FAILS_FOR_UNKNOWN_TOPICS.contains(&api) {
+        awaited_apis.extend([METADATA_REQUEST.key, DESCRIBE_TOPIC_PARTITIONS_REQUEST.key]);
+    }
+    awaited_apis.retain(|api| journal.awaits_target(party, *api));
     if !facts.is_complete || awaited_apis.is_empty() {
         return;
     }
