@@ -336,14 +336,18 @@ impl TcpStreams {
     }
 
     /// Compares a segment with an `earlier` one on another connection that had the same header. Returns `None` unless
-    /// the segment's connection is a copy.
+    /// the segment's connection is a copy, and both are legs of the same one.
     fn as_translated_duplicate(
-        &self,
+        &mut self,
         header: &TcpHeader,
         segment: &TrackedSegment,
         earlier: RecentPacket,
         ports: &Ports,
     ) -> Option<Duplicate> {
+        // Without random sequence numbers, unrelated connections have the same headers.
+        if self.original_of(earlier.stream) != self.original_of(segment.stream) {
+            return None;
+        }
         let copy = self.get(segment.stream).filter(|stream| stream.is_copy())?;
         let other = self.get(earlier.stream)?;
         let sender = if copy.likely_client(ports) == other.likely_client(ports) {

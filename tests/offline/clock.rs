@@ -117,6 +117,16 @@ fn two_clocks_are_reported_if_there_is_a_nat_between_the_machines() {
     assert_eq!(report.capture.messages, report_of(&one).capture.messages);
 }
 
+#[test]
+fn connections_with_the_same_sequence_numbers_do_not_show_two_clocks() {
+    let report = report_of(&frames("captures/cases/nat-same-sequence-numbers.pcap"));
+    assert_eq!(
+        (report.verdict, reasons(&report)),
+        (Verdict::Problems, vec![]),
+        "{report}"
+    );
+}
+
 /// After an election, a node fetches from the new leader. With two clocks, it seems to use both leaders for a while.
 #[test]
 fn two_clocks_do_not_make_one_node_into_two() {
