@@ -4,6 +4,7 @@ use smallvec::{SmallVec, smallvec};
 
 use super::causes::{CauseLink, RecordInspector, links_of_symptom};
 use super::component::{Component, ReaderId};
+use super::data_causes;
 use super::describe::describe;
 use super::health::{Health, broker_component};
 use super::marks::{Failure, Persistence, Sighting, SymptomHistory};
@@ -34,7 +35,7 @@ pub(crate) struct Assessment {
     pub(crate) evidence: [Sighting; 2],
     /// The symptom in words.
     pub(super) observed: Problem,
-    /// The cause, if the records at which a consumer is stuck show one.
+    /// The cause, if the records or their offsets show one.
     pub(super) record_cause: Option<Problem>,
     /// The links to the findings that can explain the symptom.
     pub(super) links: SmallVec<[CauseLink; 4]>,
@@ -48,7 +49,8 @@ pub(super) fn assess(health: &Health, state: &State) -> Vec<Assessment> {
         let has_worked = health.marks.has_worked(component);
         for history in &symptoms.0 {
             let judgment = judge(history, has_worked, state.now, &state.clock);
-            assessments.extend(judgment.and_then(|judgment| Assessment::new(component, &judgment, &inspector, state)));
+            assessments
+                .extend(judgment.and_then(|judgment| Assessment::new(component, &judgment, &inspector, health, state)));
         }
     }
     assessments.sort_by_key(|assessment| assessment.evidence[0].at.frame);
@@ -85,18 +87,24 @@ impl Assessment {
         component: Component,
         judgment: &Judgment,
         inspector: &RecordInspector,
+        health: &Health,
         state: &State,
     ) -> Option<Assessment> {
         let failure = &judgment.failure;
-        // It may only become known later that a node is a broker.
+        // It may only become known later that a node is a broker, or what the name of a topic is.
         let component = match (component, failure.symptom) {
             (Component::Node(id), Symptom::ControllerError { cluster, .. }) => node_component(cluster, id, state),
+            (Component::Partition(target), _) => {
+                Component::Partition(state.inferred_topics.latest_name(target, &state.names))
+            }
             _ => component,
         };
         let description = describe(component, judgment, state)?;
         let subject = subject_of(component, failure, state)?;
         let problem = |rule, text, remedy| to_problem(subject, judgment, rule, [text, remedy], state);
-        let record_cause = inspector.explain(component, failure);
+        let record_cause = inspector
+            .explain(component, failure)
+            .or_else(|| data_causes::explain(component, failure, health, state));
         let min_length = if failure.is_setback { LATE_RESPONSE } else { BRIEF };
         let is_lasting = judgment.length >= min_length || failure.persistence != Persistence::Transient;
         Some(Assessment {

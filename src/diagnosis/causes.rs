@@ -192,7 +192,8 @@ static UNKNOWN_CODEC: Rule = record_cause(
     "Consumer is stuck at a batch whose codec its library may lack",
 );
 
-const fn record_cause(name: &'static str, summary: &'static str) -> Rule {
+/// Declares a cause that no packet has as a finding.
+pub(super) const fn record_cause(name: &'static str, summary: &'static str) -> Rule {
     Rule::new(name, Severity::Warn, ExpertGroup::Sequence, summary)
 }
 

@@ -177,6 +177,7 @@ impl<'a> Observations<'a> {
     fn with_latest_name(&self, component: Component) -> Component {
         let named = |target| self.state.inferred_topics.latest_name(target, &self.state.names);
         match component {
+            Component::Partition(target) => Component::Partition(named(target)),
             Component::Producer(client, target) => Component::Producer(client, named(target)),
             Component::Reader(reader, target) => Component::Reader(reader, named(target)),
             _ => component,

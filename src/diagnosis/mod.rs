@@ -14,6 +14,7 @@ pub(crate) mod assessment;
 pub mod causes;
 pub mod component;
 pub(crate) mod correlate;
+pub mod data_causes;
 mod describe;
 pub(crate) mod fold;
 pub mod health;

@@ -136,6 +136,8 @@ pub(crate) enum Symptom {
     CommitWentBack,
     /// A group without commits has read the same records in two processes.
     ReadAgain { records: u64 },
+    /// A new consumer has started at the last record that its group had received.
+    LastRecordReadAgain { offset: i64 },
     /// A member owns a partition, and only fetches others.
     PartitionNotFetched,
     /// No member owns a partition of a subscribed topic.
@@ -317,6 +319,7 @@ symptom_rules! {
     RestartLoop => "consumer_restart_loop", "Consumers keep restarting at the same offset";
     CommitWentBack => "offset_rewind", "Group commits a lower offset than before";
     ReadAgain => "read_again", "Group without commits has read records again";
+    LastRecordReadAgain => "last_record_read_again", "New consumer starts at the last record that its group had received";
     PartitionNotFetched => "partition_not_fetched", "Consumer owns a partition but does not fetch it";
     PartitionUnassigned => "partition_unassigned", "Partition is assigned to no member of a group";
     MemberIdle => "member_idle", "Consumer sends heartbeats but does not fetch";

@@ -97,6 +97,17 @@ impl<'a> FetchPartition<'a> {
         self.view.content(RECORDS)
     }
 
+    /// The offset from which the log of a follower differs from the leader's, according to a response. Returns `None` if
+    /// it does not.
+    pub(crate) fn diverging_offset(&self) -> Option<i64> {
+        const DIVERGING: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.DivergingEpoch");
+        const END: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.DivergingEpoch.EndOffset");
+        self.view
+            .nested_struct(DIVERGING)?
+            .int(END)
+            .filter(|offset| *offset >= 0)
+    }
+
     /// Interprets a partition in a response to a consumer that has fetched from `fetch_offset`.
     ///
     /// Returns `None` if the partition has an error.

@@ -6,7 +6,7 @@ use crate::facts::library::Library;
 
 /// The name in Java, and those in the other [libraries](Library), in their order. Where there is none, it is that of Java.
 #[rustfmt::skip]
-const SETTINGS: [(&str, [&str; Library::Java as usize]); 21] = [
+const SETTINGS: [(&str, [&str; Library::Java as usize]); 24] = [
     ("auto.offset.reset",
         ["", "auto_offset_reset", "fromBeginning", "Consumer.Offsets.Initial", "ConsumeResetOffset", "StartOffset", ""]),
     ("batch.size",
@@ -17,12 +17,18 @@ const SETTINGS: [(&str, [&str; Library::Java as usize]); 21] = [
         ["", "compression_type", "compression", "Producer.Compression", "ProducerBatchCompression", "Compression", ""]),
     ("connections.max.idle.ms",
         ["", "connections_max_idle_ms", "the TCP keep-alive", "Net.KeepAlive", "ConnIdleTimeout", "Transport.IdleTimeout", ""]),
+    ("enable.auto.commit",
+        ["", "enable_auto_commit", "autoCommit", "Consumer.Offsets.AutoCommit.Enable", "DisableAutoCommit", "the calls of CommitMessages", ""]),
+    ("enable.idempotence",
+        ["", "enable_idempotence", "idempotent", "Producer.Idempotent", "DisableIdempotentWrite", "which needs another library", ""]),
     ("fetch.max.bytes",
         ["", "fetch_max_bytes", "maxBytes", "MaxResponseSize", "FetchMaxBytes", "MaxBytes", ""]),
     ("fetch.max.wait.ms",
         ["fetch.wait.max.ms", "fetch_max_wait_ms", "maxWaitTimeInMs", "Consumer.MaxWaitTime", "FetchMaxWait", "MaxWait", ""]),
     ("fetch.min.bytes",
         ["", "fetch_min_bytes", "minBytes", "Consumer.Fetch.Min", "FetchMinBytes", "MinBytes", ""]),
+    ("isolation.level",
+        ["", "isolation_level", "readUncommitted", "Consumer.IsolationLevel", "FetchIsolationLevel", "IsolationLevel", ""]),
     ("linger.ms",
         ["", "linger_ms", "messages per send()", "Producer.Flush.Frequency", "ProducerLinger", "BatchTimeout", ""]),
     ("max.partition.fetch.bytes",

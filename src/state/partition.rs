@@ -11,6 +11,7 @@ use crate::decode::{records, schema_registry};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::{FetchedPartition, PartitionKey};
+use crate::thresholds::LONG;
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
 const MAX_PAIRS: usize = 200_000;
@@ -33,6 +34,21 @@ pub(crate) struct Truncation {
     pub(crate) to: i64,
     /// The response that shows the truncation.
     pub(crate) response: PduRef,
+    /// The servers that have reported `from` and `to`. They may be in two clusters that have a topic with the same name.
+    /// `None` if it is one server, or if a topic id identifies the partition.
+    pub(crate) servers: Option<[Endpoint; 2]>,
+    /// Whether the first of the `servers` has gone on with its own offsets, so that nothing was truncated.
+    pub(crate) has_two_logs: bool,
+}
+
+impl Truncation {
+    /// Records a later append. A former leader cannot have dropped its records, caught up and led again so soon.
+    pub(crate) fn record_append(&mut self, append: LastAppend) {
+        let is_at_former_leader = self.servers.is_some_and(|[former, _]| former == append.server);
+        if is_at_former_leader && append.offset >= self.from && append.time - self.response.time < LONG {
+            self.has_two_logs = true;
+        }
+    }
 }
 
 /// A successful append to a partition, according to a Produce response.
@@ -75,6 +91,16 @@ pub(crate) struct ProducedPartition {
 }
 
 impl ProducedPartition {
+    /// Makes an append the `start` of a transaction, unless one has begun since the producer's `last_end` of one.
+    pub(crate) fn record_transactional_append(&mut self, start: TransactionStart, last_end: PduId) {
+        let is_open = self
+            .transaction
+            .is_some_and(|known| known.transactional_id == start.transactional_id && known.response > last_end);
+        if !is_open {
+            self.transaction = Some(start);
+        }
+    }
+
     /// Whether `append` shows that a new leader assigns an offset for the second time.
     pub(crate) fn is_truncated_by(&self, append: LastAppend) -> bool {
         /// Several producers may count as one client, and their responses may overtake each other by less than this.
@@ -333,6 +359,15 @@ impl ConsumedPartition {
     /// response was captured.
     pub(crate) fn has_fetched(&self, offset: i64) -> Option<bool> {
         Some((self.first_fetch_offset..=self.last?.next_offset).contains(&offset))
+    }
+
+    /// The offset of the last record that was delivered for the application. Returns `None` if none was.
+    pub(crate) fn last_record(&self) -> Option<i64> {
+        if self.data_end > 0 {
+            Some(self.data_end - 1)
+        } else {
+            None
+        }
     }
 
     /// Whether there are records for the application from `offset` on. Transaction markers do not count.

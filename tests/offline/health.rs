@@ -38,7 +38,7 @@ fn rules(report: &Report) -> BTreeSet<&str> {
 
 /// Real recordings of faults that no rule knows: the capture, the kind of the component, the symptom, and a number that
 /// the applications' own logs confirm.
-const FAULTS: [(&str, ComponentKind, &str, &str); 13] = [
+const FAULTS: [(&str, ComponentKind, &str, &str); 10] = [
     (
         "added-partitions",
         ComponentKind::Group,
@@ -57,26 +57,13 @@ const FAULTS: [(&str, ComponentKind, &str, &str); 13] = [
         "commits_stopped",
         "offset 56 of letters-0",
     ),
-    ("never-commits", ComponentKind::Group, "read_again", "15 records"),
     (
         "partition-left-paused",
         ComponentKind::Group,
         "partition_not_fetched",
         "shipments-1",
     ),
-    (
-        "reads-aborted",
-        ComponentKind::Reader,
-        "aborted_records_delivered",
-        "6 records",
-    ),
     ("restart-waits", ComponentKind::Group, "rebalance_stuck", "for 26 s"),
-    (
-        "retry-duplicates",
-        ComponentKind::Producer,
-        "records_duplicated",
-        "18 records",
-    ),
     (
         "sarama-rejoin-loop",
         ComponentKind::Group,
@@ -111,6 +98,13 @@ fn faults_without_a_known_cause_are_flagged_by_their_symptoms() {
         );
         assert!(first.text.contains(fact), "{name}: {report}");
     }
+}
+
+#[test]
+fn an_offset_fetch_without_an_error_does_not_show_that_a_topic_exists() {
+    let report = report_of_case("symptom-empty-assignment").to_string();
+    assert!(report.contains("cannot use topic jobs"), "{report}");
+    assert!(!report.contains("can use topic jobs"), "{report}");
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod capture;
 mod clock;
 mod command;
 mod copies;
+mod data_causes;
 mod encapsulation;
 mod encrypted;
 mod extreme_values;

@@ -13,6 +13,7 @@ use kraft::internals::bytes::expert::ExpertInfo;
 use kraft::internals::bytes::expert::{ExpertGroup, Severity};
 use kraft::internals::bytes::fault;
 use kraft::internals::diagnosis::causes::RECORD_CAUSES;
+use kraft::internals::diagnosis::data_causes::DATA_CAUSES;
 use kraft::internals::diagnosis::symptom::SYMPTOMS;
 use kraft::internals::findings::rule::Rule;
 use kraft::internals::report::entry::{Entry, strip_prefixes};
@@ -499,7 +500,7 @@ fn conclusions(out: &mut String) {
 /// The findings that no packet has.
 fn end_rules() -> impl Iterator<Item = &'static Rule> {
     let of_checks = END_RULES.iter().map(|check| &check.rule);
-    of_checks.chain(RECORD_CAUSES.iter().copied())
+    of_checks.chain(RECORD_CAUSES).chain(DATA_CAUSES)
 }
 
 /// The names that the `rule` of an entry can have.

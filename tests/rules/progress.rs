@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use crate::report::tables::{first_cell, report};
 use crate::support::batches::{batch, batch_at_time, control_batch, record};
-use crate::support::consumer::{Consumer, orders};
+use crate::support::consumer::{Consumer, offset_commit, orders};
 use crate::support::scenario::{Address, CONTROLLER, CONTROLLER_2, HOST_2, Scenario};
 
 /// The rules of the report's problems, warnings and notes: `group_stuck`, `[member_idle]`, `(offset_rewind)`.
@@ -490,28 +490,151 @@ fn a_partition_that_ends_before_a_consumed_offset_has_lost_records() {
     );
 }
 
+/// Lets `server` say that it is a broker of `cluster`.
+fn report_cluster(scenario: &mut Scenario, server: Address, cluster: &'static str) {
+    scenario.client_id = "admin";
+    let connection = scenario.connect_to(HOST_2, server);
+    scenario.request(connection, 9, &MetadataRequest::default());
+    scenario.respond(
+        connection,
+        &MetadataResponse::default().with_cluster_id(Some(cluster.into())),
+    );
+}
+
 #[test]
 fn a_new_leader_that_reuses_an_offset_has_lost_records() {
-    for (leader, rules) in [(CONTROLLER_2, &["log_truncated"][..]), (CONTROLLER, &[])] {
+    let rules = |is_one_cluster, appends: &[(Address, i64)]| {
         let mut scenario = Scenario::new();
-        produce(
-            &mut scenario,
-            Produce {
-                offset: 100,
-                ..Produce::default()
-            },
-        );
-        scenario.pause(2000);
-        produce_to(
-            &mut scenario,
-            leader,
-            Produce {
-                offset: 30,
-                ..Produce::default()
-            },
-        );
-        assert_eq!(reported_rules(&scenario), rules);
-    }
+        if is_one_cluster {
+            report_cluster(&mut scenario, CONTROLLER, "one");
+            report_cluster(&mut scenario, CONTROLLER_2, "one");
+        }
+        for &(leader, offset) in appends {
+            scenario.pause(2000);
+            produce_to(
+                &mut scenario,
+                leader,
+                Produce {
+                    offset,
+                    ..Produce::default()
+                },
+            );
+        }
+        reported_rules(&scenario)
+    };
+    assert_eq!(rules(true, &[(CONTROLLER, 100), (CONTROLLER_2, 30)]), ["log_truncated"]);
+    assert_eq!(rules(true, &[(CONTROLLER, 100), (CONTROLLER, 30)]), NOTHING);
+    assert_eq!(
+        rules(false, &[(CONTROLLER, 100), (CONTROLLER_2, 30)]),
+        ["(log_truncated)"],
+        "the brokers may be in two clusters"
+    );
+    assert_eq!(
+        rules(false, &[(CONTROLLER, 100), (CONTROLLER_2, 30), (CONTROLLER, 101)]),
+        NOTHING,
+        "the first broker still has its records"
+    );
+}
+
+/// Fetches 4 times 3 records, and commits the offset of the last one. The first commit is `first_commit` instead.
+fn commit_last_records<'c, 't>(consumer: &'c mut Consumer<'t>, first_commit: i64) -> &'c mut Consumer<'t> {
+    consumer.repeat(4, 1, |consumer, round| {
+        let end = round * 3 + 3;
+        let offset = if round == 0 { first_commit } else { end - 1 };
+        consumer.fetch(end - 3, records(end - 3..end), end).commit(offset)
+    })
+}
+
+#[test]
+fn a_group_only_commits_one_short_if_it_has_never_caught_up() {
+    let restarts = |first_commit| {
+        rules_after(|consumer| {
+            commit_last_records(consumer, first_commit)
+                .fetch_committed_offset(Some(11))
+                .fetch(11, records(11..12), 12)
+        })
+    };
+    assert_eq!(restarts(2), ["[commits_one_short]"]);
+    assert_eq!(restarts(3), NOTHING);
+}
+
+#[test]
+fn short_commits_only_explain_a_stuck_group_if_one_record_waits() {
+    let idles = |first_commit, end| {
+        rules_after(|consumer| {
+            commit_last_records(consumer, first_commit)
+                .repeat(9, 5, |consumer, _| consumer.fetch(12, Vec::new(), end).commit(11))
+        })
+    };
+    assert_eq!(idles(2, 12), ["commits_one_short"]);
+    assert_eq!(idles(3, 12), ["group_stuck"]);
+    assert!(!idles(2, 20).concat().contains("commits_one_short"));
+}
+
+#[test]
+fn a_group_that_has_tried_to_commit_is_not_said_to_never_commit() {
+    let rules = |tries_to_commit| {
+        rules_after(|consumer| {
+            consumer.fetch_committed_offset(None).repeat(4, 5, |consumer, round| {
+                consumer.fetch(round, records(round..round + 1), round + 1)
+            });
+            if tries_to_commit {
+                let connection = consumer.scenario.connect(HOST_2);
+                consumer.scenario.request(connection, 8, &offset_commit("a", 4, 0).0);
+            }
+            consumer.fetch_committed_offset(None).fetch(0, records(0..4), 4)
+        })
+    };
+    assert_eq!(rules(false), ["[never_commits]"]);
+    assert_eq!(rules(true), ["[read_again]"]);
+}
+
+/// A batch of a transaction of the producer with this id, or its marker.
+fn of_producer(mut batch: Vec<u8>, producer_id: i64) -> Vec<u8> {
+    const TRANSACTIONAL: u8 = 0x10;
+    batch[22] |= TRANSACTIONAL;
+    batch[43..51].copy_from_slice(&producer_id.to_be_bytes());
+    let checksum = crc32c::crc32c(&batch[21..]);
+    batch[17..21].copy_from_slice(&checksum.to_be_bytes());
+    batch
+}
+
+#[test]
+fn only_aborted_records_that_are_read_uncommitted_are_reported() {
+    const ABORT: i16 = 0;
+    const COMMIT: i16 = 1;
+    let rules = |marker, is_read_committed| {
+        let batches = [records(0..3), control_batch(3, marker, &[0; 6])].map(|batch| of_producer(batch, 7));
+        rules_after(|consumer| {
+            consumer.is_read_committed = is_read_committed;
+            consumer.fetch(0, batches.concat(), 4)
+        })
+    };
+    assert_eq!(rules(ABORT, false), ["[reads_uncommitted]"]);
+    assert_eq!(rules(ABORT, true), NOTHING);
+    assert_eq!(rules(COMMIT, false), NOTHING);
+}
+
+#[test]
+fn a_retry_is_only_a_duplicate_without_a_producer_id() {
+    let rules = |batch: Vec<u8>| {
+        let partition = PartitionProduceData::default().with_records(Some(batch.into()));
+        let topic = TopicProduceData::default()
+            .with_name(orders())
+            .with_partition_data(vec![partition]);
+        let request = ProduceRequest::default().with_acks(-1).with_topic_data(vec![topic]);
+        let mut scenario = Scenario::new();
+        for _ in 0..2 {
+            let connection = scenario.connect(HOST_2);
+            scenario.request(connection, 9, &request);
+            scenario.pause(1000);
+            scenario.close(connection, Side::B);
+        }
+        reported_rules(&scenario).concat()
+    };
+    let batch = batch_at_time(1_700_000_000_000, 0, 0, 1, &record(0, b"text"));
+    assert!(rules(batch.clone()).contains("retry_without_idempotence"));
+    assert!(!rules(of_producer(batch, 7)).contains("retry_without_idempotence"));
 }
 
 #[test]

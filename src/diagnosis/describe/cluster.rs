@@ -198,6 +198,15 @@ pub(super) fn of_partition(target: TopicPartition, judgment: &Judgment) -> Optio
                 "Check unclean.leader.election.enable, and why all in-sync replicas were down",
             )
         }
+        Symptom::LogTruncated { from, to } if judgment.failure.is_uncertain => words(
+            say!(
+                "Partition {target} had reached offset {from} on one broker, and then ended at {to} on another",
+                target,
+                from = measured(from),
+                to = measured(to)
+            ),
+            "The capture does not show that both are in the same cluster. If they are, records were lost: check unclean.leader.election.enable, min.insync.replicas and acks",
+        ),
         Symptom::LogTruncated { from, to } => words(
             say!(
                 "Partition {target} has lost records: it had reached offset {from}, and then ended at {to}",

@@ -16,12 +16,12 @@ pub(super) fn of_producer(client: ClientKey, target: TopicPartition, judgment: &
     Some(match judgment.failure.symptom {
         Symptom::RecordsDuplicated { records } => words(
             say!(
-                "{who} sent {records} to {target} again after a timeout, without a producer id, so they may be written twice",
+                "{who} sent {records} to {target} again although the first attempt was not rejected, so they may be written twice",
                 who,
                 records = counted(records, "record"),
                 target
             ),
-            "Set enable.idempotence=true, and find out why the first attempt timed out",
+            "Check for duplicates in the topic",
         ),
         Symptom::RecordsDropped { records, code } => words(
             say!(
@@ -132,7 +132,7 @@ pub(super) fn of_delivery(reader: ReaderId, target: TopicPartition, judgment: &J
                 records = counted(records, "record"),
                 target
             ),
-            "If it should not see them, set isolation.level=read_committed",
+            "Check whether it should see them",
         ),
         _ => return None,
     })

@@ -81,7 +81,15 @@ pub(super) fn of_commits(
                 target,
                 records = counted(records, "record")
             ),
-            "If each record should be processed once, commit offsets: check enable.auto.commit",
+            "Check whether its commits fail, and whether its offsets were deleted",
+        ),
+        Symptom::LastRecordReadAgain { offset } => words(
+            say!(
+                "A new consumer of group {group} started at {place}, so it got the last record of its predecessor again",
+                group,
+                place = place(target, offset)
+            ),
+            "Check which offsets the application commits",
         ),
         _ => return None,
     })

@@ -5,6 +5,7 @@
 
 mod broker;
 mod client;
+mod commit_habits;
 mod commits;
 mod control;
 mod endpoint;
@@ -73,7 +74,10 @@ pub struct Health {
     pub(crate) readers: reader::Readers,
     groups: group::GroupWatcher,
     brokers: broker::BrokerWatcher,
-    partitions: partition::PartitionWatcher,
+    /// The leaders and the ISR of each partition.
+    pub(super) partitions: partition::PartitionWatcher,
+    /// The commits of each group.
+    pub(super) commits: commit_habits::CommitHabits,
     log: quorum::LogPositions,
 }
 
@@ -108,7 +112,10 @@ impl Health {
         self.errors.on_response(response, exchange, errors, marks, state);
         match response.kind.id {
             id if id == PRODUCE_RESPONSE.id => self.producers.on_response(response, exchange.request, marks, state),
-            id if id == FETCH_RESPONSE.id => self.readers.on_fetch_response(response, marks, state),
+            id if id == FETCH_RESPONSE.id => {
+                self.readers.on_fetch_response(response, marks, state);
+                self.partitions.on_fetch_response(response, marks, state);
+            }
             id if id == SHARE_FETCH_RESPONSE.id => self.readers.on_share_fetch_response(response, marks, state),
             id if id == METADATA_RESPONSE.id => self.groups.on_metadata_response(response, state),
             _ => {}
@@ -123,6 +130,7 @@ impl Health {
         control::on_response(facts, requester, marks);
         client::on_metadata(facts, marks);
         self.groups.on_message(facts, marks, state);
+        self.commits.on_message(facts, marks, state);
         self.brokers.on_message(facts, marks, state);
         quorum::on_message(facts, marks, state);
         if let Some(news) = self.log.advance(facts) {
@@ -190,7 +198,7 @@ impl Health {
         self.groups.at_end(&mut end);
         commits::at_end(&mut end, &self.readers);
         self.brokers.at_end(&mut end);
-        partition::at_end(&mut end);
+        self.partitions.at_end(&mut end);
         end.symptoms
     }
 }

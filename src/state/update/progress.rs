@@ -19,7 +19,7 @@ use crate::state::group::{CommittedOffset, GroupProgress, LagSample, Restarts, r
 use crate::state::latency::patterns::CommitProgress;
 use crate::state::latency::tracker::FetchStats;
 use crate::state::occurrences::RepeatedOffset;
-use crate::state::partition::{LastAppend, PendingResume, ProducedPartition, TransactionStart, Truncation};
+use crate::state::partition::{LastAppend, LastFetch, PendingResume, ProducedPartition, TransactionStart, Truncation};
 use crate::thresholds::NOTICEABLE_DELAY;
 
 /// Applies a Fetch response to a consumer.
@@ -61,25 +61,19 @@ pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], 
     for fetched in partitions {
         track_topic_name(facts.client, client_group, fetched, state);
         let consumed = state.consumed.entry((facts.client, fetched.target));
-        if let Some(last) = consumed.last {
-            if last.response.time > state.topic_deleted_at && last.is_truncated_by(fetched) {
-                let truncation = Truncation {
-                    client: facts.client,
-                    from: last.next_offset,
-                    to: fetched.end_offset,
-                    response,
-                };
-                state.truncations.get_or_insert_with(fetched.target, || truncation);
-            }
-        } else {
-            state.consumed_topics.insert(fetched.target.topic, ());
-        }
-
+        let previous = consumed.last;
         let resuming = consumed.resuming;
         consumed.record_fetch(fetched, facts.connection, response);
         consumed.update_backlog_trend(fetched, facts.now, has_paused);
 
-        if let Some(group) = consumed.group.or(client_group) {
+        let group = consumed.group.or(client_group);
+
+        match previous {
+            Some(last) if last.is_truncated_by(fetched) => record_truncation(facts, last, fetched, state),
+            Some(_) => {}
+            None => _ = state.consumed_topics.insert(fetched.target.topic, ()),
+        }
+        if let Some(group) = group {
             record_group_fetch(facts, fetched, group, resuming, state);
             last_group = Some(group);
         }
@@ -87,6 +81,27 @@ pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], 
     if let Some(group) = last_group {
         record_lag(&mut state.groups, group, facts.now);
     }
+}
+
+/// Records that a partition ends before the records that the `last` response has delivered.
+fn record_truncation(facts: &Facts, last: LastFetch, fetched: &FetchedPartition, state: &mut State) {
+    /// The first version of Fetch with topic ids (KIP-516).
+    const WITH_TOPIC_IDS: i16 = 13;
+
+    if last.response.time <= state.topic_deleted_at {
+        return;
+    }
+    let former = state.connection(last.connection).server().unwrap_or(Endpoint::UNKNOWN);
+    let is_one_log = former == facts.server || facts.version >= WITH_TOPIC_IDS;
+    let truncation = Truncation {
+        client: facts.client,
+        from: last.next_offset,
+        to: fetched.end_offset,
+        response: facts.pdu_ref(),
+        servers: if is_one_log { None } else { Some([former, facts.server]) },
+        has_two_logs: false,
+    };
+    state.truncations.get_or_insert_with(fetched.target, || truncation);
 }
 
 /// Records that the name of a fetched topic is unknown, or applies the name that was inferred.
@@ -314,28 +329,26 @@ pub(crate) fn on_produce_response(
                 from: produced.last.offset.saturating_add(1),
                 to: offset,
                 response,
+                servers: Some([produced.last.server, server]),
+                has_two_logs: false,
             };
             state.truncations.get_or_insert_with(appended.target, || truncation);
+        } else if !state.truncations.is_empty() {
+            if let Some(truncation) = state.truncations.get_mut(&appended.target) {
+                truncation.record_append(append);
+            }
         }
         produced.last = append;
         produced.log_start_offset = appended.log_start_offset;
 
         if let Some(transactional_id) = transactional_id {
-            let last_end = state
-                .clients
-                .get(client)
-                .map(|client| client.transaction_end)
-                .unwrap_or_default();
-            let is_open = produced
-                .transaction
-                .is_some_and(|start| start.transactional_id == transactional_id && start.response > last_end);
-            if !is_open {
-                produced.transaction = Some(TransactionStart {
-                    transactional_id,
-                    first_offset: offset,
-                    response: response.pdu,
-                });
-            }
+            let last_end = state.clients.get(client).map(|client| client.transaction_end);
+            let start = TransactionStart {
+                transactional_id,
+                first_offset: offset,
+                response: response.pdu,
+            };
+            produced.record_transactional_append(start, last_end.unwrap_or_default());
         }
 
         if state.clients.has_two_clusters {

@@ -1,0 +1,35 @@
+//! The causes of records that are lost, written twice, or delivered although they should not be. Each is one function in
+//! a file of its own, and only explains a symptom.
+
+mod never_commits;
+mod no_idempotence;
+mod one_short;
+mod read_uncommitted;
+mod unclean_election;
+
+use super::causes::RecordCause;
+use super::component::Component;
+use super::health::Health;
+use super::marks::Failure;
+#[cfg(feature = "internals")]
+use crate::findings::rule::Rule;
+use crate::state::State;
+
+/// The names and summaries of these causes.
+#[cfg(feature = "internals")]
+pub static DATA_CAUSES: [&Rule; 5] = [
+    &unclean_election::RULE,
+    &no_idempotence::RULE,
+    &read_uncommitted::RULE,
+    &never_commits::RULE,
+    &one_short::RULE,
+];
+
+/// Finds the cause of a symptom. Returns `None` if it is none of these.
+pub(super) fn explain(component: Component, failure: &Failure, health: &Health, state: &State) -> Option<RecordCause> {
+    unclean_election::explain(component, failure, health, state)
+        .or_else(|| no_idempotence::explain(component, failure))
+        .or_else(|| read_uncommitted::explain(component, failure))
+        .or_else(|| never_commits::explain(component, failure, health))
+        .or_else(|| one_short::explain(component, failure, health))
+}
