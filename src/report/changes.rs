@@ -18,7 +18,7 @@ pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {
             say!("Broker {id} was accepted with broker epoch {epoch}", id, epoch)
         }
         RegistrationRejected { process, error } => describe_rejection(state.processes.get(process)?, error),
-        Broker(id, change) => say!("Broker {id} {does}", id, does = describe_broker_change(change)),
+        Broker(id, change) => say!("Broker {id} {does}", id, does = describe_broker_change(change)?),
         Group(group, GroupChange::Joined(client)) => say!("{client} joined group {group}", client, group),
         Group(group, GroupChange::Left(client)) => say!("{client} left group {group}", client, group),
         Group(group, GroupChange::Rebalanced) => say!("Group {group} rebalanced", group),
@@ -122,11 +122,11 @@ fn describe_voter_change(node: i32, change: VoterChange, [add, remove, update]: 
     }
 }
 
-/// The rest of a sentence that starts with `Broker 3`.
-fn describe_broker_change(change: BrokerChange) -> Sentence {
+/// The rest of a sentence that starts with `Broker 3`. Returns `None` if a rule reports the record instead.
+fn describe_broker_change(change: BrokerChange) -> Option<Sentence> {
     use BrokerChange::*;
     let logged = |does: &'static str, offset: i64| say!("{does} at offset {offset} of the metadata log", does, offset);
-    match change {
+    Some(match change {
         CatchingUp => say!("is fenced and catching up with the metadata log"),
         StillFenced => say!("has caught up with the metadata log but is still fenced"),
         Fenced => say!("was fenced"),
@@ -143,5 +143,6 @@ fn describe_broker_change(change: BrokerChange) -> Sentence {
         FencingInLog { offset, is_fenced } => logged(if is_fenced { "was fenced" } else { "was unfenced" }, offset),
         ShutdownInLog { offset } => logged("began a controlled shutdown", offset),
         UnregisteredInLog { offset } => logged("was unregistered", offset),
-    }
+        UnchangedInLog => return None,
+    })
 }

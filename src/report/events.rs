@@ -149,11 +149,15 @@ impl EventLog {
         let findings = journal.findings_of(pdu.id);
 
         let mut rejection_reason = None;
+        let mut listed = Vec::new();
         for (id, change) in analysis.state.changes.caused_by(pdu.id) {
             if let Change::RegistrationRejected { .. } = change {
                 rejection_reason = findings.iter().find(|finding| finding.is_reason());
                 self.add_rejection(id, change, rejection_reason.map(ExplanationRef::from), pdu, journal);
-            } else if !is_covered_by_finding(change, findings, journal) {
+            } else if let Some(index) = finding_of_record(change, findings, &listed, journal) {
+                self.add_finding((&findings[index]).into(), frame, journal);
+                listed.push(index);
+            } else {
                 self.record(
                     EventKey::Change(id),
                     EventSource::Change { change, reason: None },
@@ -162,8 +166,8 @@ impl EventLog {
             }
         }
 
-        for finding in findings {
-            if Some(finding) != rejection_reason {
+        for (index, finding) in findings.iter().enumerate() {
+            if Some(finding) != rejection_reason && !listed.contains(&index) {
                 self.add_finding(finding.into(), frame, journal);
             }
         }
@@ -350,16 +354,18 @@ fn explanation_as_of(problem: ProblemId, frame: FrameRef, journal: &Journal) -> 
     })
 }
 
-/// Whether a finding describes the metadata record that caused a change. The finding has more details.
-fn is_covered_by_finding(change: Change, findings: &[Finding], journal: &Journal) -> bool {
-    use BrokerChange::{FencingInLog, UnregisteredInLog};
-    let Change::Broker(broker, FencingInLog { is_fenced: true, .. } | UnregisteredInLog { .. }) = change else {
-        return false;
+/// The index of the first finding that is not `listed` yet and describes the metadata record of a change. The finding has more
+/// details. Changes and findings are both in the order of their records.
+fn finding_of_record(change: Change, findings: &[Finding], listed: &[usize], journal: &Journal) -> Option<usize> {
+    use BrokerChange::{FencingInLog, UnchangedInLog, UnregisteredInLog};
+    let Change::Broker(broker, FencingInLog { is_fenced: true, .. } | UnregisteredInLog { .. } | UnchangedInLog) =
+        change
+    else {
+        return None;
     };
     let broker_of = |finding: &Finding| journal.problem(finding.problem)?.subject.who.id();
-    findings
-        .iter()
-        .any(|finding| finding.rule.is_about_log && broker_of(finding) == Some(broker))
+    let is_about_broker = |finding: &Finding| finding.rule.is_about_log && broker_of(finding) == Some(broker);
+    (0..findings.len()).find(|index| is_about_broker(&findings[*index]) && !listed.contains(index))
 }
 
 fn render_text(source: EventSource, analysis: &Analysis) -> Option<RedactableText> {

@@ -78,6 +78,9 @@ pub enum BrokerChange {
         /// The offset of the record.
         offset: i64,
     },
+    /// A record in the metadata log fences or unregisters the broker, but its status stays. The record has a finding, and
+    /// this keeps its place among the changes of its PDU.
+    UnchangedInLog,
 }
 
 /// A change in a consumer group.
@@ -182,11 +185,15 @@ pub enum Change {
 impl Change {
     /// The id of the broker that has changed, or `None` if the change does not come from a metadata record.
     pub(crate) const fn broker_record(self) -> Option<i32> {
-        use BrokerChange::{FencingInLog, RegisteredInLog, ShutdownInLog, UnregisteredInLog};
+        use BrokerChange::{FencingInLog, RegisteredInLog, ShutdownInLog, UnchangedInLog, UnregisteredInLog};
         match self {
             Change::Broker(
                 id,
-                RegisteredInLog { .. } | FencingInLog { .. } | ShutdownInLog { .. } | UnregisteredInLog { .. },
+                RegisteredInLog { .. }
+                | FencingInLog { .. }
+                | ShutdownInLog { .. }
+                | UnregisteredInLog { .. }
+                | UnchangedInLog,
             ) => Some(id),
             _ => None,
         }

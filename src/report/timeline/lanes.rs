@@ -262,7 +262,7 @@ const fn state_after(change: BrokerChange) -> Option<LaneState> {
         Unfenced | FencingInLog { is_fenced: false, .. } => LaneState::Running,
         ShutdownRequested | ShutdownInLog { .. } => LaneState::ShuttingDown,
         ShutdownGranted | UnregisteredInLog { .. } => LaneState::Gone,
-        FirstHeartbeat { .. } => return None,
+        FirstHeartbeat { .. } | UnchangedInLog => return None,
     })
 }
 

@@ -85,6 +85,10 @@ fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, state: &
     };
     if has_changed || matches!(change, BrokerChange::RegisteredInLog { .. }) {
         state.changes.record(facts.id, Change::Broker(id, change));
+    } else if matches!(status, BrokerStatus::Fenced | BrokerStatus::Gone) {
+        state
+            .changes
+            .record(facts.id, Change::Broker(id, BrokerChange::UnchangedInLog));
     }
 }
 
