@@ -216,6 +216,9 @@ fn count_response(pdu: &Pdu, id: PduId, (key, _): (i16, i16), state: &mut State)
     }
     if is_first_response {
         state.servers.record_first_response(server, is_plaintext);
+        if state.connection(pdu.connection).has_proxy_header {
+            state.servers.all.entry(server).accepts_proxy_header = true;
+        }
     }
     if CONTROLLER_APIS.contains(&key) {
         state.servers.record_controller_response(server, pdu.frame.time);

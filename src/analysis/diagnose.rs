@@ -458,7 +458,12 @@ impl<'a> MessageContext<'a> {
             state.clients.last_traffic_at = Some(self.pdu.frame.time);
         }
         if let Some(config) = FetchConfig::read(id, &self.view) {
-            state.connection_mut(self.pdu.connection).fetch_config = config;
+            let connection = state.connection_mut(self.pdu.connection);
+            let previous = std::mem::replace(&mut connection.fetch_config, config);
+            if let (None, Some(replica)) = (previous.replica_id, config.replica_id) {
+                let host = connection.endpoints[self.client_side as usize].host;
+                state.servers.record_follower(host, replica);
+            }
         }
 
         if id == FETCH_REQUEST.id {

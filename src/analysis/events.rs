@@ -138,13 +138,18 @@ fn on_tcp_event(
     let awaits_response = context.is_unanswered() || context.pending_request().is_some();
     match (event, id) {
         (TcpEvent::Accepted, _) => {
-            state.servers.record_accept(server, frame.addresses[0].is_ipv4(), at);
+            state.servers.record_accept(server, at, &state.names);
             state.clients.lost_requests.remove(&(client.host, server));
             journal.resolve((Party::Client(client), None), Goal::Connects(server), (at, None));
         }
-        (TcpEvent::Refused | TcpEvent::SynRetransmitted, _) => record_unreachable(client.host, server, at, state),
+        (TcpEvent::Refused | TcpEvent::SynRetransmitted, _) => {
+            record_unreachable(client.host, server, event == TcpEvent::Refused, at, state);
+        }
         (TcpEvent::Closed, Some(id)) if awaits_response && !state.connection(id).exchanges.has_seen_response() => {
             state.servers.record_failure(server, at.time);
+        }
+        (TcpEvent::Closed, Some(id)) if frame.sender != client_side && is_busy(state.connection(id)) => {
+            state.servers.all.entry(server).closed_busy_connection_at = Some(at.time);
         }
         // A large request may be lost because of its size, and not because the connection was idle.
         (TcpEvent::DataRetransmitted, Some(id)) if frame.lost_segment_size[frame.sender as usize] < LARGE_SEGMENT => {
@@ -164,16 +169,19 @@ fn on_tcp_event(
 }
 
 /// Records that a server has refused a connection, or has not responded to a SYN.
-fn record_unreachable(client_host: Name, server: Endpoint, at: FrameRef, state: &mut State) {
-    state.servers.all.entry(server).unreachable_frame = at.frame;
-    if state.names.equals(server.host, b"127.0.0.1") {
-        state.servers.failed_at_localhost.insert(server.port, ());
-    }
-    state.servers.record_failure(server, at.time);
+fn record_unreachable(client_host: Name, server: Endpoint, is_refused: bool, at: FrameRef, state: &mut State) {
+    state.servers.record_unreachable(server, is_refused, at, &state.names);
     state.clients.lost_requests.remove(&(client_host, server));
     if state.advertised.find(server, &state.names).is_some() {
         state.advertised.has_failed_connection = true;
     }
+}
+
+/// Whether a request is in flight on a connection that had not been idle before it.
+fn is_busy(connection: &Connection) -> bool {
+    let exchanges = &connection.exchanges;
+    let request = exchanges.next_expected();
+    request.is_some_and(|request| exchanges.idle_time_before(request) < IDLE_THRESHOLD)
 }
 
 /// The oldest in-flight request of a client, if it was sent after a long idle period and is overdue.

@@ -63,6 +63,8 @@ impl Analysis {
         state
             .streams
             .attach(&segment.header, &mut segment.tracked, connection, &state.ports);
+        let stream = state.streams.get(segment.tracked.stream);
+        state.connection_mut(connection).has_proxy_header = stream.is_some_and(TcpStream::has_proxy_header);
         apply_to_connection(segment, state);
     }
 

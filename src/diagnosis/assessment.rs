@@ -76,9 +76,10 @@ pub(super) fn judge_mark(finding: &ExplainedProblem, may_be_intended: bool, stat
 
 /// The broker with this `node.id` if there is one, and otherwise the node.
 pub(super) fn node_component(cluster: Option<Name>, id: i32, state: &State) -> Component {
-    match state.processes.of_broker(cluster, id, state.pdus.next_id()) {
-        Some(_) => broker_component(cluster, id, state),
-        None => Component::Node(id),
+    if state.may_be_broker(cluster, id) {
+        broker_component(cluster, id, state)
+    } else {
+        Component::Node(id)
     }
 }
 

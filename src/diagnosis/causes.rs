@@ -21,7 +21,7 @@ use crate::findings::problem::{Basis, ExplainedProblem, Explanation};
 use crate::findings::rule::Rule;
 use crate::findings::sentence::{Sentence, say};
 use crate::findings::subject::{Party, Subject, Who};
-use crate::schema::messages::PRODUCE_REQUEST;
+use crate::schema::messages::{JOIN_GROUP_REQUEST, PRODUCE_REQUEST};
 use crate::state::State;
 use crate::state::partition::RecordDefect;
 use crate::state::topic::UNKNOWN_TOPIC;
@@ -33,6 +33,8 @@ pub(super) enum CauseLink {
     Path(Name, Endpoint, &'static str),
     /// A party gets an error code for an API key.
     Error(Party, i16, i64),
+    /// A controller responds with an error code to any node.
+    ErrorOfController(Endpoint, i64),
     /// The rule with this name has found something about a party.
     OfParty(&'static str, Party),
     /// The rule with this name has found something about a client and a server.
@@ -53,6 +55,9 @@ pub(super) fn links_of_finding(finding: &ExplainedProblem) -> SmallVec<[CauseLin
             .zip(*error)
             .map(|(api, code)| CauseLink::Error(party, api, code)),
     );
+    if let (Party::Quorum, Some(code)) = (party, *error) {
+        links.push(CauseLink::ErrorOfController(subject.server, code));
+    }
     links.extend(subject.target.map(|target| CauseLink::OfTopic(rule.name, target.topic)));
     if let Who::Client(client) = subject.who {
         links.push(match (basis, rule.outcome) {
@@ -90,10 +95,11 @@ pub(super) fn links_of_symptom(subject: &Subject, symptom: Symptom) -> SmallVec<
             }
         }
         (Symptom::RecordsDropped { code, .. }, _) => links.push(CauseLink::Error(party, PRODUCE_REQUEST.key, code)),
-        (Symptom::ControllerError { api, code, .. }, _) => {
+        (Symptom::ControllerError { api, code, server, .. }, _) => {
             links.push(CauseLink::Error(party, api, code.into()));
-            links.push(CauseLink::Error(Party::Quorum, api, code.into()));
+            links.extend(server.map(|server| CauseLink::ErrorOfController(server, code.into())));
         }
+        (Symptom::JoinRejected { code }, _) => links.push(CauseLink::Error(party, JOIN_GROUP_REQUEST.key, code)),
         _ => {}
     }
     links
@@ -128,9 +134,18 @@ const fn rules_of(symptom: Symptom) -> &'static [&'static str] {
             "member_session_expired",
             "commit_after_leave",
         ],
-        Symptom::Fenced => &["heartbeat_gap", "still_fenced"],
-        Symptom::HeartbeatsStopped { .. } => &["heartbeat_gap"],
-        Symptom::StaysFenced => &["still_fenced"],
+        Symptom::Restarted | Symptom::StopsAfterStart => &["broker_restart_loop"],
+        Symptom::Fenced => &[
+            "heartbeat_gap",
+            "heartbeat_interval_too_long",
+            "still_fenced",
+            "broker_restart_loop",
+            "controllers_lost_log",
+        ],
+        Symptom::HeartbeatsStopped { .. } => &["heartbeat_gap", "heartbeat_interval_too_long"],
+        Symptom::StaysFenced => &["still_fenced", "broker_restart_loop", "controllers_lost_log"],
+        Symptom::LogFetchFails { .. } => &["controllers_lost_log"],
+        Symptom::NamedAsLeader { .. } => &["node_has_leader_id"],
         Symptom::NeverRegisters { .. } => &["never_registers"],
         Symptom::NoQuorumLeader => &["no_leader"],
         Symptom::VotesRejected => &["candidate_isolated"],

@@ -62,14 +62,25 @@ impl<'a> Diagnosed<'a> {
     /// The symptom, if the headline is its cause. A finding that names no cause only describes it more precisely.
     pub(crate) fn explained_symptom(&self) -> Option<ExplainedProblem<'a>> {
         let symptom = self.symptom?;
+        // A symptom follows one failing partition of its client. The others may have another cause, at another broker.
+        let partitions = [symptom, self.headline].map(|explained| explained.problem.subject.target);
+        if let [Some(followed), Some(explained)] = partitions {
+            if followed != explained && followed.partition.is_some() && explained.partition.is_some() {
+                return None;
+            }
+        }
         // A proven cause stands alone if it covers other attempts than the symptom, such as those for another topic.
         let cause = self.headline.problem;
         let attempts = symptom.problem.occurrences.count;
         let has_other_count = attempts > 1 && attempts != cause.occurrences.count;
         let has_other_attempts = has_other_count && !cause.frames.is_subset_of(&symptom.problem.frames);
+        // The same goes for a cause that counts the attempts of all nodes of a quorum, whatever its certainty.
+        let is_of_all_nodes =
+            matches!(cause.subject.who, Who::Quorum(_)) && !matches!(symptom.problem.subject.who, Who::Quorum(_));
         match self.headline.explanation.certainty() {
             Certainty::Symptom => None,
             Certainty::Proven if has_other_attempts => None,
+            Certainty::Likely if has_other_attempts && is_of_all_nodes => None,
             Certainty::Proven | Certainty::Likely => Some(symptom),
         }
     }

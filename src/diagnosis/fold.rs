@@ -13,6 +13,7 @@ use crate::bytes::name::{Endpoint, Name, NameKind};
 use crate::facts::errors::TopicPartition;
 use crate::findings::rule::Until;
 use crate::findings::sentence::{Argument, Certainty};
+use crate::rules::client::wrong_address;
 use crate::state::State;
 
 /// The maximum number of entries with the same entity that are tried as the culprit of another one.
@@ -149,7 +150,12 @@ pub(crate) fn group_by_cause<'a: 'b, 'b>(problems: impl Iterator<Item = &'b Diag
 /// The position of a problem in the report: the culprit before its victims, and a cause before a symptom.
 pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
     let explanation = problem.headline.explanation;
-    let kind = problem.component.kind();
+    // Only the requests of clients show that an address leads to the wrong broker, but the fault is the endpoint's.
+    let kind = if *explanation.rule == wrong_address::RULE {
+        ComponentKind::Endpoint
+    } else {
+        problem.component.kind()
+    };
     let is_cause = explanation.certainty() != Certainty::Symptom;
     // The nodes of a cluster depend on each other, so among them a cause counts for more than the kind.
     let is_cause_in_cluster = is_cause && kind <= ComponentKind::Broker;

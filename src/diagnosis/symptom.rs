@@ -89,12 +89,14 @@ pub(crate) enum Symptom {
     },
     /// Many requests to a server take seconds.
     HighLatency { server: Endpoint, role: ConnectionRole },
-    /// A controller responds with an error. `cluster` and `voter` tell which success ends the episode.
+    /// A controller responds with an error. `cluster` and `voter` tell which success ends the episode. `server` is
+    /// `None` for an error that any controller may return while the leader changes.
     ControllerError {
         api: i16,
         code: i16,
         cluster: Option<Name>,
         voter: Option<i32>,
+        server: Option<Endpoint>,
     },
 
     /// Records without a producer id were sent again although the first attempt was not rejected.
@@ -148,6 +150,8 @@ pub(crate) enum Symptom {
     MemberWithoutPartition,
     /// A rebalance takes long, or does not end.
     RebalanceStuck { is_waiting: bool },
+    /// A consumer keeps sending JoinGroup requests, and the last one has failed with this error code.
+    JoinRejected { code: i64 },
     /// A group rebalances again and again.
     RebalanceStorm,
     /// A member rejoins although the coordinator has not asked for it.
@@ -163,6 +167,8 @@ pub(crate) enum Symptom {
     NotRegistered { code: Option<i64> },
     /// A broker has started.
     Restarted,
+    /// A broker has started, and requests a shutdown as soon as it is unfenced.
+    StopsAfterStart,
     /// A running broker was fenced.
     Fenced,
     /// A broker has registered, but is not unfenced.
@@ -178,6 +184,8 @@ pub(crate) enum Symptom {
     NoQuorumLeader,
     /// The voters reject a candidate, because they follow a leader.
     VotesRejected,
+    /// A node at `host` fetches the metadata log, and the response names its own `node.id` as the leader.
+    NamedAsLeader { host: Name },
     /// A node fetches the metadata log, but has not registered.
     NeverRegisters { waited: TimeDelta },
 
@@ -214,6 +222,7 @@ impl Symptom {
                 | Symptom::MemberIdle
                 | Symptom::MemberWithoutPartition
                 | Symptom::RebalanceStuck { .. }
+                | Symptom::JoinRejected { .. }
                 | Symptom::RebalanceStorm
                 | Symptom::GroupAbandoned { .. }
                 | Symptom::NotRegistered { .. }
@@ -325,17 +334,20 @@ symptom_rules! {
     MemberIdle => "member_idle", "Consumer sends heartbeats but does not fetch";
     MemberWithoutPartition => "member_without_partition", "Consumer has no partition";
     RebalanceStuck => "rebalance_stuck", "Group does not finish its rebalance";
+    JoinRejected => "join_rejected", "JoinGroup requests of a consumer keep failing";
     RebalanceStorm => "rebalance_storm", "Group keeps rebalancing";
     UnpromptedRejoin => "unprompted_rejoin", "Consumer keeps rejoining its group unprompted";
     MemberDropped => "members_dropped", "Group keeps losing members that have not left";
     GroupAbandoned => "group_abandoned", "Group has lost its last consumer";
     Restarted => "broker_restarts", "Broker keeps restarting";
+    StopsAfterStart => "broker_stops_after_start", "Broker shuts down right after its start";
     Fenced => "broker_was_fenced", "Running broker was fenced";
     StaysFenced => "broker_not_unfenced", "Broker has registered but is not unfenced";
     HeartbeatsStopped => "heartbeats_stopped", "Broker has stopped sending heartbeats";
     ShutdownPending => "shutdown_pending", "Broker waits for the permission to shut down";
     OutOfSync => "replica_out_of_sync", "Broker is outside the in-sync replicas";
     NoQuorumLeader => "quorum_without_leader", "Quorum has no leader";
+    NamedAsLeader => "fetcher_named_as_leader", "Node fetches the metadata log and is told that it is the leader";
     NeverRegisters => "node_not_registered", "Node fetches the metadata log but has not registered";
     PartitionOffline => "partition_offline", "Partition has no leader";
     IsrFlaps => "isr_flaps", "Replica keeps leaving the in-sync replicas";

@@ -13,6 +13,7 @@ pub(crate) mod metadata;
 pub(crate) mod offsets;
 pub(crate) mod produce;
 pub(crate) mod quorum;
+pub(crate) mod redirects;
 pub(crate) mod registration;
 pub(crate) mod replicas;
 pub(crate) mod sasl;

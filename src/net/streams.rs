@@ -162,6 +162,11 @@ impl TcpStream {
         self.tcp.window_scale(side)
     }
 
+    /// Whether the client's first data was a PROXY protocol header.
+    pub(crate) const fn has_proxy_header(&self) -> bool {
+        self.tcp.has_proxy_header
+    }
+
     /// The state of the connection after a segment.
     pub(crate) fn to_frame(&self, segment: &TrackedSegment, ports: &Ports) -> TcpFrame {
         let route = self.route(segment.sender);
@@ -179,6 +184,7 @@ impl TcpStream {
             },
             is_controller_port: route.server_port.is_some_and(|port| ports.is_controller_port(port)),
             is_tls: self.tcp.is_tls,
+            has_proxy_header: self.tcp.has_proxy_header,
             sent: halves.map(|half| half.bytes_sent()),
             unacknowledged: halves.map(|half| half.bytes_unacknowledged()),
             lost_segment_size: halves.map(|half| half.lost_segment_size()),

@@ -9,6 +9,7 @@ use etherparse::{TcpOptionElement, TcpSlice};
 
 use super::framing::{ForeignProtocol, detect_foreign_protocol};
 use super::gaps::StreamGaps;
+use super::proxy;
 use super::recognize::Side;
 use super::sequence::SeqRange;
 use crate::bytes::pdu::FrameRef;
@@ -92,6 +93,8 @@ pub struct TcpHeader {
     pub(crate) length: u32,
     /// Whether the payload starts like a TLS record.
     pub(crate) is_tls: bool,
+    /// Whether the payload starts with a PROXY protocol header.
+    pub(crate) has_proxy_header: bool,
 }
 
 impl TcpHeader {
@@ -121,6 +124,7 @@ impl TcpHeader {
             tsval,
             length,
             is_tls: detect_foreign_protocol(tcp.payload()) == Some(ForeignProtocol::Tls),
+            has_proxy_header: proxy::header_length(tcp.payload()) > 0,
         }
     }
 
@@ -165,6 +169,8 @@ pub struct TcpFrame {
     pub is_controller_port: bool,
     /// Whether the client's first data was TLS.
     pub is_tls: bool,
+    /// Whether the client's first data was a PROXY protocol header.
+    pub has_proxy_header: bool,
     /// The number of bytes that each side has sent. `None` if no segment of that side was captured.
     pub sent: [Option<u32>; 2],
     /// The number of each side's bytes that its peer has not acknowledged. `None` unless both sides were captured.

@@ -58,6 +58,8 @@ pub(crate) struct TcpTracker {
     pub(super) client: Option<Side>,
     /// Whether the client's first data was TLS.
     pub(super) is_tls: bool,
+    /// Whether the client's first data was a PROXY protocol header.
+    pub(super) has_proxy_header: bool,
     /// The sequence numbers of each direction.
     pub(super) halves: [HalfStream; 2],
     sides: [SideState; 2],
@@ -170,7 +172,10 @@ impl TcpTracker {
         }
 
         let is_first_data = flags & !self.completeness & seen::DATA != 0;
-        self.is_tls |= is_first_data && header.is_tls && self.client == Some(sender);
+        if is_first_data && self.client == Some(sender) {
+            self.is_tls = header.is_tls;
+            self.has_proxy_header = header.has_proxy_header;
+        }
         self.peer_responds |= is_first_data && self.client.is_some();
         self.completeness |= flags;
     }

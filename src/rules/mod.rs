@@ -65,6 +65,7 @@ pub static RULES: &[&Rules] = &[
 /// The rules for events of connections. The first one that counts an event has it, so those that know more come first.
 pub static EVENT_RULES: &[&EventCheck] = &[
     &network::protocol::FOREIGN,
+    &network::proxy_header::UNEXPECTED,
     &security::tls::FAILS,
     &security::tls::HIDES,
     &security::undecrypted::LOGIN,
@@ -95,6 +96,8 @@ pub static EVENT_RULES: &[&EventCheck] = &[
 /// The rules for the end.
 pub static END_RULES: &[&EndCheck] = &[
     &broker::shutdown::COMPLETED,
+    &broker::restart_loop::RESTART_LOOP,
+    &broker::rare_heartbeats::RARE_HEARTBEATS,
     &client::advertised::TWO_CLUSTERS,
     &client::losses::OLD_TIMESTAMPS,
     &client::losses::MISSED,

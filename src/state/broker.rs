@@ -2,8 +2,10 @@
 
 use super::changes::BrokerChange;
 use super::heartbeat::HeartbeatHistory;
+use super::occurrences::Occurrences;
+use super::starts::StartSeries;
 use crate::bytes::name::Name;
-use crate::bytes::pdu::{ConnectionId, PduId};
+use crate::bytes::pdu::{ConnectionId, PduId, PduRef};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::facts::registration::{Directories, RegistrationOrigin};
@@ -95,6 +97,10 @@ pub struct Broker {
     pub(crate) shutting_down: Option<(PduId, Timestamp)>,
     /// The broker epoch in which the controller allowed a shutdown, and the response that allowed it.
     pub(crate) shutdown_granted: Option<(i64, PduId)>,
+    /// The latest starts, if a registration was captured.
+    pub(crate) starts: Option<Box<StartSeries>>,
+    /// The latest heartbeats, if they have equal gaps and the metadata log has fenced the broker in each gap.
+    pub(crate) evenly_late_heartbeats: Option<Box<Occurrences<PduRef>>>,
     /// The offline log directories in the last heartbeat.
     pub(crate) offline_directories: Directories,
     /// The log directories in the last accepted registration.

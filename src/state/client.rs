@@ -303,6 +303,8 @@ pub(crate) struct Clients {
     pub(crate) has_group_coordinator: bool,
     /// The highest number of replicas that a partition has in any Metadata response.
     pub(crate) max_replicas: usize,
+    /// Whether a Metadata response with an error has named a replica whose broker it does not list.
+    pub(crate) has_unlisted_broker: bool,
     /// Whether any client has found a transaction coordinator.
     pub(crate) has_transaction_coordinator: bool,
     /// Whether any client has received Metadata responses from two clusters.

@@ -178,6 +178,8 @@ pub struct Connection {
     pub(crate) repeats: Option<ConnectionId>,
     /// The role of the connection as a leg of a TCP proxy.
     pub(crate) proxy: ProxyLeg,
+    /// Whether the connection began with a PROXY protocol header.
+    pub(crate) has_proxy_header: bool,
     /// The framing state of each direction, indexed by sender.
     pub(crate) flows: [Framer; 2],
     /// Whether the sides are exchanging raw SASL tokens, as they do after SaslHandshake v0.
@@ -245,6 +247,7 @@ impl Connection {
             is_duplicate: false,
             repeats: None,
             proxy: ProxyLeg::default(),
+            has_proxy_header: false,
             flows: Default::default(),
             sasl_tokens: false,
             has_had_sasl_tokens: false,

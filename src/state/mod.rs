@@ -30,6 +30,7 @@ pub(crate) mod raft;
 pub(crate) mod rebalance;
 pub(crate) mod replicas;
 pub(crate) mod server;
+pub(crate) mod starts;
 pub(crate) mod status;
 pub(crate) mod topic;
 pub(crate) mod update;
@@ -533,6 +534,16 @@ impl State {
     /// Whether the node with this `node.id` is known to be a broker or a controller.
     pub(crate) fn is_identified(&self, node: i32) -> bool {
         matches!(self.log_readers.get(&node), Some(None))
+    }
+
+    /// Whether the node with this `node.id` may be a broker. A node whose fetch was rejected is taken for one, unless it
+    /// turns out to be a controller.
+    pub(crate) fn may_be_broker(&self, cluster: Option<Name>, node: i32) -> bool {
+        let id = self.processes.of_broker(cluster, node, self.pdus.next_id());
+        let Some(process) = id.and_then(|id| self.processes.get(id)) else {
+            return false;
+        };
+        !(process.is_only_known_by_fetch() && self.is_identified(node))
     }
 
     /// A node that fetches the metadata log, or `None` if its messages or the log show what kind of node it is.

@@ -55,6 +55,13 @@ pub(crate) struct BrokerProcess {
     pub(crate) accepted: Option<(PduId, i64)>,
 }
 
+impl BrokerProcess {
+    /// Whether nothing but a rejected fetch of the metadata log shows the process.
+    pub(crate) fn is_only_known_by_fetch(&self) -> bool {
+        !self.has_sent_request && self.incarnation.is_none() && self.registration == RegistrationStatus::Rejected
+    }
+}
+
 /// All broker processes.
 ///
 /// The methods take the cluster as an `Option`. An unknown cluster matches any cluster.

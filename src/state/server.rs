@@ -6,7 +6,7 @@ use crate::bytes::name::{Endpoint, Name, NameTable};
 use crate::bytes::pdu::{FrameRef, PduId};
 use crate::bytes::time::Timestamp;
 use crate::net::ports::{is_common_broker_port, is_common_controller_port, may_be_typo_of};
-use crate::thresholds::MAX_ACTIVE_CONTROLLER_SILENCE;
+use crate::thresholds::{BRIEF, MAX_ACTIVE_CONTROLLER_SILENCE};
 
 /// The maximum number of servers that are stored.
 const MAX_SERVERS: usize = 100_000;
@@ -22,6 +22,12 @@ pub(crate) struct Server {
     pub(crate) accepted_frame: u32,
     /// The last frame in which a connection was refused, or a SYN had to be retransmitted.
     pub(crate) unreachable_frame: u32,
+    /// The first frame of the latest series of such failures.
+    pub(crate) down_since: Option<FrameRef>,
+    /// Whether this IPv6 address has refused connections for a while, during which nobody has tried its port over IPv4.
+    is_only_address_tried: bool,
+    /// The time at which the server last closed a connection that was not idle, while a request was outstanding.
+    pub(crate) closed_busy_connection_at: Option<Timestamp>,
     /// The time of the first failed connection since the last controller response.
     failing_since: Option<Timestamp>,
     /// Whether the server has responded to a Kafka request.
@@ -32,6 +38,8 @@ pub(crate) struct Server {
     pub(crate) is_kafka_4: bool,
     /// Whether the server has responded without TLS.
     pub(crate) is_plaintext: bool,
+    /// Whether the server has responded on a connection that began with a PROXY protocol header.
+    pub(crate) accepts_proxy_header: bool,
     /// The last cluster id that the server accepted in a quorum request, and the response.
     pub(crate) cluster: Option<(Name, PduId)>,
     /// The cluster id in the server's last Metadata response.
@@ -40,6 +48,14 @@ pub(crate) struct Server {
     pub(crate) node: Option<QuorumNodeId>,
     /// The lowest and the highest voter id that requests to this address were meant for.
     pub(crate) voters: Option<[i32; 2]>,
+}
+
+impl Server {
+    /// Whether the server stopped accepting connections right after `event`, which its end then explains.
+    pub(crate) fn went_down_after(&self, event: FrameRef) -> bool {
+        self.down_since
+            .is_some_and(|down| down.frame > event.frame && down.time - event.time <= BRIEF)
+    }
 }
 
 /// The evidence that a server may be a controller.
@@ -59,6 +75,34 @@ pub(crate) enum ServerKind {
     UsualPort,
 }
 
+/// A port, either of localhost or of other hosts. The IPv4 and the IPv6 address of one host name have this in common.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct DualStackPort {
+    port: u16,
+    is_loopback: bool,
+}
+
+impl DualStackPort {
+    fn of(address: Endpoint, names: &NameTable) -> DualStackPort {
+        let host = names.bytes(address.host);
+        DualStackPort {
+            port: address.port,
+            is_loopback: host.starts_with(b"127.") || names.equals(address.host, b"::1"),
+        }
+    }
+}
+
+/// The latest connection attempts over IPv4 to one [`DualStackPort`].
+#[derive(Clone, Copy, Debug, Default)]
+struct Ipv4Attempts {
+    accepted_at: Option<Timestamp>,
+    failed_at: Option<Timestamp>,
+}
+
+fn is_ipv6(address: Endpoint, names: &NameTable) -> bool {
+    names.bytes(address.host).contains(&b':')
+}
+
 /// The state of all servers.
 #[derive(Debug, Default)]
 pub struct Servers {
@@ -66,10 +110,10 @@ pub struct Servers {
     pub(crate) all: BoundedMap<Endpoint, Server, MAX_SERVERS>,
     /// For each host, the first port that has sent a controller response.
     controller_ports: BoundedMap<Name, u16, MAX_SERVERS>,
-    /// For each port, the time at which it last accepted a connection over IPv4.
-    accepted_over_ipv4: BoundedMap<u16, Timestamp, { 1 << 16 }>,
-    /// The ports to which a connection has failed at 127.0.0.1.
-    pub(crate) failed_at_localhost: BoundedMap<u16, (), { 1 << 16 }>,
+    /// For each host that fetches as a follower, its broker id; `None` if it has used several.
+    followers: BoundedMap<Name, Option<i32>, MAX_SERVERS>,
+    /// For each port, the latest connection attempts over IPv4.
+    over_ipv4: BoundedMap<DualStackPort, Ipv4Attempts, { 1 << 16 }>,
     /// The time of the first controller response.
     pub(crate) controllers_since: Option<Timestamp>,
     /// The last two servers that sent a controller response, newest first, each with the time. Two are enough to know
@@ -112,10 +156,23 @@ impl Servers {
         self.recent_controllers[0] = Some((address, now));
     }
 
+    /// Records that `host` has sent a Fetch request with this replica id.
+    pub(crate) fn record_follower(&mut self, host: Name, id: i32) {
+        let known = self.followers.get_or_insert_with(host, || Some(id));
+        if *known != Some(id) {
+            *known = None;
+        }
+    }
+
+    /// The id with which `host` fetches as a follower. Returns `None` unless it has used exactly one.
+    pub(crate) fn only_follower_on(&self, host: Name) -> Option<i32> {
+        *self.followers.get(&host)?
+    }
+
     /// Records that a server has accepted a TCP connection.
-    pub(crate) fn record_accept(&mut self, address: Endpoint, is_ipv4: bool, at: FrameRef) {
-        if is_ipv4 {
-            self.accepted_over_ipv4.insert(address.port, at.time);
+    pub(crate) fn record_accept(&mut self, address: Endpoint, at: FrameRef, names: &NameTable) {
+        if !is_ipv6(address, names) {
+            self.over_ipv4.entry(DualStackPort::of(address, names)).accepted_at = Some(at.time);
         }
         let server = self.all.entry(address);
         server.is_up = true;
@@ -123,14 +180,41 @@ impl Servers {
         server.accepted = server.accepted.saturating_add(1);
     }
 
+    /// Records that a server has refused a connection, or else has not responded to a SYN.
+    pub(crate) fn record_unreachable(&mut self, address: Endpoint, is_refused: bool, at: FrameRef, names: &NameTable) {
+        if !is_ipv6(address, names) {
+            self.over_ipv4.entry(DualStackPort::of(address, names)).failed_at = Some(at.time);
+        }
+        let ipv4 = self.ipv4_attempts(address, names);
+        let server = self.all.entry(address);
+        if server.unreachable_frame <= server.accepted_frame {
+            server.down_since = None;
+        }
+        let down_since = server.down_since.get_or_insert(at).time;
+        server.unreachable_frame = at.frame;
+
+        // A client only goes on to the next address when it gives up, so a SYN without a response shows nothing.
+        let has_tried_ipv4 = ipv4.accepted_at.max(ipv4.failed_at) >= Some(down_since);
+        server.is_only_address_tried = is_refused && !has_tried_ipv4 && at.time - down_since >= BRIEF;
+        self.record_failure(address, at.time);
+    }
+
+    fn ipv4_attempts(&self, address: Endpoint, names: &NameTable) -> Ipv4Attempts {
+        let attempts = self.over_ipv4.get(&DualStackPort::of(address, names));
+        attempts.copied().unwrap_or_default()
+    }
+
+    /// Whether a connection to the port of `address` has failed over IPv4.
+    pub(crate) fn has_failed_over_ipv4(&self, address: Endpoint, names: &NameTable) -> bool {
+        self.ipv4_attempts(address, names).failed_at.is_some()
+    }
+
     /// Whether `address` is an IPv6 address whose port has accepted a connection over IPv4 at or after `since`. Clients
-    /// try all addresses of a host name in turn.
+    /// try all addresses of a host name in turn. If they were seen not to, that connection is somebody else's.
     pub(crate) fn works_over_ipv4(&self, address: Endpoint, since: Timestamp, names: &NameTable) -> bool {
-        let has_accepted = self
-            .accepted_over_ipv4
-            .get(&address.port)
-            .is_some_and(|time| *time >= since);
-        has_accepted && names.bytes(address.host).contains(&b':')
+        is_ipv6(address, names)
+            && self.ipv4_attempts(address, names).accepted_at >= Some(since)
+            && !self.get(address).is_only_address_tried
     }
 
     /// Records that a connection to a server has failed. This only matters for controllers.

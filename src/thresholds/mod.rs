@@ -61,6 +61,13 @@ pub(crate) const HANG: TimeDelta = TimeDelta::from_secs(10);
 /// A restart takes up to ten seconds on a busy machine. After this time, a server is considered down.
 pub(crate) const RESTART: TimeDelta = TimeDelta::from_secs(11);
 
+/// A broker that requests a shutdown within this time after it was first unfenced has not completed its start. It only opens
+/// its listeners then.
+pub(crate) const FAILED_START: TimeDelta = TimeDelta::from_secs(1);
+
+/// Two gaps between heartbeats that differ by less than this come from the same timer.
+pub(crate) const HEARTBEAT_JITTER: TimeDelta = TimeDelta::from_millis(500);
+
 /// If all controllers are known, the address of a further one that fails for this long is considered wrong.
 pub(crate) const WRONG_ADDRESS: TimeDelta = TimeDelta::from_secs(8);
 

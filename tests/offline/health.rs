@@ -38,7 +38,7 @@ fn rules(report: &Report) -> BTreeSet<&str> {
 
 /// Real recordings of faults that no rule knows: the capture, the kind of the component, the symptom, and a number that
 /// the applications' own logs confirm.
-const FAULTS: [(&str, ComponentKind, &str, &str); 10] = [
+const FAULTS: [(&str, ComponentKind, &str, &str); 8] = [
     (
         "added-partitions",
         ComponentKind::Group,
@@ -72,18 +72,6 @@ const FAULTS: [(&str, ComponentKind, &str, &str); 10] = [
     ),
     ("share-released", ComponentKind::Reader, "redelivered", "5 offsets"),
     ("spring-skips", ComponentKind::Reader, "redelivered", "3 offsets"),
-    (
-        "crash-loop",
-        ComponentKind::Broker,
-        "broker_restarts",
-        "Broker 12 started 3 times",
-    ),
-    (
-        "heartbeat-too-rare",
-        ComponentKind::Broker,
-        "broker_was_fenced",
-        "Broker 12 was fenced 5 times",
-    ),
 ];
 
 #[test]

@@ -99,6 +99,7 @@ impl OneClient {
                 addresses: endpoints,
                 is_controller_port: endpoints[0].port() == 9093,
                 is_tls: self.is_tls,
+                has_proxy_header: false,
                 sent: self.sent.unwrap_or([0, 100]).map(Some),
                 unacknowledged: [None; 2],
                 lost_segment_size: [0; 2],

@@ -2,6 +2,7 @@
 //! of them.
 
 mod administration;
+mod broker_causes;
 mod clients;
 mod cluster;
 mod connections;
@@ -483,6 +484,7 @@ pub fn pairs() -> impl Iterator<Item = &'static Pair> {
         quorum::PAIRS,
         quorum_errors::PAIRS,
         cluster::PAIRS,
+        broker_causes::PAIRS,
         clients::PAIRS,
         administration::PAIRS,
         group::PAIRS,

@@ -167,6 +167,7 @@ impl Scenario {
             translated_server: None,
             is_controller_port: false,
             is_tls: false,
+            has_proxy_header: false,
             sent: [Some(100); 2],
             unacknowledged: [Some(0); 2],
             lost_segment_size: [0; 2],

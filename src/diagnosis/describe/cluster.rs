@@ -16,6 +16,14 @@ pub(super) fn of_life_cycle(id: i32, judgment: &Judgment) -> Option<Description>
             say!("Broker {id} started {often}", id, often = how_often(judgment)),
             "See the end of its log before each start, and find out what stops it",
         ),
+        Symptom::StopsAfterStart => words(
+            say!(
+                "Broker {id} started and requested a shutdown right after it was unfenced, {often}",
+                id,
+                often = how_often(judgment)
+            ),
+            "Unless somebody has stopped it, see the end of its log. A broker opens its listeners at this point: is a port in use?",
+        ),
         Symptom::Fenced => words(
             say!("Broker {id} was fenced {long}", id, long),
             "A broker is fenced while it starts and recovers its logs, and if it sends no heartbeat for broker.session.timeout.ms. See its log",
@@ -120,7 +128,7 @@ pub(super) fn of_registration(id: i32, judgment: &Judgment) -> Option<Descriptio
 
 /// Describes an error of a controller. Returns `None` for other symptoms.
 pub(super) fn of_controller_error(component: Component, judgment: &Judgment) -> Option<Description> {
-    let Symptom::ControllerError { api, code, .. } = judgment.failure.symptom else {
+    let Symptom::ControllerError { api, code, server, .. } = judgment.failure.symptom else {
         return None;
     };
     let who = match component {
@@ -131,9 +139,10 @@ pub(super) fn of_controller_error(component: Component, judgment: &Judgment) -> 
     };
     let error = Argument::Error(code.into());
     let text = say!(
-        "{who} got {error} in the {api} response {often}",
+        "{who} got {error} in the {api} response{source} {often}",
         who,
         error,
+        source = server.map(|server| say!(" of {server}", server)),
         api = api_name(api),
         often = how_often(judgment)
     );
@@ -154,6 +163,14 @@ pub(super) fn of_quorum(component: Component, judgment: &Judgment) -> Option<Des
                 seconds = span(judgment)
             ),
             "Check that it reaches that leader, and the address that the leader advertises",
+        ),
+        (Component::Node(node), Symptom::NamedAsLeader { host }) => words(
+            say!(
+                "Node {node} at {host} has tried to fetch the metadata log, and was told that node {node} is the leader",
+                node,
+                host
+            ),
+            "See its log, and compare its node.id with those of the controllers",
         ),
         (Component::Node(node), Symptom::NeverRegisters { waited }) => words(
             say!(

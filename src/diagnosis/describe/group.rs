@@ -6,7 +6,7 @@ use crate::diagnosis::status::Judgment;
 use crate::diagnosis::symptom::Symptom;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::findings::sentence::{Sentence, say};
+use crate::findings::sentence::{Argument, Sentence, say};
 use crate::rules::words::consumer;
 
 /// `Group billing is stuck at offset 3 of orders-0, while 64 records wait`.
@@ -169,6 +169,7 @@ pub(super) fn of_rebalances(group: Name, client: ClientKey, judgment: &Judgment)
                 )
             }
         }
+        Symptom::JoinRejected { code } => join_rejected(group, client, code),
         Symptom::RebalanceStorm => words(
             if judgment.failure.is_uncertain {
                 say!("Group {group} has rebalanced {often}", group, often)
@@ -192,6 +193,16 @@ pub(super) fn of_rebalances(group: Name, client: ClientKey, judgment: &Judgment)
         ),
         _ => return None,
     })
+}
+
+fn join_rejected(group: Name, client: ClientKey, code: i64) -> Description {
+    let text = say!(
+        "{who} cannot join group {group}: its last JoinGroup request got {error}",
+        who = consumer(client),
+        group,
+        error = Argument::Error(code)
+    );
+    words(text, "See the logs of the consumer and of the group's coordinator")
 }
 
 /// Describes members that are lost or idle. Returns `None` for other symptoms.

@@ -22,7 +22,7 @@ use crate::state::State;
 use crate::state::heartbeat::SessionEnd;
 use crate::state::replicas::{IsrSource, OutOfSyncReplica};
 use crate::state::status::ProcessStatus;
-use crate::thresholds::{METADATA_AGE, PATIENCE};
+use crate::thresholds::{FAILED_START, METADATA_AGE, PATIENCE};
 
 /// The maximum number of brokers that are followed. The largest clusters have some hundreds.
 const MAX_BROKERS: usize = 2000;
@@ -36,6 +36,13 @@ enum Stage {
     Unknown,
     /// The broker is fenced since this PDU, and has not run since it started.
     Starting(PduRef),
+    /// The broker has started and was unfenced, but has not yet shown that it goes on running.
+    JustUnfenced {
+        /// The PDU that shows the unfencing.
+        at: PduRef,
+        /// The fencing of the previous process, if it had not shut down.
+        fenced_since: Option<PduRef>,
+    },
     Running,
     /// The broker was running, and is fenced since this PDU.
     Fenced(PduRef),
@@ -50,6 +57,8 @@ struct LifeCycle {
     /// The last PDU that shows the stage.
     confirmed: Option<PduRef>,
     incarnations: SmallVec<[[u8; 16]; 1]>,
+    /// Whether the broker has registered and has not been unfenced since.
+    is_starting: bool,
     /// The offset in the metadata log that the broker had reached at its last heartbeat.
     reached_offset: i64,
     /// The error in the last response to a registration.
@@ -79,6 +88,12 @@ impl BrokerWatcher {
             let failure = Failure::new(heartbeats_stopped(end), at).since(pdu_ref(previous, state).unwrap_or(at));
             marks.episode(broker, failure.lasting(Persistence::Final), &state.clock);
         }
+        // The record that fences the broker may come before the response.
+        if let (MessageContent::Heartbeat(request), Some(life)) = (facts.content, self.0.get_mut(&broker)) {
+            if request.wants_shutdown && life.is_just_unfenced(at) {
+                life.on_stopping(broker, at, marks, state);
+            }
+        }
         let Some(error) = facts.error_code() else { return };
         let life = self.0.entry(broker);
         if matches!(facts.request_info, RequestInfo::Registration(_)) {
@@ -92,8 +107,11 @@ impl BrokerWatcher {
             (RequestInfo::Heartbeat(request), MessageContent::HeartbeatResponse(response)) => {
                 life.reached_offset = request.offset;
                 match (response.should_shut_down, response.is_fenced) {
-                    (Some((true, _)), _) => life.stage = Stage::Stopped,
-                    _ if request.wants_shutdown => life.on_stopping(at),
+                    (Some((true, _)), _) => {
+                        life.on_stopping(broker, at, marks, state);
+                        life.stage = Stage::Stopped;
+                    }
+                    _ if request.wants_shutdown => life.on_stopping(broker, at, marks, state),
                     (_, Some((is_fenced, _))) => life.on_fencing(broker, is_fenced, at, marks, state),
                     (_, None) => {}
                 }
@@ -126,6 +144,7 @@ impl BrokerWatcher {
             match (&entry.record, life.stage) {
                 (LogRecord::Registered { incarnation, .. }, _) => life.on_start(broker, *incarnation, at, marks, state),
                 (LogRecord::Unregistered { .. }, _) | (LogRecord::Fenced { fenced: true, .. }, Stage::Stopping(_)) => {
+                    life.complete_start(broker, marks, state);
                     life.stage = Stage::Stopped;
                 }
                 (LogRecord::Fenced { fenced, .. }, stage) => {
@@ -135,7 +154,7 @@ impl BrokerWatcher {
                     }
                     life.on_fencing(broker, *fenced, at, marks, state);
                 }
-                _ => life.on_stopping(at),
+                _ => life.on_stopping(broker, at, marks, state),
             }
         }
     }
@@ -147,6 +166,15 @@ impl BrokerWatcher {
         for (broker, life) in self.0.iter() {
             if let (false, Some(failure)) = (silent.contains_key(&broker), life.failure()) {
                 end.failure(broker, failure);
+            }
+            // Without the broker's heartbeats, nothing follows its unfencing.
+            if let Stage::JustUnfenced { at, fenced_since } = life.stage {
+                if let Some(since) = fenced_since {
+                    end.episode(broker, fenced_between(since, at));
+                }
+                if state.now - at.time >= FAILED_START {
+                    end.end_episodes(broker, |episode| episode.symptom == Symptom::StopsAfterStart);
+                }
             }
         }
         for (broker, failure) in silent {
@@ -190,6 +218,8 @@ impl LifeCycle {
             self.incarnations.remove(0);
         }
         self.incarnations.push(incarnation);
+        self.complete_start(broker, marks, state);
+        self.is_starting = true;
 
         marks.episode(broker, Failure::new(Symptom::Restarted, at).setback(), &state.clock);
         self.confirmed = Some(at);
@@ -200,26 +230,75 @@ impl LifeCycle {
 
     fn on_fencing(&mut self, broker: Component, is_fenced: bool, at: PduRef, marks: &mut Marks, state: &State) {
         self.confirmed = Some(at);
-        if !is_fenced {
-            if let Stage::Fenced(since) = self.stage {
-                marks.episode(
-                    broker,
-                    Failure::new(Symptom::Fenced, at).since(since).setback(),
-                    &state.clock,
-                );
-            }
-            marks.success(broker);
+        // Both a record and a heartbeat response show the same unfencing.
+        if !is_fenced && self.is_just_unfenced(at) {
+            return;
         }
-        self.stage = match (is_fenced, self.stage) {
-            (false, _) => Stage::Running,
-            (true, Stage::Running) => Stage::Fenced(at),
-            (true, Stage::Unknown) => Stage::Starting(at),
-            (true, stage) => stage,
+        self.complete_start(broker, marks, state);
+        if is_fenced {
+            self.stage = match self.stage {
+                Stage::Running => Stage::Fenced(at),
+                Stage::Unknown => Stage::Starting(at),
+                stage => stage,
+            };
+            return;
+        }
+
+        marks.success(broker);
+        let fenced_since = match self.stage {
+            Stage::Fenced(since) => Some(since),
+            _ => None,
         };
+        if std::mem::take(&mut self.is_starting) {
+            self.stage = Stage::JustUnfenced { at, fenced_since };
+            return;
+        }
+        if let Some(since) = fenced_since {
+            marks.episode(broker, fenced_between(since, at), &state.clock);
+        }
+        self.stage = Stage::Running;
     }
 
-    fn on_stopping(&mut self, at: PduRef) {
+    /// Whether the broker has started, and was unfenced a moment before `now`.
+    fn is_just_unfenced(&self, now: PduRef) -> bool {
+        matches!(self.stage, Stage::JustUnfenced { at, .. } if now.time - at.time < FAILED_START)
+    }
+
+    /// Records that a broker has worked since the unfencing that followed its start. Does nothing in other stages.
+    fn complete_start(&mut self, broker: Component, marks: &mut Marks, state: &State) {
+        let Stage::JustUnfenced { at, fenced_since } = self.stage else {
+            return;
+        };
+        if let Some(since) = fenced_since {
+            marks.episode(broker, fenced_between(since, at), &state.clock);
+        }
+        marks.recovery(broker, at, &state.clock, |symptom| symptom == Symptom::StopsAfterStart);
+        self.stage = Stage::Running;
+    }
+
+    fn on_stopping(&mut self, broker: Component, at: PduRef, marks: &mut Marks, state: &State) {
         self.confirmed = Some(at);
+        if self.is_just_unfenced(at) {
+            // A broker that is told to stop while it starts completes its start first, so once may be intended. It is worth
+            // a warning if this start should have ended an outage.
+            let was_down = matches!(
+                self.stage,
+                Stage::JustUnfenced {
+                    fenced_since: Some(_),
+                    ..
+                }
+            );
+            let is_repeated = marks
+                .current(broker)
+                .any(|episode| episode.symptom == Symptom::StopsAfterStart);
+            let failure = Failure::new(Symptom::StopsAfterStart, at)
+                .lasting(Persistence::Final)
+                .may_be_intended(!is_repeated)
+                .uncertain(!is_repeated && !was_down);
+            marks.failure(broker, failure, &state.clock);
+        } else {
+            self.complete_start(broker, marks, state);
+        }
         if !matches!(self.stage, Stage::Stopping(_) | Stage::Stopped) {
             self.stage = Stage::Stopping(at);
         }
@@ -245,9 +324,14 @@ impl LifeCycle {
                     .lasting(Persistence::Held)
                     .setback(),
             ),
-            Stage::Unknown | Stage::Running | Stage::Stopped => None,
+            Stage::Unknown | Stage::JustUnfenced { .. } | Stage::Running | Stage::Stopped => None,
         }
     }
+}
+
+/// The episode from the fencing of a running broker to its unfencing.
+fn fenced_between(fenced: PduRef, unfenced: PduRef) -> Failure {
+    Failure::new(Symptom::Fenced, unfenced).since(fenced).setback()
 }
 
 /// The brokers whose session has ended although they have not asked to shut down.

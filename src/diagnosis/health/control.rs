@@ -65,6 +65,7 @@ pub(super) fn on_response(response: &RuleContext, requester: Who, marks: &mut Ma
         return;
     }
 
+    let grace = grace_of(error, response);
     let symptom = Symptom::ControllerError {
         api,
         code: error as i16,
@@ -75,9 +76,10 @@ pub(super) fn on_response(response: &RuleContext, requester: Who, marks: &mut Ma
         } else {
             None
         },
+        server: if grace.is_none() { Some(response.server) } else { None },
     };
     let failure = Failure::new(symptom, response.pdu_ref());
-    match grace_of(error, response) {
+    match grace {
         None => marks.failure(component, failure.lasting(Persistence::Final), &state.clock),
         // The reader of the metadata log and the life cycle of a broker have symptoms of their own for these.
         Some(_) if [FETCH_RESPONSE.id, BROKER_REGISTRATION_RESPONSE.id].contains(&response.kind.id) => {}

@@ -22,7 +22,9 @@ use crate::state::State;
 use crate::state::connection::is_workload_api;
 use crate::state::occurrences::Occurrences;
 use crate::state::server::ServerKind;
-use crate::thresholds::{BRIEF, CONNECT_TIMEOUT, HANG, LATE_RESPONSE, PATIENCE, REPEATED, RESTART, WRONG_ADDRESS};
+use crate::thresholds::{
+    BRIEF, CONNECT_TIMEOUT, HANG, LATE_RESPONSE, PATIENCE, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS,
+};
 
 const fn component(client_host: Name, server: Endpoint) -> Component {
     Component::Endpoint { client_host, server }
@@ -172,7 +174,7 @@ pub(super) fn on_event(event: &EventContext, marks: &mut Marks) -> bool {
         {
             None
         }
-        NetworkEvent::Tcp(TcpEvent::Closed) => event.tcp.and_then(|tcp| closed_unserved(event, tcp)),
+        NetworkEvent::Tcp(TcpEvent::Closed) => event.tcp.and_then(|tcp| closed_unserved(event, tcp, marks)),
         NetworkEvent::Tls(TlsEvent::Failed(_)) => Some(Failure::new(Symptom::HandshakeFailed, event.at)),
         NetworkEvent::ForeignResponse(_) => {
             Some(Failure::new(Symptom::ForeignResponse { client: event.client }, event.at).lasting(Persistence::Final))
@@ -214,7 +216,7 @@ fn cannot_connect(event: &EventContext, is_refused: bool) -> Option<Failure> {
 }
 
 /// The mark for a new connection that ends although the client waits for a response. Returns `None` for any other end.
-fn closed_unserved(event: &EventContext, tcp: &TcpFrame) -> Option<Failure> {
+fn closed_unserved(event: &EventContext, tcp: &TcpFrame, marks: &Marks) -> Option<Failure> {
     let is_served = event
         .connection
         .is_some_and(|connection| connection.first_regular_response.is_some());
@@ -230,11 +232,14 @@ fn closed_unserved(event: &EventContext, tcp: &TcpFrame) -> Option<Failure> {
             Some(request) => request.fact.info.is_controller_request() || !is_workload_api(request.api.0),
             None => event.is_unanswered(),
         };
-        return if is_waiting {
-            Some(Failure::new(Symptom::ClosedEarly, event.at))
-        } else {
-            None
-        };
+        if !is_waiting {
+            return None;
+        }
+        let failure = Failure::new(Symptom::ClosedEarly, event.at);
+        if is_turned_away(event, marks) {
+            return Some(failure.lasting(Persistence::Final));
+        }
+        return Some(failure);
     }
 
     let request = request.filter(|request| !request.waits_for_group())?;
@@ -249,6 +254,20 @@ fn closed_unserved(event: &EventContext, tcp: &TcpFrame) -> Option<Failure> {
     } else {
         None
     }
+}
+
+/// Whether a server that responds to ApiVersions keeps closing the connections of a host that it has never served. It is
+/// not restarting: then it would close them all at once, and not respond on the next ones.
+fn is_turned_away(event: &EventContext, marks: &Marks) -> bool {
+    let endpoint = component(event.client.host, event.server);
+    let has_responded = event
+        .connection
+        .is_some_and(|connection| connection.exchanges.has_seen_response());
+    let is_repeated = marks.current(endpoint).any(|episode| {
+        let has_lasted = event.at.time - episode.first.at.time >= SAME_EVENT;
+        episode.symptom == Symptom::ClosedEarly && episode.attempts >= REPEATED && has_lasted
+    });
+    has_responded && is_repeated && !marks.has_worked(endpoint)
 }
 
 /// Drops the endpoints that may not be Kafka's, and judges the others by what else their hosts have reached.
@@ -283,6 +302,10 @@ fn judge_episode(episode: &mut Failure, server: Endpoint, is_host_served: bool, 
         Symptom::UnknownHost | Symptom::EncryptedRequestUnanswered
     ) {
         return true;
+    }
+    // A server that exits loses its idle connections itself.
+    if episode.symptom == Symptom::IdleConnectionLost && state.servers.get(server).went_down_after(episode.first.at) {
+        return false;
     }
     // Clients try all addresses of a host name in turn.
     if state

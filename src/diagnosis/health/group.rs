@@ -12,6 +12,7 @@ use crate::bytes::time::Timestamp;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
 use crate::diagnosis::symptom::Symptom;
+use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchedPartition;
 use crate::facts::group::{GroupRequest, GroupResponse, MemberAction, MemberId, PendingGroupRequest};
@@ -21,6 +22,7 @@ use crate::findings::check::RuleContext;
 use crate::net::correlation::Exchange;
 use crate::rules::group::leaving::timed_out_members;
 use crate::schema::Direction;
+use crate::schema::error_codes::code;
 use crate::schema::messages::{
     FETCH_REQUEST, JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, LIST_OFFSETS_REQUEST, SYNC_GROUP_RESPONSE,
 };
@@ -35,6 +37,14 @@ const MAX_ENTRIES: usize = 10_000;
 /// The maximum number of unassigned partitions that are reported for one topic of a group.
 const MAX_UNASSIGNED: usize = 10;
 
+/// The codes in a JoinGroup response of a coordinator that goes on with the rebalance.
+const REBALANCE_CODES: [i64; 4] = [
+    code("NONE"),
+    code("MEMBER_ID_REQUIRED"),
+    code("REBALANCE_IN_PROGRESS"),
+    code("UNKNOWN_MEMBER_ID"),
+];
+
 /// The facts about groups that only health needs.
 #[derive(Debug, Default)]
 pub(super) struct GroupWatcher {
@@ -48,6 +58,8 @@ pub(super) struct GroupWatcher {
     topic_sizes: BoundedMap<Name, TopicSize, MAX_ENTRIES>,
     /// The last response with which a member of each group has joined or got a new generation.
     rebalanced_at: BoundedMap<Name, PduId, MAX_ENTRIES>,
+    /// The error in the last JoinGroup response to each client of a group, unless that belongs to a normal rebalance.
+    join_errors: BoundedMap<(Name, ClientKey), i64, MAX_ENTRIES>,
 }
 
 /// The number of partitions of a topic, according to Metadata responses.
@@ -138,6 +150,13 @@ impl GroupWatcher {
         if request.is_join || error != 0 || (generation.is_some() && response.generation > generation) {
             self.rebalanced_at.insert(request.group, facts.id);
         }
+        if facts.kind.id == JOIN_GROUP_RESPONSE.id {
+            if REBALANCE_CODES.contains(&error) {
+                self.join_errors.remove(&(request.group, facts.client));
+            } else {
+                self.join_errors.insert((request.group, facts.client), error);
+            }
+        }
         if error != 0 {
             if let Some(member) = request.member {
                 self.settled.remove(&member);
@@ -170,6 +189,15 @@ impl GroupWatcher {
         }
     }
 
+    /// Corrects the mark for a stuck rebalance if its client does not get into the group in the first place.
+    fn unless_join_is_rejected(&self, group: Name, mut failure: Failure) -> Failure {
+        let error = failure.client.and_then(|client| self.join_errors.get(&(group, client)));
+        if let Some(&code) = error {
+            failure.symptom = Symptom::JoinRejected { code };
+        }
+        failure
+    }
+
     /// Adds the groups that do not come to rest, and those that leave records waiting.
     pub(super) fn at_end(&self, end: &mut MarksAtEnd) {
         let state = end.state;
@@ -177,7 +205,7 @@ impl GroupWatcher {
         let written = WrittenPartitions::new(state);
         for (name, group) in state.groups.iter() {
             let failures = [
-                stuck_rebalance(group, state),
+                stuck_rebalance(group, state).map(|failure| self.unless_join_is_rejected(name, failure)),
                 rebalance_storm(group, state),
                 abandoned(group, &written, state),
             ];

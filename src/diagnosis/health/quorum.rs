@@ -13,6 +13,7 @@ use crate::facts::message::Facts;
 use crate::facts::quorum::QuorumContent;
 use crate::findings::check::RuleContext;
 use crate::rules::quorum::election::rejected_candidate;
+use crate::rules::quorum::leader_id::node_named_as_leader;
 use crate::schema::messages::FETCH_RESPONSE;
 use crate::state::State;
 use crate::state::raft::lost_leader;
@@ -43,18 +44,31 @@ pub(super) fn on_message(facts: &RuleContext, marks: &mut Marks, state: &State) 
     }
 
     let node = facts.request_info.quorum_request().and_then(|request| request.node);
-    let Some(node) = node else { return };
-    if facts.kind.id != FETCH_RESPONSE.id {
-        return;
+    if let (Some(node), true) = (node, facts.kind.id == FETCH_RESPONSE.id) {
+        on_fetch_response(facts, node, message.error, quorum, marks);
     }
+}
+
+/// Processes the response with this `error` code to a node that fetches the metadata log of `quorum`.
+fn on_fetch_response(facts: &RuleContext, node: i32, error: i64, quorum: Component, marks: &mut Marks) {
+    let state = facts.state;
+    let at = facts.pdu_ref();
+    let clock = &state.clock;
     let log = TopicPartition {
         topic: state.names.intern(NameKind::Topic, b"__cluster_metadata"),
         partition: Some(0),
     };
     let reader = Component::Reader(ReaderId::Replica(node), log);
-    if message.error != 0 {
-        if control::is_passing(message.error) {
-            let failure = Failure::new(Symptom::LogFetchFails { code: message.error }, at);
+    let named_as_leader = Symptom::NamedAsLeader {
+        host: facts.client.host,
+    };
+    if error != 0 {
+        if node_named_as_leader(facts).is_some() {
+            let failure = Failure::new(named_as_leader, at).lasting(Persistence::Final);
+            marks.failure(Component::Node(node), failure, clock);
+        }
+        if control::is_passing(error) {
+            let failure = Failure::new(Symptom::LogFetchFails { code: error }, at);
             marks.failure(reader, failure.normal_for(PATIENCE), clock);
         }
         return;
@@ -65,7 +79,7 @@ pub(super) fn on_message(facts: &RuleContext, marks: &mut Marks, state: &State) 
     }
 
     marks.recovery(Component::Node(node), at, clock, |symptom| {
-        symptom == Symptom::VotesRejected
+        symptom == Symptom::VotesRejected || symptom == named_as_leader
     });
 
     // Until a node registers, nothing says whether it is a broker or a controller.

@@ -10,6 +10,7 @@ use crate::findings::rule::{Rule, Tier};
 use crate::findings::sentence::say;
 use crate::findings::subject::Who;
 use crate::schema::messages::FETCH_RESPONSE;
+use crate::thresholds::LATE_RESPONSE;
 
 /// Rules for responses with metadata records.
 pub(crate) static FETCHED: Rules = Rules::of(&FETCH_RESPONSE)
@@ -82,7 +83,11 @@ fn fenced(context: &RuleContext, report: &mut Reporter) {
         let known = known.and_then(|(cluster, broker)| context.state.broker(cluster, broker));
         let beat = known.and_then(|known| known.heartbeat);
         let seen = beat.map(|beat| beat.request);
-        let has_asked = beat.is_some_and(|beat| beat.history.last.is_leaving);
+        // A record that comes later ends the session of a broker that was starting, or had shut down.
+        let has_asked = beat.is_some_and(|beat| {
+            let last = beat.history.last;
+            last.is_leaving && entry.written_at(last.time, context.now) - last.time < LATE_RESPONSE
+        });
         match controller(context, entry) {
             Some(controller) => {
                 let why = if has_asked {

@@ -71,9 +71,10 @@ fn no_topic(context: &RuleContext, report: &mut Reporter) {
     } else {
         clients.has_transaction_coordinator
     };
-    // If the cluster once had enough brokers, the topic may just as well exist, and have a partition without a leader.
-    let had_enough_brokers = clients.max_replicas >= REPLICAS;
-    if has_coordinator || had_enough_brokers || !has_lasted(&report.tally((), still_refused(context))) {
+    // A Metadata response only lists the brokers that are running and have the client's listener. If there are others, the
+    // topic may just as well exist, and one of them be the coordinator.
+    let has_other_brokers = clients.max_replicas > count || clients.has_unlisted_broker;
+    if has_coordinator || has_other_brokers || !has_lasted(&report.tally((), still_refused(context))) {
         return;
     }
     let (topic, settings) = TOPICS[usize::from(!is_group)];

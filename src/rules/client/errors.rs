@@ -1,6 +1,6 @@
 //! The rules that know why a response refuses something to a client.
 
-use super::{advertised, coordinator, fencing, quota, reading, records, topics};
+use super::{advertised, coordinator, fencing, quota, reading, records, topics, wrong_address};
 use crate::findings::check::{Check, Rules};
 use crate::rules::security::access;
 use crate::rules::stages::is_of_clients;
@@ -17,6 +17,7 @@ const CHECKS: &[Check] = &[
     topics::MISSING,
     topics::LEADERLESS,
     advertised::MISDIRECTED,
+    wrong_address::WRONG_ADDRESS,
     coordinator::NO_TOPIC,
     coordinator::NOT_CREATED,
     coordinator::NO_MEMBER,

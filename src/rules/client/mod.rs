@@ -12,3 +12,4 @@ pub(crate) mod reading;
 pub(crate) mod records;
 pub(crate) mod topics;
 pub(crate) mod unexplained;
+pub(crate) mod wrong_address;

@@ -6,6 +6,7 @@ pub(crate) mod encrypted;
 pub(crate) mod listener;
 pub(crate) mod path;
 pub mod protocol;
+pub(crate) mod proxy_header;
 mod suspect;
 pub(crate) mod unanswered;
 pub(crate) mod unreached;

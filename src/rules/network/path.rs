@@ -6,7 +6,7 @@ use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
 use crate::findings::check::{EventCheck, EventContext};
 use crate::findings::reporter::Reporter;
-use crate::findings::rule::Rule;
+use crate::findings::rule::{Rule, Until};
 use crate::findings::sentence::say;
 use crate::findings::subject::Goal;
 use crate::net::correlation::Exchange;
@@ -14,7 +14,7 @@ use crate::net::framing::PduProgress;
 use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, seen};
 use crate::rules::stages::goes_on;
 use crate::state::connection::PendingRequest;
-use crate::thresholds::HANG;
+use crate::thresholds::{HANG, SAME_EVENT};
 
 /// Finds paths that carry only small packets.
 pub(crate) static ONLY_SMALL: EventCheck = EventCheck {
@@ -45,6 +45,9 @@ static IDLE_CONNECTION_DROPPED: Rule = Rule::new(
     Sequence,
     "Idle connection was dropped between client and broker",
 )
+.until(Until::Shown(|subject, found, state| {
+    state.servers.get(subject.server).went_down_after(found.first)
+}))
 .fails("closed");
 static REQUEST_LOST: Rule = Rule::new(
     "request_lost",
@@ -158,7 +161,10 @@ pub(crate) fn idle_loss(context: &EventContext) -> Option<IdleLoss> {
         return None;
     }
     if tcp.sender != context.side && tcp.has(seen::RST) && !tcp.has(seen::FIN) {
-        return Some(IdleLoss::Reset);
+        // A server that exits resets its busy connections, too.
+        let closed_busy_at = context.known_server().closed_busy_connection_at;
+        let is_exiting = closed_busy_at.is_some_and(|time| context.at.time - time < SAME_EVENT);
+        return if is_exiting { None } else { Some(IdleLoss::Reset) };
     }
     given_up(context)
         .filter(|unacknowledged| *unacknowledged > 1)

@@ -62,9 +62,13 @@ pub(crate) static BROKER_UNREACHABLE: Rule =
 static CONNECTION_REFUSED: Rule = first_sign("connection_refused", "Connection to a controller was refused")
     .symptom()
     .fails("refused");
-static NO_CONTROLLER_FOUND: Rule = first_sign("no_controller_found", "Kafka node likely cannot reach its controller")
-    .symptom()
-    .fails("refused");
+static NO_CONTROLLER_FOUND: Rule = first_sign(
+    "no_controller_found",
+    "Connections to a usual port of controllers are refused",
+)
+.symptom()
+.until(IS_ADVERTISED)
+.fails("refused");
 static NOBODY_LISTENS: Rule = Rule::new(
     "controller_refuses_connections",
     Warn,
@@ -90,6 +94,12 @@ pub(crate) const OVER_IPV4: Until = Until::Shown(|subject, found, state| {
     state
         .servers
         .works_over_ipv4(subject.server, found.last.time, &state.names)
+});
+
+/// A broker has turned out to advertise the address, so it is not meant for a controller.
+const IS_ADVERTISED: Until = Until::Shown(|subject, _, state| {
+    let advertised = state.advertised.find(subject.server, &state.names);
+    advertised.is_some_and(|advertised| advertised.is_certain)
 });
 
 /// The minimum number of attempts in that time. Kafka retries within a second; TCP doubles its intervals.
@@ -121,9 +131,8 @@ pub(crate) fn still_fails<'a>(context: &'a EventContext) -> impl Fn(&Occurrences
 /// The cause and the remedy, if a client takes localhost for ::1 and does not try 127.0.0.1.
 fn only_over_ipv6(context: &EventContext) -> Option<(Sentence, &'static str)> {
     let server = context.server;
-    let servers = &context.state.servers;
-    let is_only =
-        context.state.names.equals(server.host, b"::1") && servers.failed_at_localhost.get(&server.port).is_none();
+    let names = &context.state.names;
+    let is_only = names.equals(server.host, b"::1") && !context.state.servers.has_failed_over_ipv4(server, names);
     (is_only && !context.known_server().is_up).then(|| {
         let cause = say!("{server} does not accept connections: the client resolves localhost to this IPv6 address", server);
         (cause, "The broker may listen only on IPv4: use 127.0.0.1 in bootstrap.servers and advertised.listeners. Otherwise it is down")
@@ -303,14 +312,15 @@ fn refused(context: &EventContext, report: &mut Reporter) -> Option<()> {
             "Is this controller down, or still starting?",
         );
     } else if is_node {
+        // Several clients on one host retry as often as one node.
         let cause = say!(
-            "{server} refuses connections from a Kafka node that is likely trying to reach its controller",
+            "{server} refuses all connections, on a port that controllers often use",
             server
         );
         report.raise(
             &NO_CONTROLLER_FOUND,
             cause,
-            "Is the controller down, or its address wrong?",
+            "Is the controller down, or its address wrong? If clients connect there, check advertised.listeners",
         );
     }
     Some(())

@@ -6,6 +6,7 @@
 
 use super::context::is_of_quorum;
 use super::context::of_quorum;
+use super::{leader_id, lost_log};
 use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Chat, Error, Note, Warn};
 use crate::bytes::name::Endpoint;
@@ -34,6 +35,8 @@ pub(crate) static ANSWERED: Rules = Rules::of_each(&[FETCH.id, SNAPSHOT.id, VOTE
     .checks(CHECKS);
 
 const CHECKS: &[Check] = &[
+    leader_id::LEADER_ID,
+    lost_log::LOST_LOG,
     Check::new(
         Rule::new(
             "wrong_listener",
@@ -334,6 +337,9 @@ fn authorizer_not_ready(context: &RuleContext, report: &mut Reporter) {
 }
 
 fn unknown_epoch(context: &RuleContext, report: &mut Reporter) {
+    if report.codes_with_finding().contains(&UNKNOWN_LEADER_EPOCH) {
+        return;
+    }
     if let Some(answer) = refused(context, &[UNKNOWN_LEADER_EPOCH]) {
         let cause = say!(
             "{server} is still in an older epoch than the node that asks",

@@ -5,6 +5,8 @@ pub(crate) mod election;
 pub(crate) mod endpoints;
 pub(crate) mod fetch;
 pub(crate) mod lag;
+pub(crate) mod leader_id;
+mod lost_log;
 pub(crate) mod releases;
 pub(crate) mod voter_errors;
 pub(crate) mod voters;

@@ -1,9 +1,11 @@
 //! Updates the state from BrokerRegistration and BrokerHeartbeat messages.
 
 use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::PduId;
+use crate::bytes::pdu::{PduId, PduRef};
+use crate::bytes::time::TimeDelta;
 use crate::facts::message::{Facts, RequestInfo};
 use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, Registration, offline_directories};
+use crate::net::pdus::PduIndex;
 use crate::schema;
 use crate::schema::error_codes::code;
 use crate::schema::messages::BROKER_REGISTRATION_RESPONSE;
@@ -14,7 +16,10 @@ use crate::state::broker::{
 use crate::state::changes::{BrokerChange, Change};
 use crate::state::connection::Requester;
 use crate::state::heartbeat::{Heartbeat, HeartbeatHistory};
+use crate::state::occurrences::Occurrences;
 use crate::state::process::{ProcessId, is_final_error};
+use crate::state::starts::StartSeries;
+use crate::thresholds::HEARTBEAT_JITTER;
 
 const NONE: i64 = code("NONE");
 const NOT_CONTROLLER: i64 = code("NOT_CONTROLLER");
@@ -125,7 +130,7 @@ pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
             origin: registration.origin,
         };
         state.servers.all.entry(facts.server).cluster = Some((registration.cluster, accepted.request));
-        record_acceptance(registration, accepted, state);
+        record_acceptance(registration, accepted, facts.pdu_ref(), state);
     }
 }
 
@@ -164,7 +169,7 @@ fn record_controller_response(facts: &Facts, cluster: Name, state: &mut State) {
 }
 
 /// Applies an accepted registration to the broker and to its cluster.
-fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration, state: &mut State) {
+fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration, response: PduRef, state: &mut State) {
     let broker = state.brokers.entry((registration.cluster, registration.broker));
     // A new process starts fenced. A running process that only updates its registration keeps its status.
     if broker
@@ -172,6 +177,8 @@ fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration
         .is_none_or(|previous| previous.incarnation != registration.incarnation)
     {
         broker.status = BrokerStatus::Fenced;
+        let earlier = broker.starts.take().map(|starts| *starts);
+        broker.starts = Some(Box::new(StartSeries::after(earlier, response)));
     }
     broker.accepted = Some(accepted);
     broker.fenced = None;
@@ -261,6 +268,8 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
         }
     }
 
+    broker.evenly_late_heartbeats = evenly_late_heartbeats(facts, request, broker, &state.pdus).map(Box::new);
+
     let heartbeat = Heartbeat {
         time: facts.now,
         epoch: request.epoch,
@@ -298,6 +307,33 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
     }
 }
 
+/// The series of evenly late heartbeats that ends with this one. Returns `None` unless the broker was running after its
+/// previous heartbeat, and the metadata log has fenced it since.
+fn evenly_late_heartbeats(
+    facts: &Facts,
+    request: &HeartbeatRequest,
+    broker: &Broker,
+    pdus: &PduIndex,
+) -> Option<Occurrences<PduRef>> {
+    let previous = broker.heartbeat?;
+    let was_running = broker.running_at >= Some(previous.history.last.time);
+    if !was_running || broker.status != BrokerStatus::Fenced || request.epoch != previous.history.last.epoch {
+        return None;
+    }
+
+    let gap = facts.now - previous.history.last.time;
+    let has_same_gap = |series: &&Occurrences<PduRef>| {
+        let usual_gap = TimeDelta(series.duration().0 / i64::from(series.count - 1));
+        (gap - usual_gap).abs() < HEARTBEAT_JITTER
+    };
+    let mut series = match broker.evenly_late_heartbeats.as_deref().filter(has_same_gap) {
+        Some(series) => *series,
+        None => Occurrences::once(PduRef::new(previous.request, pdus.frame_ref(previous.request)?)),
+    };
+    series.record(facts.pdu_ref());
+    Some(series)
+}
+
 /// Records the placeholder cluster of a broker's latest heartbeat.
 fn record_placeholder(broker_id: i32, placeholder: Name, state: &mut State) {
     let first = PlaceholderClusters {
@@ -331,6 +367,10 @@ pub(crate) fn on_heartbeat_response(facts: &Facts, response: &HeartbeatResponse,
         heartbeat.history.record_response(facts.now, is_unfenced);
     }
     broker.last_heartbeat_response = Some((facts.id, facts.now));
+    let is_of_last_start = broker.accepted.is_some_and(|accepted| accepted.epoch == request.epoch);
+    if let (true, Some(starts)) = (is_of_last_start, &mut broker.starts) {
+        starts.record_heartbeat(request, response, facts.now);
+    }
 
     if !is_fenced || request.wants_shutdown {
         broker.fenced = None;

@@ -121,6 +121,9 @@ fn record_isrs(facts: &Facts, state: &mut State) {
     for (topic, update) in IsrUpdate::from_metadata(&facts.message) {
         let replica_count = update.replicas.as_ref().map_or(0, |replicas| replicas.len());
         state.clients.max_replicas = state.clients.max_replicas.max(replica_count);
+        if !facts.errors.is_empty() {
+            state.clients.has_unlisted_broker |= update.replicas.iter().flatten().any(|id| is_down(*id));
+        }
         if let Some(partition) = state
             .replicas
             .apply(&update, IsrSource::Metadata, facts.pdu_ref(), is_down)

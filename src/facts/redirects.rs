@@ -1,0 +1,83 @@
+//! Reads the leaders to which a broker redirects a Produce or Fetch request (KIP-951).
+
+use super::errors::ResponseError;
+use super::message::Facts;
+use crate::bytes::tape::StructView;
+use crate::schema::error_codes::code;
+use crate::schema::messages::{FETCH_RESPONSE as FETCH, PRODUCE_RESPONSE as PRODUCE};
+
+/// The error of a broker that does not lead a partition.
+pub(crate) const NOT_LEADER: i64 = code("NOT_LEADER_OR_FOLLOWER");
+
+/// A NOT_LEADER_OR_FOLLOWER error that names the leader.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Redirect<'a> {
+    /// The error, with its partition.
+    pub(crate) error: &'a ResponseError<'a>,
+    /// The broker id of the leader.
+    pub(crate) leader: i32,
+    /// The leader epoch.
+    pub(crate) epoch: i64,
+}
+
+/// The ordinals of the fields of a [`Redirect`] in one type of message.
+struct RedirectFields {
+    message: u16,
+    topics: u16,
+    partitions: u16,
+    error: u16,
+    current_leader: u16,
+    id: u16,
+    epoch: u16,
+}
+
+static FIELDS: [RedirectFields; 2] = [
+    RedirectFields {
+        message: PRODUCE.id,
+        topics: PRODUCE.ord("Responses"),
+        partitions: PRODUCE.ord("Responses.Response.PartitionResponses"),
+        error: PRODUCE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode"),
+        current_leader: PRODUCE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader"),
+        id: PRODUCE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader.LeaderId"),
+        epoch: PRODUCE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader.LeaderEpoch"),
+    },
+    RedirectFields {
+        message: FETCH.id,
+        topics: FETCH.ord("Responses"),
+        partitions: FETCH.ord("Responses.Response.Partitions"),
+        error: FETCH.ord("Responses.Response.Partitions.Partition.ErrorCode"),
+        current_leader: FETCH.ord("Responses.Response.Partitions.Partition.CurrentLeader"),
+        id: FETCH.ord("Responses.Response.Partitions.Partition.CurrentLeader.LeaderId"),
+        epoch: FETCH.ord("Responses.Response.Partitions.Partition.CurrentLeader.LeaderEpoch"),
+    },
+];
+
+/// The redirects in a response. There are none in other messages, or before Kafka 3.7.
+pub(crate) fn read<'a>(response: &'a Facts<'a>) -> impl Iterator<Item = Redirect<'a>> {
+    let of_message = FIELDS.iter().filter(|fields| fields.message == response.kind.id);
+    of_message.flat_map(move |fields| {
+        let topics = response.message.structs(fields.topics);
+        let partitions = topics.flat_map(|topic| topic.structs(fields.partitions));
+        partitions.filter_map(move |partition| fields.read(&partition, &response.errors.errors))
+    })
+}
+
+impl RedirectFields {
+    /// Reads one partition. `errors` are those of the whole response, in the order of their bytes.
+    fn read<'a>(&self, partition: &StructView, errors: &'a [ResponseError<'a>]) -> Option<Redirect<'a>> {
+        let error_code = partition.find(self.error)?;
+        if error_code.int()? != NOT_LEADER {
+            return None;
+        }
+        let current_leader = partition.nested_struct(self.current_leader)?;
+        let leader = i32::try_from(current_leader.int(self.id)?).ok().filter(|id| *id >= 0)?;
+        let index = errors
+            .binary_search_by_key(&error_code.range().at, |error| error.range.at)
+            .ok()?;
+        Some(Redirect {
+            error: &errors[index],
+            leader,
+            epoch: current_leader.int(self.epoch)?,
+        })
+    }
+}
