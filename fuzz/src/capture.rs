@@ -56,7 +56,7 @@ fn check_output(report: &Report) {
         .expect("writing to a Vec should not fail");
     for name in Report::table_names() {
         report
-            .write_table(name, Style::PLAIN, &mut text)
+            .write_tables(&[name], Style::PLAIN, &mut text)
             .expect("writing to a Vec should not fail");
     }
     assert!(

@@ -470,6 +470,7 @@ impl<'a> MessageContext<'a> {
             self.record_fetch_offsets(state);
         } else if id == FETCH_RESPONSE.id {
             self.record_lags(state);
+            latency::on_follower_response(&self.view, self.pdu.connection, state);
         } else if id == PRODUCE_RESPONSE.id {
             self.record_produced_offsets(state);
         }

@@ -17,7 +17,7 @@ use crate::analysis::Analysis;
 use crate::bytes::name::RedactableText;
 use crate::report::Report;
 use crate::report::mask::NameMasker;
-use crate::report::rows::{Cell, ColumnType, TableSection};
+use crate::report::rows::{Cell, ColumnType, TableSection, omitted_rows_text};
 use crate::report::selection::TappedPdu;
 use crate::report::taps::{EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap};
 use crate::report::text::Style;
@@ -205,7 +205,7 @@ fn print_report(report: &Report, tap: usize) -> io::Result<()> {
     let mut out = BufWriter::new(io::stdout().lock());
     match tap {
         REPORT_TAP => report.write_text(Style::of_stdout(), &mut out)?,
-        EVENTS_TAP => report.write_table("events", Style::of_stdout(), &mut out)?,
+        EVENTS_TAP => report.write_tables(&["events"], Style::of_stdout(), &mut out)?,
         HTML_TAP => report.write_html(&mut out)?,
         _ => report.write_json(&mut out)?,
     }
@@ -220,10 +220,7 @@ fn show_sections(table: u32, sections: Vec<TableSection>) {
     let merged = merge_columns(&sections);
     for (section_index, mut section) in (0..).zip(sections) {
         if section.omitted_rows > 0 {
-            let message = format!(
-                "Incomplete: {} older rows were evicted. Use a filter, or split the capture with editcap",
-                section.omitted_rows
-            );
+            let message = omitted_rows_text(section.omitted_rows);
             section.rows.push(message_row(&section, message));
         }
 

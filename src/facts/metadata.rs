@@ -254,3 +254,71 @@ pub(crate) fn partition_counts(view: &StructView, names: &NameTable) -> impl Ite
         Some((names.intern(NameKind::Topic, topic.text(NAME)?), count))
     })
 }
+
+/// A summary of the partitions of a topic in a Metadata response.
+#[derive(Clone, Debug)]
+pub(crate) struct TopicLayout {
+    /// The name of the topic.
+    pub(crate) topic: Name,
+    /// The number of partitions.
+    pub(crate) partitions: u32,
+    /// The highest number of replicas that a partition has.
+    pub(crate) replicas: u32,
+    /// The ids of the brokers that lead partitions, in ascending order. Only the lowest ones of many are kept.
+    pub(crate) leaders: SmallVec<[i32; 4]>,
+    /// The number of partitions without a leader.
+    pub(crate) offline: u32,
+    /// The number of partitions with a replica outside the ISR.
+    pub(crate) under_replicated: u32,
+}
+
+/// The topics with partitions in a Metadata response.
+pub(crate) fn topic_layouts(view: &StructView, names: &NameTable) -> Vec<TopicLayout> {
+    const TOPICS: u16 = METADATA_RESPONSE.ord("Topics");
+    const NAME: u16 = METADATA_RESPONSE.ord("Topics.Topic.Name");
+    const PARTITIONS: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions");
+
+    let mut layouts = Vec::new();
+    for topic in view.structs(TOPICS) {
+        let (Some(name), Some(_)) = (topic.text(NAME), topic.structs(PARTITIONS).next()) else {
+            continue;
+        };
+        let mut layout = TopicLayout {
+            topic: names.intern(NameKind::Topic, name),
+            partitions: 0,
+            replicas: 0,
+            leaders: SmallVec::new(),
+            offline: 0,
+            under_replicated: 0,
+        };
+        for partition in topic.structs(PARTITIONS) {
+            layout.add_partition(&partition);
+        }
+        layouts.push(layout);
+    }
+    layouts
+}
+
+impl TopicLayout {
+    fn add_partition(&mut self, partition: &StructView) {
+        const LEADER: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
+        const REPLICAS: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.ReplicaNodes");
+        const ISR: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.IsrNodes");
+        const MAX_LEADERS: usize = 8;
+
+        let length = |ord| partition.count(ord).map_or(0, |(count, _)| count);
+        self.partitions += 1;
+        self.replicas = self.replicas.max(length(REPLICAS));
+        if length(ISR) < length(REPLICAS) {
+            self.under_replicated += 1;
+        }
+        let Some(leader @ 0..) = partition.int(LEADER).map(|id| id as i32) else {
+            self.offline += 1;
+            return;
+        };
+        if let Err(index) = self.leaders.binary_search(&leader) {
+            self.leaders.insert(index, leader);
+            self.leaders.truncate(MAX_LEADERS);
+        }
+    }
+}

@@ -7,7 +7,7 @@ use super::metadata::resolve_topic;
 use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::tape::StructView;
 use crate::bytes::time::{TimeDelta, Timestamp};
-use crate::decode::records::{BatchHeader, batch_headers, count_records};
+use crate::decode::records::{BatchHeader, CompressedBatch, batch_headers, count_records};
 use crate::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
 
 /// A request of at least this many bytes may exceed a size limit. Smaller limits are only ever set on purpose.
@@ -15,6 +15,7 @@ const LARGE_REQUEST: u32 = 10_000;
 /// Kafka's default of `retention.ms`.
 const DEFAULT_RETENTION: TimeDelta = TimeDelta::from_secs(7 * 24 * 3600);
 
+const TRANSACTIONAL_ID: u16 = REQUEST.ord("TransactionalId");
 const ACKS: u16 = REQUEST.ord("Acks");
 const TOPICS: u16 = REQUEST.ord("TopicData");
 const PARTITIONS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData");
@@ -49,7 +50,6 @@ pub(crate) struct ProduceInfo {
 impl ProduceInfo {
     /// Reads a Produce request that has `length` bytes on the wire and was captured at `now`.
     pub(crate) fn read(view: &StructView, length: u32, now: Timestamp, names: &NameTable) -> ProduceInfo {
-        const TRANSACTIONAL_ID: u16 = REQUEST.ord("TransactionalId");
         const ACKS_ALL: i64 = -1;
 
         let mut records: u32 = 0;
@@ -89,6 +89,53 @@ fn record_timestamp(millis: i64) -> Option<Timestamp> {
         Some(Timestamp::from_millis(millis))
     } else {
         None
+    }
+}
+
+/// The settings of a producer, as one Produce request shows them.
+#[derive(Clone, Debug)]
+pub(crate) struct ProducerSettings {
+    /// The number of acknowledgments: 0, 1, or -1 for all in-sync replicas.
+    pub(crate) acks: i16,
+    /// Whether the request has a `transactional.id`.
+    pub(crate) is_transactional: bool,
+    /// The first batch; `None` unless it was captured completely, and has the current message format.
+    pub(crate) first_batch: Option<SampledBatch>,
+}
+
+/// The properties of a batch that its producer has chosen.
+#[derive(Clone, Debug)]
+pub(crate) struct SampledBatch {
+    /// Whether the batch has a producer id.
+    pub(crate) is_idempotent: bool,
+    /// The timestamp of the first record, by the clock of the producer.
+    pub(crate) created_at: Option<Timestamp>,
+    /// The records; `None` unless they are compressed.
+    pub(crate) compressed: Option<CompressedBatch>,
+}
+
+impl ProducerSettings {
+    /// Reads a Produce request. Returns `None` if its settings were not captured.
+    pub(crate) fn read(view: &StructView) -> Option<ProducerSettings> {
+        let mut partitions = view.structs(TOPICS).flat_map(|topic| topic.structs(PARTITIONS));
+        let first_batch = partitions
+            .next()
+            .and_then(|partition| batch_headers(partition.content(RECORDS)).next());
+        Some(ProducerSettings {
+            acks: view.int(ACKS)?.try_into().ok()?,
+            is_transactional: view.text(TRANSACTIONAL_ID).is_some_and(|id| !id.is_empty()),
+            first_batch: first_batch.and_then(SampledBatch::read),
+        })
+    }
+}
+
+impl SampledBatch {
+    fn read(header: BatchHeader) -> Option<SampledBatch> {
+        Some(SampledBatch {
+            is_idempotent: header.producer_id().is_some(),
+            created_at: record_timestamp(header.base_timestamp()?),
+            compressed: header.to_compressed(),
+        })
     }
 }
 

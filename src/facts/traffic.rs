@@ -2,15 +2,23 @@
 
 use std::collections::BTreeSet;
 
+use hashlink::LinkedHashMap;
 use smallvec::SmallVec;
 
+use super::errors::ResponseErrors;
+use super::fetch::FetchConfig;
 use super::group::GroupRequest;
-use crate::bytes::name::{Name, NameKind, NameTable};
+use super::metadata::{TopicLayout, topic_layouts};
+use super::produce::ProducerSettings;
+use crate::bytes::name::{Name, NameKind, NameTable, truncate_name};
 use crate::bytes::tape::StructView;
+use crate::bytes::time::TimeDelta;
 use crate::decode::records::{batch_checksums, count_records};
 use crate::schema::MessageSpec;
-use crate::schema::errors::{error_codes, is_routine};
-use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SHARE_FETCH_RESPONSE};
+use crate::schema::messages::{
+    BROKER_HEARTBEAT_REQUEST, FETCH_REQUEST, FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE,
+    SHARE_FETCH_RESPONSE,
+};
 
 /// The way in which a client uses a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,23 +59,109 @@ pub(crate) struct MessageTraffic {
     pub(crate) topics: SmallVec<[TopicTraffic; 1]>,
     /// The first error code of a response, at any depth. Routine error codes do not count.
     pub(crate) error: Option<i16>,
+    /// The errors of a response, each once for its topic or group.
+    pub(crate) errors: Vec<CountedError>,
+    /// The time for which a response throttles its client.
+    pub(crate) throttle: TimeDelta,
+    /// The content that only messages of one type have.
+    pub(crate) detail: MessageDetail,
+}
+
+/// The content that the tables take from messages of a certain type.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum MessageDetail {
+    /// The message has none.
+    #[default]
+    None,
+    /// The settings in a Produce request.
+    Produce(ProducerSettings),
+    /// The settings in a Fetch request.
+    Fetch(FetchConfig),
+    /// The topics in a Metadata response.
+    Topics(Vec<TopicLayout>),
+    /// The offset in the metadata log that a broker reports in its heartbeat.
+    MetadataOffset(i64),
+}
+
+/// An error in a response, for all the partitions of a topic that have it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CountedError {
+    /// The error code.
+    pub(crate) code: i16,
+    /// The topic, or else the group, that the response names.
+    pub(crate) resource: Option<Name>,
+    /// The partition index, if only one partition of the topic has the error.
+    pub(crate) partition: Option<i32>,
+    /// The start of the server's error message.
+    pub(crate) message: Option<Name>,
 }
 
 impl MessageTraffic {
-    /// Reads a message.
-    pub(crate) fn read(message: &'static MessageSpec, view: &StructView, names: &NameTable) -> MessageTraffic {
+    /// Reads a message. `is_complete` says whether it was decoded to its end.
+    pub(crate) fn read(
+        message: &'static MessageSpec,
+        view: &StructView,
+        is_complete: bool,
+        names: &NameTable,
+    ) -> MessageTraffic {
         let group = GroupRequest::read(message, view).map(|request| names.intern(NameKind::Group, request.group));
         let topics = match LAYOUTS.iter().find(|fields| fields.message == message.id) {
             Some(fields) => fields.read_topics(view, names),
             None => SmallVec::new(),
         };
-        let error = error_codes(message, view).find(|error| error.code != 0 && !is_routine(message.key, error.code));
+        let response_errors = ResponseErrors::read(message, view, names);
+        let errors = count_errors(&response_errors, names);
+        let throttle_ms = response_errors.throttle.map_or(0, |(millis, _)| millis.max(0));
         MessageTraffic {
             group,
             topics,
-            error: error.map(|error| error.code as i16),
+            error: errors.first().map(|error| error.code),
+            errors,
+            throttle: TimeDelta::from_millis(throttle_ms),
+            detail: MessageDetail::read(message, view, is_complete, names).unwrap_or_default(),
         }
     }
+}
+
+impl MessageDetail {
+    fn read(message: &MessageSpec, view: &StructView, is_complete: bool, names: &NameTable) -> Option<MessageDetail> {
+        const METADATA_OFFSET: u16 = BROKER_HEARTBEAT_REQUEST.ord("CurrentMetadataOffset");
+
+        Some(match message.id {
+            id if id == PRODUCE_REQUEST.id => MessageDetail::Produce(ProducerSettings::read(view)?),
+            id if id == FETCH_REQUEST.id => MessageDetail::Fetch(FetchConfig::read(id, view)?),
+            id if id == METADATA_RESPONSE.id && is_complete => MessageDetail::Topics(topic_layouts(view, names)),
+            id if id == BROKER_HEARTBEAT_REQUEST.id => MessageDetail::MetadataOffset(view.int(METADATA_OFFSET)?),
+            _ => return None,
+        })
+    }
+}
+
+/// The distinct errors of a response, in the order of the message.
+fn count_errors(response: &ResponseErrors, names: &NameTable) -> Vec<CountedError> {
+    if response.errors.is_empty() {
+        return Vec::new();
+    }
+    let mut distinct = LinkedHashMap::<_, CountedError>::new();
+    for error in &response.errors {
+        let resource = error
+            .topic
+            .or_else(|| Some(names.intern(NameKind::Group, error.group?)));
+        let code = error.code as i16;
+        if let Some(known) = distinct.get_mut(&(code, resource)) {
+            known.partition = known.partition.filter(|partition| Some(*partition) == error.partition);
+            continue;
+        }
+        let message = error.message.filter(|message| !message.is_empty());
+        let counted = CountedError {
+            code,
+            resource,
+            partition: error.partition,
+            message: message.map(|message| names.intern(NameKind::ServerMessage, truncate_name(message))),
+        };
+        distinct.insert((code, resource), counted);
+    }
+    distinct.values().copied().collect()
 }
 
 /// The ordinals of the topics and partitions in a message type. A field that the type lacks is `None`.

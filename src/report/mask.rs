@@ -52,6 +52,7 @@ impl NameMasker {
             not_read,
             events,
             tables,
+            rows_omitted: _,
             timeline,
         } = report;
         *masked = true;
@@ -73,6 +74,10 @@ impl NameMasker {
             self.mask_text(&mut event.text);
         }
 
+        for row in tables.values_mut().flatten() {
+            self.mask_cells(row);
+        }
+
         for item in entries.into_iter().flat_map(|entry| &mut entry.proof) {
             self.mask_text(&mut item.client);
             self.mask_text(&mut item.server);
@@ -83,9 +88,6 @@ impl NameMasker {
         }
         for lag in &mut timeline.lags {
             self.mask_text(&mut lag.group);
-        }
-        for row in tables.values_mut().flatten() {
-            self.mask_cells(row);
         }
     }
 

@@ -11,7 +11,8 @@ mod html;
 pub(crate) mod mask;
 pub mod message;
 mod not_read;
-mod open_problems;
+mod overview;
+mod row_entries;
 pub mod rows;
 pub mod selection;
 pub mod statistics;
@@ -28,7 +29,8 @@ use std::io;
 use self::entry::{Entry, EntryBuilder, MAX_ENTRIES_SHOWN};
 use self::events::{Event, EventList};
 use self::evidence::EvidenceLog;
-use self::rows::{Cells, TableSection};
+use self::row_entries::RowEntries;
+use self::rows::{Cells, TableContext};
 use self::selection::Selection;
 use self::tables::table::Table;
 use self::timeline::{Timeline, TimelineBuilder};
@@ -36,10 +38,13 @@ use self::timeline::{Timeline, TimelineBuilder};
 use crate::analysis::Analysis;
 use crate::bytes::name::RedactableText;
 use crate::bytes::time::Timestamp;
-use crate::diagnosis::correlate::ComponentCounts;
+use crate::diagnosis::correlate::{ComponentCounts, Diagnosed};
 use crate::diagnosis::fold::Diagnosis;
 use crate::state::State;
 use crate::state::coverage::Coverage;
+
+/// The name under which the events count as a table.
+const EVENTS_TABLE: &str = "events";
 
 /// The version of the JSON format.
 const FORMAT: u32 = 2;
@@ -77,6 +82,10 @@ pub struct Report {
     pub events: Vec<Event>,
     /// The rows of the tables, by their names in JSON: `report.tables["topics"][0]["topic"] == "orders"`.
     pub tables: BTreeMap<String, Vec<Cells>>,
+    /// The number of rows that each table lacks because it has too many, by its name. The events count as the table `events`.
+    /// A table that is complete has no entry.
+    #[serde(default)]
+    pub rows_omitted: BTreeMap<String, u64>,
     /// States and metrics over time, for charts.
     #[serde(default)]
     pub timeline: Timeline,
@@ -116,7 +125,7 @@ pub struct CaptureSummary {
     pub records_produced: u64,
     /// The number of records that consumers have fetched. Replication does not count.
     pub records_consumed: u64,
-    /// The number of voters in the controller quorum.
+    /// The number of voters in the controller quorum, or else of the controllers that were seen.
     pub controllers: usize,
     /// The number of brokers that register, send heartbeats, or are in the metadata log.
     pub brokers: usize,
@@ -155,11 +164,10 @@ impl Report {
         tables: &mut [Box<dyn Table>],
         details: Option<&DetailCollectors>,
     ) -> Report {
-        let DiagnosedParts {
-            lists,
-            components,
-            timeline,
-        } = diagnose(analysis, selection, details);
+        let observations = selection.observations(analysis);
+        let diagnosed = observations.problems();
+        let (lists, timeline) = entries_and_timeline(&diagnosed, analysis, details);
+        let components = observations.count_components(&diagnosed);
         let [problems, warnings, resolved, notes] = lists;
         let verdict = if !problems.is_empty() {
             Verdict::Problems
@@ -171,18 +179,14 @@ impl Report {
             Verdict::Ok
         };
 
-        // Several tables may have the same section, which must count only once.
-        let mut sections: BTreeMap<&str, TableSection> = BTreeMap::new();
-        for table in tables {
-            for section in table.sections(analysis, selection) {
-                sections.insert(section.name, section);
-            }
-        }
-        let evicted_rows = sections.values().map(|section| section.omitted_rows).sum();
-        let tables = sections
-            .into_iter()
-            .map(|(name, section)| (name.to_owned(), section.into_rows()))
-            .collect();
+        let context = TableContext {
+            analysis,
+            selection,
+            entries: RowEntries::new(&diagnosed, &analysis.state),
+        };
+        let (tables, mut rows_omitted) = render_tables(tables, &context);
+        rows_omitted.insert(EVENTS_TABLE.to_owned(), events.evicted);
+        rows_omitted.retain(|_, count| *count > 0);
 
         let mut report = Report {
             format: FORMAT,
@@ -198,9 +202,10 @@ impl Report {
             not_read: Vec::new(),
             events: events.events,
             tables,
+            rows_omitted,
             timeline,
         };
-        for entry in not_read::collect(analysis, events.evicted, evicted_rows) {
+        for entry in not_read::collect(analysis) {
             report.add_not_read(entry);
         }
         report
@@ -241,21 +246,31 @@ impl Report {
     }
 }
 
-/// The parts of a report that come from the diagnosis.
-struct DiagnosedParts {
-    /// The problems, the warnings, the resolved problems and the notes.
-    lists: [Vec<Entry>; 4],
-    components: ComponentCounts,
-    timeline: Timeline,
+/// The rows of each section by its name, and the number of rows that it omits.
+fn render_tables(
+    tables: &mut [Box<dyn Table>],
+    context: &TableContext,
+) -> (BTreeMap<String, Vec<Cells>>, BTreeMap<String, u64>) {
+    let mut rows = BTreeMap::new();
+    let mut omitted = BTreeMap::new();
+    for table in tables {
+        for section in table.sections(context) {
+            omitted.insert(section.name.to_owned(), section.omitted_rows);
+            rows.insert(section.name.to_owned(), section.into_rows());
+        }
+    }
+    (rows, omitted)
 }
 
-/// Diagnoses the selected packets. With `details`, the entries get their evidence and the timeline is filled.
-fn diagnose(analysis: &Analysis, selection: &Selection, details: Option<&DetailCollectors>) -> DiagnosedParts {
+/// The problems, the warnings, the resolved problems and the notes, and the data for charts. Without `details`, the
+/// entries have no evidence, and the charts no data.
+fn entries_and_timeline(
+    problems: &[Diagnosed],
+    analysis: &Analysis,
+    details: Option<&DetailCollectors>,
+) -> ([Vec<Entry>; 4], Timeline) {
     let state = &analysis.state;
-    let observations = selection.observations(analysis);
-    let problems = observations.problems();
-    selection.store_open_problems(&problems, analysis);
-    let diagnosis = Diagnosis::new(&problems, state);
+    let diagnosis = Diagnosis::new(problems, state);
     let builder = EntryBuilder::new(state);
 
     let lists = diagnosis.sections().map(|groups| {
@@ -267,13 +282,8 @@ fn diagnose(analysis: &Analysis, selection: &Selection, details: Option<&DetailC
         }
         entries
     });
-    DiagnosedParts {
-        lists,
-        components: observations.count_components(&problems),
-        timeline: details
-            .map(|details| details.timeline.build(&diagnosis, state))
-            .unwrap_or_default(),
-    }
+    let timeline = details.map(|details| details.timeline.build(&diagnosis, state));
+    (lists, timeline.unwrap_or_default())
 }
 
 impl CaptureSummary {
@@ -287,12 +297,8 @@ impl CaptureSummary {
             messages_decrypted: selection.messages_decrypted,
             records_produced: selection.records_produced,
             records_consumed: selection.records_consumed,
-            controllers: state
-                .quorums
-                .clusters()
-                .map(|(_, quorum)| quorum.voters().0.len())
-                .sum(),
-            brokers: state.processes.count_brokers(),
+            controllers: state.count_controllers(),
+            brokers: state.count_brokers(),
             clients: state.clients.all.len(),
             groups: state.groups.len(),
         }

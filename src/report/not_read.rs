@@ -7,8 +7,8 @@ use crate::findings::sentence::{Sentence, say};
 use crate::schema;
 use crate::state::State;
 
-/// The entries of [`Report::not_read`](super::Report::not_read). The counts are those that the report itself evicted.
-pub(super) fn collect(analysis: &Analysis, evicted_events: u64, evicted_rows: u64) -> Vec<NotRead> {
+/// The entries of [`Report::not_read`](super::Report::not_read).
+pub(super) fn collect(analysis: &Analysis) -> Vec<NotRead> {
     let mut list = NotReadList {
         state: &analysis.state,
         entries: Vec::new(),
@@ -28,8 +28,6 @@ pub(super) fn collect(analysis: &Analysis, evicted_events: u64, evicted_rows: u6
         list.add_evictions(what, count);
     }
     list.add_evictions("components with symptoms", analysis.health.evictions());
-    list.add_evictions("timeline events", evicted_events);
-    list.add_evictions("table rows", evicted_rows);
     list.entries
 }
 

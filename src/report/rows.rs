@@ -6,17 +6,34 @@ use std::hash::Hash;
 use std::ops::Index;
 use std::sync::Arc;
 
+use foldhash::HashSet;
+use foldhash::fast::RandomState;
 use hashlink::LinkedHashMap;
+use hashlink::linked_hash_map::RawEntryMut;
 use serde::ser::{Serialize, Serializer};
 
+use super::row_entries::{RowEntries, RowOwner, status_word};
+use super::selection::Selection;
 use crate::analysis::Analysis;
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::{Name, RedactableText, TextSink};
 use crate::bytes::pdu::FrameRef;
 use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::diagnosis::correlate::Diagnosed;
+use crate::diagnosis::status::Status;
+use crate::facts::client::ClientKey;
 
 /// The maximum number of rows in a section.
 pub(crate) const MAX_ROWS: usize = 11_000;
+/// The highest number of omitted rows that is counted.
+const MAX_OMITTED_ROWS: usize = 200_000;
+
+/// The name of the column that [`status`] defines.
+pub(crate) const STATUS_COLUMN: &str = "Status";
+/// The name of the column with whole sentences. It is printed last, because they are long.
+pub(crate) const PROBLEM_COLUMN: &str = "Problem";
+/// The name of the column with display filters.
+pub(crate) const FILTER_COLUMN: &str = "Filter";
 
 /// The type of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,6 +144,11 @@ enum CellSource<R> {
     Seconds(fn(&R) -> TimeDelta),
     OptionalSeconds(fn(&R) -> Option<TimeDelta>),
     Timestamp(fn(&R) -> Timestamp),
+    OptionalTimestamp(fn(&R) -> Option<Timestamp>),
+    /// The section of the report that has the worst entry of the row.
+    Status,
+    /// The words of that entry.
+    Problem,
 }
 
 /// A column with text.
@@ -185,24 +207,49 @@ pub(crate) const fn timestamp<R>(name: &'static str, value_of: fn(&R) -> Timesta
     }
 }
 
+/// A column with points in time that may be unknown.
+pub(crate) const fn optional_timestamp<R>(name: &'static str, value_of: fn(&R) -> Option<Timestamp>) -> Column<R> {
+    Column {
+        name,
+        source: CellSource::OptionalTimestamp(value_of),
+    }
+}
+
+/// The column that says in which section of the report the [owner](Row::owner) of a row has its worst entry.
+pub(crate) const fn status<R>() -> Column<R> {
+    Column {
+        name: STATUS_COLUMN,
+        source: CellSource::Status,
+    }
+}
+
+/// The column with the words of that entry.
+pub(crate) const fn problem<R>() -> Column<R> {
+    Column {
+        name: PROBLEM_COLUMN,
+        source: CellSource::Problem,
+    }
+}
+
 impl<R> Column<R> {
     const fn kind(&self) -> ColumnType {
         match self.source {
-            CellSource::Text(_) => ColumnType::Text,
+            CellSource::Text(_) | CellSource::Status | CellSource::Problem => ColumnType::Text,
             CellSource::Number(_) => ColumnType::Number,
             CellSource::Count(_) => ColumnType::Count,
             CellSource::Total(_) => ColumnType::Total,
             CellSource::Seconds(_) | CellSource::OptionalSeconds(_) => ColumnType::Duration,
-            CellSource::Timestamp(_) => ColumnType::Time,
+            CellSource::Timestamp(_) | CellSource::OptionalTimestamp(_) => ColumnType::Time,
         }
     }
 
-    fn cell(&self, row: &R, analysis: &Analysis) -> Cell {
+    fn cell(&self, row: &R, entry: Option<&Diagnosed>, analysis: &Analysis) -> Cell {
+        let since_start = |time: Timestamp| Cell::Seconds((time - analysis.state.coverage.start).as_secs_f64());
         match self.source {
             CellSource::Text(write) => {
                 let mut text = RedactableText::default();
                 write(row, analysis, &mut text);
-                text.into()
+                text.compact().into()
             }
             CellSource::Number(value_of) => {
                 value_of(row, analysis).map_or(Cell::Unknown, |number| Cell::Number(number.into()))
@@ -213,8 +260,20 @@ impl<R> Column<R> {
             CellSource::OptionalSeconds(value_of) => {
                 value_of(row).map_or(Cell::Unknown, |duration| Cell::Seconds(duration.as_secs_f64()))
             }
-            CellSource::Timestamp(value_of) => {
-                Cell::Seconds((value_of(row) - analysis.state.coverage.start).as_secs_f64())
+            CellSource::Timestamp(value_of) => since_start(value_of(row)),
+            CellSource::OptionalTimestamp(value_of) => value_of(row).map_or(Cell::Unknown, since_start),
+            CellSource::Status => match entry.and_then(|entry| status_word(entry.status)) {
+                Some(word) => RedactableText::from(word.to_owned()).into(),
+                None => Cell::Unknown,
+            },
+            CellSource::Problem => {
+                let mut text = RedactableText::default();
+                if let Some(entry) = entry {
+                    let explanation = entry.headline.explanation;
+                    explanation.write(&analysis.state.names, &mut text);
+                    let _ = write!(text.text, " (frame {})", explanation.at.frame);
+                }
+                text.compact().into()
             }
         }
     }
@@ -228,9 +287,127 @@ pub(crate) trait Row: Sized + 'static {
     const TITLE: &'static str;
     /// The columns, from left to right.
     const COLUMNS: &'static [Column<Self>];
+
+    /// The thing whose entries in the report belong to this row. `None` if the row has no status.
+    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+        None
+    }
 }
 
-/// Up to `MAX` rows by key, which remember the order in which they were added.
+/// The rows of a table that count messages, by key, in the order in which they were added.
+///
+/// A row is never evicted, because its counts would be wrong if it came back. Instead, new rows are omitted if there are
+/// already `MAX`.
+#[derive(Debug)]
+pub(crate) struct CountedRows<K, R, const MAX: usize = MAX_ROWS> {
+    rows: LinkedHashMap<K, R, RandomState>,
+    /// The keys of the omitted rows, up to [`MAX_OMITTED_ROWS`].
+    omitted: HashSet<K>,
+}
+
+impl<K, R, const MAX: usize> Default for CountedRows<K, R, MAX> {
+    fn default() -> Self {
+        CountedRows {
+            rows: LinkedHashMap::default(),
+            omitted: HashSet::default(),
+        }
+    }
+}
+
+impl<K: Copy + Eq + Hash, R, const MAX: usize> CountedRows<K, R, MAX> {
+    /// The row with this key. If there is none, `new` creates it. Returns `None` if the row is omitted.
+    pub(crate) fn get_or_insert_with(&mut self, key: K, new: impl FnOnce() -> R) -> Option<&mut R> {
+        let has_room = self.rows.len() < MAX && !self.omitted.contains(&key);
+        match self.rows.raw_entry_mut().from_key(&key) {
+            RawEntryMut::Occupied(entry) => Some(entry.into_mut()),
+            RawEntryMut::Vacant(entry) if has_room => Some(entry.insert(key, new()).1),
+            RawEntryMut::Vacant(_) => {
+                if self.omitted.len() < MAX_OMITTED_ROWS {
+                    self.omitted.insert(key);
+                }
+                None
+            }
+        }
+    }
+
+    /// The row with this key, or `None` if there is none.
+    pub(crate) fn get(&self, key: &K) -> Option<&R> {
+        self.rows.get(key)
+    }
+
+    /// The row with this key for counting, or `None` if there is none.
+    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut R> {
+        self.rows.get_mut(key)
+    }
+
+    /// Removes and returns the row with this key, if there is one.
+    pub(crate) fn remove(&mut self, key: &K) -> Option<R> {
+        self.rows.remove(key)
+    }
+
+    /// The keys and rows, in the order in which they were added.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (K, &R)> {
+        self.rows.iter().map(|(key, row)| (*key, row))
+    }
+
+    /// The number of rows that were omitted.
+    pub(crate) fn omitted(&self) -> u64 {
+        self.omitted.len() as u64
+    }
+
+    /// Renders all rows.
+    pub(crate) fn section(&self, context: &TableContext) -> TableSection
+    where
+        R: Row,
+    {
+        context.section::<R>(self.rows.values(), self.omitted())
+    }
+}
+
+/// Everything that the sections of a table are rendered from, apart from its own counters.
+pub(crate) struct TableContext<'a> {
+    /// The state at the end of the capture.
+    pub(crate) analysis: &'a Analysis,
+    /// The PDUs that have passed the filter.
+    pub(crate) selection: &'a Selection,
+    /// The entries that a report on these PDUs has.
+    pub(crate) entries: RowEntries<'a>,
+}
+
+impl TableContext<'_> {
+    /// Renders up to [`MAX_ROWS`] rows, and prefers those with an entry in the report. `omitted_rows` is the number of
+    /// further rows.
+    pub(crate) fn section<R: Row>(
+        &self,
+        rows: impl IntoIterator<Item = impl Borrow<R>>,
+        omitted_rows: u64,
+    ) -> TableSection {
+        let entry_of = |row: &R| self.entries.of(row.owner(self.analysis)?);
+        let mut rows: Vec<_> = rows.into_iter().collect();
+        let surplus = rows.len().saturating_sub(MAX_ROWS);
+        if surplus > 0 {
+            rows.sort_by_cached_key(|row| entry_of(row.borrow()).map_or(Status::Ok, |entry| entry.status));
+            rows.truncate(MAX_ROWS);
+        }
+
+        let cells = |row: &R| {
+            let entry = entry_of(row);
+            R::COLUMNS
+                .iter()
+                .map(|column| column.cell(row, entry, self.analysis))
+                .collect()
+        };
+        TableSection {
+            name: R::NAME,
+            title: R::TITLE,
+            columns: R::COLUMNS.iter().map(|column| (column.name, column.kind())).collect(),
+            rows: rows.iter().map(|row| cells(row.borrow())).collect(),
+            omitted_rows: omitted_rows + surplus as u64,
+        }
+    }
+}
+
+/// Up to `MAX` rows by key, which remember the order in which they were added. The least recently used one is evicted.
 #[derive(Debug)]
 pub(crate) struct Rows<K: Eq + Hash, R, const MAX: usize = MAX_ROWS> {
     /// Each row has a number that gives its order.
@@ -259,16 +436,6 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> Rows<K, R, MAX> {
         Some(&mut self.rows.get_mut(key)?.1)
     }
 
-    /// Whether there is a row with this key.
-    pub(crate) fn contains(&self, key: &K) -> bool {
-        self.rows.get(key).is_some()
-    }
-
-    /// Removes and returns the row with this key, if there is one.
-    pub(crate) fn remove(&mut self, key: &K) -> Option<R> {
-        Some(self.rows.remove(key)?.1)
-    }
-
     /// All rows, in the order in which they were added.
     pub(crate) fn in_order(&self) -> impl Iterator<Item = &R> {
         let mut rows: Vec<&(u64, R)> = self.rows.values().collect();
@@ -276,27 +443,9 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> Rows<K, R, MAX> {
         rows.into_iter().map(|(_, row)| row)
     }
 
-    /// Calls `update` for each row, the least recently used one first, so that the order of eviction stays the same.
-    pub(crate) fn update_all(&mut self, mut update: impl FnMut(K, &mut R)) {
-        let keys: Vec<K> = self.rows.iter().map(|(key, _)| key).collect();
-        for key in keys {
-            if let Some(row) = self.get_mut(&key) {
-                update(key, row);
-            }
-        }
-    }
-
     /// The number of rows that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.rows.evictions()
-    }
-
-    /// Renders all rows.
-    pub(crate) fn section(&self, analysis: &Analysis) -> TableSection
-    where
-        R: Row,
-    {
-        TableSection::from_rows::<R>(self.in_order(), self.evicted(), analysis)
     }
 }
 
@@ -311,27 +460,11 @@ pub struct TableSection {
     pub columns: Vec<(&'static str, ColumnType)>,
     /// The cells, row by row.
     pub rows: Vec<Vec<Cell>>,
-    /// The number of further rows that were evicted or exceed the limit.
+    /// The number of further rows that exceed the limit.
     pub(crate) omitted_rows: u64,
 }
 
 impl TableSection {
-    /// Renders these rows. `omitted_rows` is the number of further rows.
-    pub(crate) fn from_rows<R: Row>(
-        rows: impl Iterator<Item = impl Borrow<R>>,
-        omitted_rows: u64,
-        analysis: &Analysis,
-    ) -> TableSection {
-        let cells = |row: &R| R::COLUMNS.iter().map(|column| column.cell(row, analysis)).collect();
-        TableSection {
-            name: R::NAME,
-            title: R::TITLE,
-            columns: R::COLUMNS.iter().map(|column| (column.name, column.kind())).collect(),
-            rows: rows.map(|row| cells(row.borrow())).collect(),
-            omitted_rows,
-        }
-    }
-
     /// The JSON keys of the columns: *Last seen* is `last_seen`.
     pub(crate) fn keys(&self) -> Arc<[String]> {
         self.columns.iter().map(|(name, _)| json_key(name)).collect()
@@ -352,7 +485,7 @@ impl TableSection {
 
 /// Converts the name of a column to its key in JSON: *Broker %* is `broker_percent`, and *Produced/s* is
 /// `produced_per_second`.
-fn json_key(column: &str) -> String {
+pub(crate) fn json_key(column: &str) -> String {
     let words = match column.strip_suffix("/s") {
         Some(quantity) => format!("{quantity} per second"),
         None => column.replace('/', " per ").replace('%', "percent"),
@@ -465,4 +598,34 @@ pub(crate) fn write_cluster(cluster: Option<Name>, analysis: &Analysis, out: &mu
     if analysis.state.has_several_clusters() {
         analysis.state.names.write(cluster, out);
     }
+}
+
+/// Writes the id of a client, or its host if it has sent no id.
+pub(crate) fn write_client(client: ClientKey, analysis: &Analysis, out: &mut RedactableText) {
+    write_name(client.id.or(Some(client.host)), analysis, out);
+}
+
+/// Writes a name, if it is known.
+pub(crate) fn write_name(name: Option<Name>, analysis: &Analysis, out: &mut RedactableText) {
+    if let Some(name) = name {
+        analysis.state.names.write(name, out);
+    }
+}
+
+/// Writes a display filter for the messages of a client, if it has sent an id.
+pub(crate) fn write_client_filter(client: ClientKey, analysis: &Analysis, out: &mut RedactableText) {
+    if let Some(id) = client.id {
+        write_filter("kraft.client_id", id, analysis, out);
+    }
+}
+
+/// A count as the value of a [`total`] column.
+pub(crate) fn to_total(count: impl TryInto<i64>) -> Option<i64> {
+    count.try_into().ok()
+}
+
+/// The line below a section that lacks this many rows.
+pub fn omitted_rows_text(count: u64) -> String {
+    let rows = if count == 1 { "row exceeds" } else { "rows exceed" };
+    format!("{count} more {rows} the limit. Use a filter, or split the capture with editcap")
 }

@@ -3,19 +3,16 @@
 //! The selection determines which rows the tables have and what is counted in them, and which problems and events are
 //! reported. The final state of a broker or a problem does not depend on it.
 
-use std::cell::RefCell;
 use std::collections::VecDeque;
-use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
 
-use super::open_problems::OpenProblems;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::name::{Endpoint, Name};
 use crate::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use crate::bytes::tape::{StructView, Tape};
-use crate::bytes::time::TimeDelta;
-use crate::diagnosis::correlate::{Diagnosed, Observations};
+use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::diagnosis::correlate::Observations;
 use crate::facts::client::ClientKey;
 use crate::facts::group::is_member_api;
 use crate::facts::traffic::{MessageTraffic, TopicTraffic, TopicUse};
@@ -82,7 +79,7 @@ impl TappedPdu {
         let traffic = match summary.body {
             Some(message) => {
                 let body = StructView::new(tape.body(), pdu.captured, message.id);
-                MessageTraffic::read(message, &body, &state.names)
+                MessageTraffic::read(message, &body, tape.stop().is_none(), &state.names)
             }
             None => MessageTraffic::default(),
         };
@@ -123,6 +120,12 @@ impl TappedPdu {
     pub(crate) fn latency(&self) -> Option<TimeDelta> {
         let (total, timing) = self.timing?;
         Some((total - timing.long_poll).max(TimeDelta::ZERO))
+    }
+
+    /// The time of the first byte of the request that this response completes, or else the time of this PDU.
+    pub(crate) fn began_at(&self) -> Timestamp {
+        self.timing
+            .map_or(self.frame_ref.time, |(total, _)| self.frame_ref.time - total)
     }
 
     /// Whether the PDU is a Fetch request of a broker or controller, or the response to one.
@@ -282,8 +285,6 @@ pub(crate) struct Selection {
     /// The frames with findings about connections.
     frames: HashSet<u32>,
     recent_produces: RecentProduces,
-    /// The last result of [`Selection::open_problems`], which several tables need, and the extent of the capture by then.
-    open_problems: RefCell<Option<([u64; 2], Rc<OpenProblems>)>>,
     /// The number of PDUs, excluding stray bytes.
     pub(crate) messages: u64,
     /// The number of those PDUs that were decrypted from TLS.
@@ -366,28 +367,6 @@ impl Selection {
             })
         });
         observations
-    }
-
-    /// The problems and warnings that a report on this selection has, for the rows of tables.
-    pub(crate) fn open_problems(&self, analysis: &Analysis) -> Rc<OpenProblems> {
-        let cached = self.open_problems.borrow().clone();
-        match cached {
-            Some((extent, open)) if extent == self.extent(analysis) => open,
-            _ => self.store_open_problems(&self.observations(analysis).problems(), analysis),
-        }
-    }
-
-    /// Keeps the result of a diagnosis for [`Selection::open_problems`], and returns it.
-    pub(crate) fn store_open_problems(&self, problems: &[Diagnosed], analysis: &Analysis) -> Rc<OpenProblems> {
-        let open = Rc::new(OpenProblems::new(problems, &analysis.state));
-        self.open_problems
-            .replace(Some((self.extent(analysis), Rc::clone(&open))));
-        open
-    }
-
-    /// The numbers of frames and of selected messages. A diagnosis holds until one of them changes.
-    fn extent(&self, analysis: &Analysis) -> [u64; 2] {
-        [analysis.state.coverage.frames.into(), self.messages]
     }
 
     /// The problems that occur in the selected PDUs and frames, in the order in which they started.

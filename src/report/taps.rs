@@ -2,7 +2,8 @@
 //! tap has its own display filter, and is identified by an index.
 
 use super::events::EventLog;
-use super::rows::TableSection;
+use super::row_entries::RowEntries;
+use super::rows::{TableContext, TableSection};
 use super::selection::{Selection, TappedPdu};
 use super::tables::TABLES;
 use super::tables::table::Table;
@@ -14,8 +15,8 @@ use crate::state::copies::OriginalsOnly;
 pub const REPORT_TAP: usize = TABLES.len();
 /// The index of the complete list of events.
 pub(crate) const EVENTS_TAP: usize = REPORT_TAP + 1;
-/// The index of the JSON report. This tap and all later ones collect the full report, with tables, evidence and
-/// timeline.
+/// The index of the JSON report. This tap and all later ones collect the full report, with evidence and the
+/// data for charts.
 pub(crate) const JSON_TAP: usize = EVENTS_TAP + 1;
 /// The index of the HTML report.
 pub(crate) const HTML_TAP: usize = JSON_TAP + 1;
@@ -47,9 +48,12 @@ impl Tap {
             tap.tables.push(new_table());
             return tap;
         }
+
         tap.events = Some(EventLog::default());
-        if index >= JSON_TAP {
+        if index != EVENTS_TAP {
             tap.tables = TABLES.iter().map(|new_table| new_table()).collect();
+        }
+        if index >= JSON_TAP {
             tap.details = Some(DetailCollectors::default());
         }
         tap
@@ -65,9 +69,9 @@ impl Tap {
 
     /// The name in `-z kraft,NAME` and the title. Only meaningful for a table and for [`REPORT_TAP`].
     pub fn names(&self) -> (&'static str, &'static str) {
-        match self.tables.first() {
-            Some(table) => (table.name(), table.title()),
-            None => ("report", "Kafka KRaft Report"),
+        match &self.tables[..] {
+            [table] => (table.name(), table.title()),
+            _ => ("report", "Kafka KRaft Report"),
         }
     }
 
@@ -145,10 +149,18 @@ impl Tap {
     /// Renders the tap for Wireshark's statistics window. Only meaningful for a table and for [`REPORT_TAP`].
     pub fn sections(&mut self, analysis: &Analysis) -> Vec<TableSection> {
         self.count_suspects(analysis);
-        match self.tables.first_mut() {
-            Some(table) => table.sections(analysis, &self.selection),
-            None => diagnosis_table::sections(self.report(analysis)),
-        }
+        let [table] = &mut self.tables[..] else {
+            // The window for the report has no overview, because each table has a window of its own.
+            let events = self.events.get_or_insert_default().events(analysis, &self.selection);
+            return diagnosis_table::sections(Report::new(analysis, &self.selection, events, &mut [], None));
+        };
+        let observations = self.selection.observations(analysis);
+        let problems = observations.problems();
+        table.sections(&TableContext {
+            analysis,
+            selection: &self.selection,
+            entries: RowEntries::new(&problems, &analysis.state),
+        })
     }
 }
 

@@ -43,6 +43,11 @@ impl AdvertisedListeners {
         self.brokers.is_empty()
     }
 
+    /// Each address, with the id of the broker that advertises it.
+    pub(crate) fn all(&self) -> impl Iterator<Item = (Endpoint, i32)> {
+        self.brokers.iter().map(|(address, broker)| (address, *broker))
+    }
+
     /// Whether any broker advertises `port`.
     pub(crate) fn has_port(&self, port: u16) -> bool {
         self.ports.get(&port).is_some()

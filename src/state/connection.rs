@@ -411,6 +411,18 @@ impl Connection {
         *self.fetch_offsets.entry(partition.key()) = partition.offset;
     }
 
+    /// When the client last asked for a partition whose last response came at `response_at`. In a fetch session, a response
+    /// that leaves the partition out says that nothing has changed (KIP-227).
+    pub(crate) fn last_fetch_of(&self, partition: PartitionKey, response_at: Timestamp) -> Timestamp {
+        let is_in_session = self.fetch_config.has_session && self.fetch_offsets.get(&partition).is_some();
+        match self.activity {
+            Some(activity) if is_in_session && activity.api.0 == FETCH_REQUEST.key => {
+                activity.last_request_at.max(response_at)
+            }
+            _ => response_at,
+        }
+    }
+
     /// The high watermark of a partition in a Fetch response, minus the offset that the client fetched from.
     ///
     /// Returns `None` if either of them is unknown.

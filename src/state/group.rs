@@ -291,6 +291,10 @@ pub(crate) struct Restarts {
 pub(crate) struct GroupProgress {
     /// The lag behind the fetch position.
     pub(crate) fetch_trend: Option<LagTrend>,
+    /// The consumer that has fetched last.
+    pub(crate) fetched_by: Option<ClientKey>,
+    /// The time of the first commit, or of the last one that advanced the offset.
+    pub(crate) advanced_at: Option<Timestamp>,
     /// The last committed offset.
     pub(crate) committed: Option<CommittedOffset>,
     /// The commits of that same offset while records were waiting.
@@ -356,6 +360,7 @@ impl GroupProgress {
     /// Counts a commit that advances the offset, and restarts the wait of the records that are still uncommitted.
     fn record_advance(&mut self, has_backlog: bool, response: PduRef) {
         self.advance_count = self.advance_count.saturating_add(1);
+        self.advanced_at = Some(response.time);
 
         let Some(mut backlog) = self.uncommitted_backlog.take() else {
             return;
@@ -388,6 +393,7 @@ impl GroupProgress {
 
     /// Records a Fetch response that contains the partition. `data_end` is the offset after its records, if it has any.
     pub(crate) fn record_fetch_response(&mut self, data_end: Option<i64>, client: ClientKey, response: PduRef) {
+        self.fetched_by = Some(client);
         if let Some(backlog) = &mut self.uncommitted_backlog {
             backlog.occurrences.record(response);
             backlog.client = client;
@@ -399,16 +405,23 @@ impl GroupProgress {
         }
     }
 
-    /// The consumer lag in records: from the committed offset, or else the fetch position, to the end of the partition.
-    ///
-    /// Returns `None` if no Fetch response was captured.
-    pub(crate) fn lag(&self) -> Option<i64> {
+    /// The offset up to which the group may read, according to its last Fetch response. `None` if none was captured.
+    pub(crate) fn log_end(&self) -> Option<i64> {
         let fetched = self.fetch_trend?.last;
-        let Some(committed) = self.committed else {
-            return Some(fetched.lag);
-        };
-        let end_offset = fetched.offset.saturating_add(fetched.lag);
-        Some(end_offset.saturating_sub(committed.offset).max(0))
+        Some(fetched.offset.saturating_add(fetched.lag))
+    }
+
+    /// The consumer lag in records as of the last Fetch response: from the committed offset to the end of the partition.
+    ///
+    /// Returns `None` if no Fetch response was captured, or no commit although the partition has had records. A consumer
+    /// may fetch far ahead of its application, so its position does not show the lag.
+    pub(crate) fn lag(&self) -> Option<i64> {
+        let log_end = self.log_end()?;
+        match self.committed {
+            Some(committed) => Some(log_end.saturating_sub(committed.offset).max(0)),
+            None if log_end == 0 => Some(0),
+            None => None,
+        }
     }
 }
 
@@ -615,7 +628,16 @@ impl ConsumerGroup {
         }
     }
 
-    /// The consumer lag of all partitions together, in records; `None` if no fetch of the group was captured.
+    /// Whether the group has fetched, and has left no record waiting that it is known not to have processed.
+    pub(crate) fn is_caught_up(&self) -> bool {
+        let partitions = self.partitions.all().values();
+        let mut lags = partitions
+            .filter_map(|progress| progress.lag().or(Some(progress.fetch_trend?.last.lag)))
+            .peekable();
+        lags.peek().is_some() && lags.all(|lag| lag == 0)
+    }
+
+    /// The sum of the [lags](GroupProgress::lag) that are known, in records; `None` if none is.
     pub(crate) fn lag(&self) -> Option<i64> {
         if self.partitions.known_lags == 0 {
             return None;

@@ -1,7 +1,6 @@
 //! Broker processes. Each start of a broker is a new process with a new incarnation id. If two running brokers have the
 //! same `node.id`, each is a process of its own.
 
-use foldhash::HashSet;
 use smallvec::SmallVec;
 
 use crate::bytes::bounded::BoundedMap;
@@ -48,7 +47,7 @@ pub(crate) struct BrokerProcess {
     pub(crate) registration: RegistrationStatus,
     /// Whether the process has sent a registration or a heartbeat. Otherwise, it is only known from metadata records,
     /// or from its fetches of the metadata log.
-    has_sent_request: bool,
+    pub(super) has_sent_request: bool,
     /// The first PDU that shows the process.
     first_pdu: PduId,
     /// The first response that accepted the registration, and the broker epoch in it.
@@ -109,12 +108,6 @@ impl BrokerProcesses {
     /// The number of processes that were evicted.
     pub(crate) fn evicted(&self) -> u64 {
         self.all.evictions()
-    }
-
-    /// The number of distinct broker ids.
-    pub(crate) fn count_brokers(&self) -> usize {
-        let ids: HashSet<i32> = self.all.values().map(|process| process.broker).collect();
-        ids.len()
     }
 
     /// The process of a broker that was accepted last, or else its newest process; `None` if it has none.
@@ -401,6 +394,6 @@ mod tests {
         for id in 0..MAX_PROCESSES as i32 + 5 {
             processes.record_heartbeat(None, id, 7, PduId(0));
         }
-        assert_eq!((processes.count_brokers(), processes.evicted()), (MAX_PROCESSES, 5));
+        assert_eq!((processes.all.len(), processes.evicted()), (MAX_PROCESSES, 5));
     }
 }

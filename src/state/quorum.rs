@@ -516,6 +516,22 @@ impl Quorum {
         (&self.voters, self.voters_pdu)
     }
 
+    /// Whether a node is a voter, has led the quorum, or has taken part in an election.
+    pub(crate) fn is_controller(&self, node: i32) -> bool {
+        self.voters.contains(&node)
+            || self.electors.contains(&node)
+            || self.leader().is_some_and(|leader| leader.node == node)
+    }
+
+    /// The number of voters. If the capture does not list them, the number of nodes that were seen to lead or to vote.
+    pub(crate) fn count_controllers(&self) -> usize {
+        if !self.voters.is_empty() {
+            return self.voters.len();
+        }
+        let other_leader = self.leader().filter(|leader| !self.electors.contains(&leader.node));
+        self.electors.len() + usize::from(other_leader.is_some())
+    }
+
     /// Whether no voters are known and no node has taken part in an election.
     pub(crate) fn lacks_voters(&self) -> bool {
         self.voters.is_empty() && self.electors.is_empty()

@@ -3,6 +3,8 @@
 //! The last controller response to a broker only gives its status at that time. Since then, the metadata log may have
 //! fenced the broker, its session may have expired, or there may be no controller left to respond.
 
+use foldhash::HashSet;
+
 use super::State;
 use super::broker::{Broker, BrokerStatus};
 use super::heartbeat::SessionEnd;
@@ -12,7 +14,7 @@ use super::quorum_node::{QuorumNodeId, QuorumNodeStatus};
 use crate::bytes::name::Name;
 use crate::bytes::pdu::PduId;
 use crate::bytes::time::Timestamp;
-use crate::thresholds::{MAX_DISCOVERY_TIME, MISSED_RESPONSE};
+use crate::thresholds::{MAX_DISCOVERY_TIME, MISSED_RESPONSE, STALE};
 
 /// The retries that a healthy broker may need to find the active controller among five.
 const MAX_DISCOVERY_RETRIES: u8 = 4;
@@ -198,7 +200,10 @@ impl State {
         let node_state = self.quorums.node(node.cluster, node.node);
         let lag = match role {
             QuorumRole::Leader | QuorumRole::Resigned => None,
-            _ => node_state.and_then(NodeState::lag),
+            // A node that has stopped fetching does not see the records that were appended since.
+            _ => node_state
+                .filter(|state| self.now - state.last_seen_at <= STALE)
+                .and_then(NodeState::lag),
         };
         QuorumNodeStatus {
             role,
@@ -206,6 +211,46 @@ impl State {
             log_end_offset: node_state.and_then(|state| state.log_end_offset),
             lag,
         }
+    }
+}
+
+/// The kinds of nodes.
+impl State {
+    /// Whether a process belongs to a broker. One that is only known from a rejected fetch of the metadata log may be a
+    /// controller.
+    pub(crate) fn is_broker(&self, process: &BrokerProcess) -> bool {
+        let is_only_rejected = !process.has_sent_request && process.registration == RegistrationStatus::Rejected;
+        !is_only_rejected
+            || process.epoch.is_some()
+            || !self
+                .quorums
+                .clusters()
+                .any(|(_, quorum)| quorum.is_controller(process.broker))
+    }
+
+    /// The number of broker ids that register, send heartbeats, or are in the metadata log.
+    pub(crate) fn count_brokers(&self) -> usize {
+        self.processes
+            .newest()
+            .filter(|(_, process)| self.is_broker(process))
+            .count()
+    }
+
+    /// The number of controllers: those of each quorum, or else the hosts that have responded as controllers.
+    pub(crate) fn count_controllers(&self) -> usize {
+        let voters = self
+            .quorums
+            .clusters()
+            .map(|(_, quorum)| quorum.count_controllers())
+            .sum();
+        let hosts: HashSet<Name> = self
+            .servers
+            .all
+            .iter()
+            .filter(|(_, server)| server.is_controller)
+            .map(|(address, _)| address.host)
+            .collect();
+        if voters > 0 { voters } else { hosts.len() }
     }
 }
 

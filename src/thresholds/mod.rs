@@ -177,3 +177,7 @@ pub(crate) const IMMEDIATE_SEND: TimeDelta = TimeDelta::from_millis(10);
 
 /// A producer holds a record back if the record is at least this old when it is sent.
 pub(crate) const MIN_LINGER: TimeDelta = TimeDelta::from_millis(50);
+
+/// A consumer that pauses this long after it has received records is busy with them. An idle one fetches again at once, or
+/// after librdkafka's backoff of one second.
+pub(crate) const BUSY_PAUSE: TimeDelta = TimeDelta::from_millis(1500);

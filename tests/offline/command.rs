@@ -95,9 +95,34 @@ fn the_command_prints_the_same_report_as_the_library() {
     masked.write_html(&mut page).expect("writing to a Vec should not fail");
     assert_eq!(run(&["--html", "--mask", WITH_PROBLEM]).stdout.as_bytes(), page);
     report
-        .write_table("brokers", kraft::Style::PLAIN, &mut table)
+        .write_tables(&["brokers"], kraft::Style::PLAIN, &mut table)
         .expect("the table should exist");
     assert_eq!(run(&["--table", "brokers", WITH_PROBLEM]).stdout.as_bytes(), table);
+}
+
+#[test]
+fn quiet_leaves_out_the_overview() {
+    let whole = run(&[WITH_PROBLEM]).stdout;
+    let (verdict, _) = whole.split_once("\nOverview.").expect("a report has an overview");
+    assert_eq!(run(&["--quiet", WITH_PROBLEM]).stdout, verdict);
+}
+
+#[test]
+fn several_tables_are_printed_in_the_given_order_and_all_omits_empty_ones() {
+    let titles = |arguments: &[&str]| -> Vec<String> {
+        let text = run(&[arguments, &[WITH_PROBLEM]].concat()).stdout;
+        text.split("\n\n")
+            .filter_map(|section| Some(section.lines().next()?.to_owned()))
+            .collect()
+    };
+    assert_eq!(
+        titles(&["--table", "topics", "--table", "brokers,topics"]),
+        ["Topics: none in this capture", "Brokers"]
+    );
+    assert_eq!(
+        titles(&["--table", "all"])[..4],
+        ["Clients", "Errors", "Brokers", "Quorum nodes"]
+    );
 }
 
 #[test]

@@ -14,7 +14,7 @@ fn all_output(report: &Report) -> String {
     let mut out = report.to_string().into_bytes();
     for name in Report::table_names() {
         report
-            .write_table(name, Style::PLAIN, &mut out)
+            .write_tables(&[name], Style::PLAIN, &mut out)
             .expect("the table should exist");
     }
     report.write_json(&mut out).expect("writing to a Vec should not fail");

@@ -17,6 +17,7 @@ mod latency;
 mod mask;
 mod messages;
 mod old_clients;
+mod overview;
 mod rebalances;
 mod report;
 mod tcp;

@@ -1,6 +1,6 @@
 //! Golden files with tshark's output for captures and messages. Their diffs show reviewers what a change does.
 //!
-//! - `captures/*/NAME.txt`: the findings, report and tables of a capture, and for some the packet list
+//! - `captures/*/NAME.txt`: the findings, report and tables of a capture, and for some the overview and the packet list
 //! - `tests/trees/*.txt`: the protocol tree of a message of each kind, and of a record of each type
 //!
 //! `UPDATE_EXPECT=1 cargo test golden` regenerates them. Review the changes before you commit them.
@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use expect_test::expect_file;
-use kraft::internals::report::Report;
+use kraft::Style;
 use kraft::internals::report::taps::{REPORT_TAP, Tap};
 
 use super::report::tshark_report;
@@ -19,8 +19,8 @@ use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{table, totals};
 
-/// Captures whose packet list is golden, too: healthy brokers and controllers, clients, and problems of each kind.
-const WITH_PACKET_LIST: [&str; 10] = [
+/// Captures whose overview and packet list are golden, too: healthy brokers and controllers, clients, and problems of each kind.
+const IN_DETAIL: [&str; 10] = [
     "controllers-kafka-4.4.pcap",
     "errors-v4.pcap",
     "malformed-response-values.pcap",
@@ -77,31 +77,32 @@ fn findings(capture: &Path) -> String {
     text
 }
 
-/// Returns the report with all events instead of only the latest. `text.rs` tests that tshark prints the same text.
+/// Returns the verdict with its entries, and all events. `text.rs` tests that tshark prints the same text. The overview
+/// only repeats parts of the tables, so just a few captures have it.
 fn report_text(capture: &Path) -> String {
-    let report = tshark_report(capture);
-    let events = table_of(
-        &Report {
-            not_read: Vec::new(),
-            ..report.clone()
-        },
-        "events",
-    );
-    format!(
-        "\n{}\n{events}",
-        Report {
-            events: Vec::new(),
-            ..report
-        }
-    )
+    let mut report = tshark_report(capture);
+    let mut text = Vec::new();
+    let written = if IN_DETAIL.contains(&name(capture)) {
+        report.write_text(Style::PLAIN, &mut text)
+    } else {
+        report.write_verdict(Style::PLAIN, &mut text)
+    };
+    written.expect("writing to a Vec cannot fail");
+
+    report.not_read.clear();
+    format!("\n{}\n{}", String::from_utf8_lossy(&text), table_of(&report, "events"))
 }
 
-/// Returns the plugin's tables without alignment, so that a longer cell changes only its own line.
+/// Returns the plugin's tables that have rows. They are not aligned, so that a longer cell changes only its own line.
 fn tables(capture: &Path) -> String {
     let mut text = String::new();
-    for title in (0..REPORT_TAP).rev().map(|number| Tap::new(number).names().1) {
+    for title in (0..REPORT_TAP).map(|number| Tap::new(number).names().1) {
+        let lines = table(&totals(capture).statistics, title);
+        if !lines[1..].iter().any(|line| line.ends_with('|')) {
+            continue;
+        }
         text += &format!("\n{title}:\n");
-        for line in table(&totals(capture).statistics, title) {
+        for line in lines {
             text += &format!("{}\n", line.split_whitespace().collect::<Vec<_>>().join(" "));
         }
     }
@@ -113,7 +114,7 @@ const SEVERITIES: [&str; 4] = ["Error", "Warn", "Note", "Chat"];
 
 /// Returns the packet list of the Kafka messages, or an empty string if the capture has no golden packet list.
 fn packet_list(capture: &Path) -> String {
-    if !WITH_PACKET_LIST.contains(&name(capture)) {
+    if !IN_DETAIL.contains(&name(capture)) {
         return String::new();
     }
     let fields = ["-T", "fields", "-e", "frame.number", "-e", "_ws.col.Info"];

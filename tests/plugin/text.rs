@@ -88,7 +88,7 @@ fn in_a_pipe_each_entry_is_printed_once_on_one_line() {
 fn the_timeline_keeps_a_rejection_but_not_its_reason() {
     let text = tshark_report(Path::new(OLD_BROKER)).to_string();
     assert!(
-        text.contains("was rejected: UNSUPPORTED_VERSION (35) (3 times, frames 108 to 121)\n"),
+        words(&text).contains("was rejected: UNSUPPORTED_VERSION (35) (3 times, frames 108 to 121)"),
         "{text}"
     );
     assert_eq!(
@@ -99,8 +99,8 @@ fn the_timeline_keeps_a_rejection_but_not_its_reason() {
 }
 
 #[test]
-fn only_problems_may_overflow_the_screen() {
-    let cut = in_parallel(&all_captures(), |capture| {
+fn the_text_fits_the_width_of_the_screen_and_the_verdict_stays_on_it() {
+    in_parallel(&all_captures(), |capture| {
         let report = tshark_report(capture);
         let text = text_of(&report, SCREEN);
         let is_unbreakable = |line: &str| line.starts_with("  Filter") || !line.trim().contains(' ');
@@ -109,20 +109,22 @@ fn only_problems_may_overflow_the_screen() {
                 .all(|line| line.chars().count() <= 80 || is_unbreakable(line)),
             "{text}"
         );
-        let has_more = ["\nResolved\n", "\nNotes\n", "\nTimeline"]
-            .iter()
-            .any(|item| text.contains(item));
-        assert!(text.lines().count() <= 22 || !has_more, "{text}");
+
+        let lines: Vec<&str> = text.lines().collect();
+        let on_screen = words(&lines[lines.len().saturating_sub(22)..].join(" "));
+        let has_verdict = match report.problems.first().or(report.warnings.first()) {
+            Some(worst) => [&worst.text, worst.headline()]
+                .iter()
+                .any(|text| on_screen.contains(&words(text))),
+            None => on_screen.contains("No problems") || on_screen.contains("No Kafka messages found"),
+        };
+        assert!(has_verdict, "{text}");
+
         // Wrapping loses nothing.
-        let pipe = report.to_string();
-        assert_eq!(words(&text_of(&report, Style { height: None, ..SCREEN })), words(&pipe));
-        assert_eq!(
-            text.contains("\nNot shown: "),
-            pipe.contains("\nNot shown: ") || words(&text) != words(&pipe)
-        );
-        text.contains("\nTimeline (latest events)\n")
+        let [wrapped, pipe] = [Style { height: None, ..SCREEN }, Style::PLAIN]
+            .map(|style| words(&written(|out| report.write_verdict(style, out))));
+        assert_eq!(wrapped, pipe);
     });
-    assert!(cut.into_iter().filter(|is_cut| *is_cut).count() > 20);
 }
 
 #[test]
@@ -130,22 +132,13 @@ fn thousands_of_problems_and_events_are_counted_but_not_printed() {
     let mut report = tshark_report(Path::new(OLD_BROKER));
     report.problems = vec![report.problems[0].clone(); 5000];
     report.events = vec![report.events[0].clone(); 3000];
-    let [pipe, screen] = [Style::PLAIN, SCREEN].map(|style| text_of(&report, style));
-    assert_eq!(
-        [&pipe, &screen].map(|text| text.matches("Upgrade this broker").count()),
-        [50, 10]
-    );
-    let footer = |entries, events| {
-        format!(
-            "\nNot shown: {entries}. See --json, or tshark -z kraft,json\n\
-             Not shown: {events}. See --table events, or tshark -z kraft,events\n"
-        )
-    };
-    assert!(pipe.ends_with(&footer("4950 problems", "2950 events")), "{pipe}");
-    assert!(
-        screen.ends_with(&footer("4990 problems, 2 notes", "3000 events")),
-        "{screen}"
-    );
+    for (style, shown) in [(Style::PLAIN, 50), (SCREEN, 10)] {
+        let text = text_of(&report, style);
+        assert_eq!(text.matches("Upgrade this broker").count(), shown);
+        let problems = format!("\n  {} more problems: --json, or tshark -z kraft,json\n", 5000 - shown);
+        let events = "\n  2992 earlier events: --table events, or tshark -z kraft,events\n";
+        assert!(text.contains(&problems) && text.contains(events), "{text}");
+    }
     assert_eq!(table_of(&report, "events").lines().count(), 3001);
 }
 
@@ -204,7 +197,7 @@ fn control_characters_in_json_do_not_reach_the_terminal() {
         .replace("kraft.expert", odd);
     let report = Report::from_json(json.as_bytes()).expect("the output should be a JSON report");
     for style in [Style::PLAIN, SCREEN] {
-        let tables = ["brokers", "events"].map(|name| written(|out| report.write_table(name, style, out)));
+        let tables = ["brokers", "events"].map(|name| written(|out| report.write_tables(&[name], style, out)));
         let update = written(|out| {
             kraft::ProblemUpdate {
                 problem: report.problems[0].clone(),
@@ -273,17 +266,17 @@ fn tables_from_json_have_the_cells_of_those_of_tshark() {
                 table_name,
             )
             .replace('|', "¦");
-            let screen = words(&written(|out| report.write_table(table_name, SCREEN, out))).replace('|', "¦");
+            let screen = words(&written(|out| report.write_tables(&[table_name], SCREEN, out))).replace('|', "¦");
             let rows: Vec<&String> = from_tshark[1..].iter().filter(|line| line.ends_with('|')).collect();
             // A section has a title and a header row.
             let ours: Vec<&str> = pipe.split("\n\n").flat_map(|section| section.lines().skip(2)).collect();
             assert_eq!(ours.len(), rows.len(), "{}: {pipe}", name(capture));
             for (row, line) in rows.into_iter().zip(ours) {
-                // tshark must print a number in each column for numbers.
+                // tshark must print a count even if the section does not have its column, and prints seconds only.
                 for cell in row
                     .split('|')
                     .map(str::trim)
-                    .filter(|cell| !["-1", "0", "0.000"].contains(cell))
+                    .filter(|cell| *cell != "0" && !is_below_a_second(cell))
                 {
                     assert!(
                         line.contains(cell) && screen.contains(&words(cell)),
@@ -330,7 +323,7 @@ fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
         3000  leader, first seen at 1.751 s, frame 20      1    1.751 s
             Filter: frame.number == 20
     "#]]
-    .assert_eq(&written(|out| report.write_table("quorum", SCREEN, out)));
+    .assert_eq(&written(|out| report.write_tables(&["quorum"], SCREEN, out)));
     assert_eq!(table_of(&report, "topics"), "Topics: none in this capture\n");
 }
 
@@ -345,14 +338,21 @@ fn a_table_lists_what_was_not_read() {
 
 #[test]
 fn an_unknown_table_is_an_error_that_names_the_others() {
-    let error = tshark_report(Path::new(OLD_BROKER)).write_table("nodes", Style::PLAIN, &mut io::sink());
-    let expected = "There is no table nodes, only brokers, quorum, clients, groups, topics, latency, delivery, events";
+    let error = tshark_report(Path::new(OLD_BROKER)).write_tables(&["nodes"], Style::PLAIN, &mut io::sink());
+    let expected = "There is no table nodes, only clients, errors, producers, consumers, groups, members, offsets, \
+                    rebalances, topics, brokers, quorum, replication, servers, latency, events and all";
     assert_eq!(error.expect_err("the table should not exist").to_string(), expected);
+}
+
+fn is_below_a_second(cell: &str) -> bool {
+    cell.strip_suffix(" s")
+        .and_then(|seconds| seconds.parse::<f64>().ok())
+        .is_some_and(|seconds| seconds.abs() < 1.0)
 }
 
 /// Returns a table of the report as plain text.
 pub fn table_of(report: &Report, name: &str) -> String {
-    written(|out| report.write_table(name, Style::PLAIN, out))
+    written(|out| report.write_tables(&[name], Style::PLAIN, out))
 }
 
 fn text_of(report: &Report, style: Style) -> String {

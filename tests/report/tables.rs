@@ -30,7 +30,7 @@ fn rows(scenario: &Scenario, name: &str, filter: impl Fn(u32) -> bool) -> Vec<Ro
     rows_of_section(scenario, name, section, filter)
 }
 
-/// The report of all messages, without tables.
+/// The report of all messages.
 pub fn report(scenario: &Scenario) -> Report {
     run_tap(scenario, REPORT_TAP, |_| true).report(&scenario.analysis)
 }
@@ -309,6 +309,19 @@ fn two_nodes_with_one_id_have_a_row_each() {
 }
 
 #[test]
+fn a_node_that_has_stopped_fetching_has_no_lag() {
+    let mut scenario = Scenario::new();
+    for (host, node, end) in [(HOST_1, 8, 40), (HOST_2, 9, 90)] {
+        scenario.pause(60_000);
+        let connection = scenario.connect(host);
+        scenario.request(connection, 12, &log_fetch_request(node, end));
+        scenario.respond(connection, &log_fetch_response(0, (2, 7), end, Vec::new()));
+    }
+    let nodes = cells(&rows(&scenario, "quorum", |_| true), &["Node", "Log end", "Lag"]);
+    assert_eq!(nodes, ["8 | 40 | ", "2 | 90 | ", "9 | 90 | 0"]);
+}
+
+#[test]
 fn a_filter_does_not_change_the_state_of_a_broker() {
     let mut scenario = Scenario::new();
     let connection = scenario.connect(HOST_1);
@@ -434,11 +447,9 @@ fn the_report_says_how_many_changes_are_missing() {
             break;
         }
     }
-    let not_read = Tap::new(REPORT_TAP).report(&analysis).not_read;
-    assert!(
-        matches!(&not_read[..], [only] if only.count == 3 && only.text.text.contains("events")),
-        "{not_read:?}"
-    );
+    let report = Tap::new(REPORT_TAP).report(&analysis);
+    assert_eq!(report.rows_omitted["events"], 3);
+    assert_eq!(report.not_read, [], "omitted rows hide no problem");
 }
 
 #[test]

@@ -29,7 +29,7 @@ Exit status:
 /// Diagnoses Kafka from a capture of its traffic
 ///
 /// Reads captures from tcpdump, dumpcap or Wireshark, and reports the problems that remain at the end, how to fix
-/// them, and which traffic could not be read. It needs no Wireshark, and little memory however large the captures are.
+/// them, which traffic could not be read, and an overview of what each client and node did. It needs no Wireshark, and little memory however large the captures are.
 /// On a terminal, the text is colored unless NO_COLOR is set. Without a command, it runs "report".
 #[derive(Debug, Parser)]
 #[command(name = "kraftshark", version, max_term_width = 100)]
@@ -117,10 +117,14 @@ pub struct ReportOptions {
     #[arg(long)]
     pub mask: bool,
 
-    /// Print one table instead of the report
-    #[arg(long, value_name = "NAME", conflicts_with = "json")]
-    #[arg(value_parser = PossibleValuesParser::new(Report::table_names()))]
-    pub table: Option<String>,
+    /// Print a table with all its rows and columns instead of the report; repeatable, or all
+    #[arg(long, value_name = "NAME", conflicts_with = "json", value_delimiter = ',')]
+    #[arg(value_parser = PossibleValuesParser::new(Report::table_names().chain(["all"])))]
+    pub table: Vec<String>,
+
+    /// Print only the verdict and its entries, without the overview
+    #[arg(long, short, conflicts_with_all = ["json", "html", "table"])]
+    pub quiet: bool,
 
     /// Exit with 1 if there are problems, and with 3 if the analysis is incomplete
     #[arg(long, value_name = "LEVEL", num_args = 0..=1, require_equals = true, default_missing_value = "problems")]
@@ -145,7 +149,7 @@ pub struct ReportOptions {
 impl ReportOptions {
     /// Whether standard output is reserved for the report, because a program or a browser is going to read it.
     pub fn reserves_stdout(&self) -> bool {
-        self.json || self.html || self.table.is_some()
+        self.json || self.html || !self.table.is_empty()
     }
 }
 

@@ -183,8 +183,10 @@ fn print_report(report: &Report, options: &ReportOptions) -> io::Result<()> {
         report.write_json(&mut out)?;
     } else if options.html {
         report.write_html(&mut out)?;
-    } else if let Some(name) = &options.table {
-        report.write_table(name, Style::of_stdout(), &mut out)?;
+    } else if !options.table.is_empty() {
+        report.write_tables(&options.table, Style::of_stdout(), &mut out)?;
+    } else if options.quiet {
+        report.write_verdict(Style::of_stdout(), &mut out)?;
     } else {
         report.write_text(Style::of_stdout(), &mut out)?;
     }

@@ -2,13 +2,14 @@
 //! and Fetch, where full decoding would be too slow.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use super::layout::{
     ATTRIBUTES_AT, BASE_TIMESTAMP_AT, CONTROL_BIT, CRC_AT, LAST_OFFSET_DELTA_AT, MAGIC_AT, MAX_TIMESTAMP_AT,
     PRODUCER_ID_AT, RECORD_COUNT_AT, RECORDS_AT, TRANSACTIONAL_BIT, batch_size, bytes_at,
 };
 use crate::bytes::reader::ByteReader;
-use crate::decode::compression::{Codec, DecompressLimits, decompress};
+use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
 use crate::decode::crc;
 
 /// The header of a complete batch.
@@ -63,6 +64,14 @@ impl<'a> BatchHeader<'a> {
     /// The compression codec; `None` if the batch is uncompressed, the codec is unknown, or the magic is not 2.
     pub(crate) fn codec(&self) -> Option<Codec> {
         Codec::from_attributes(self.attributes)
+    }
+
+    /// A copy of the batch, if it is compressed.
+    pub(crate) fn to_compressed(self) -> Option<CompressedBatch> {
+        Some(CompressedBatch {
+            codec: self.codec()?,
+            records: self.bytes?.get(RECORDS_AT..)?.into(),
+        })
     }
 
     /// Whether the checksum is wrong. Only batches of magic 2 are checked.
@@ -143,6 +152,31 @@ impl<'a> BatchHeader<'a> {
             }
         }
         Some(())
+    }
+}
+
+/// The records of a compressed batch, for measuring its compression ratio later, or not at all.
+#[derive(Clone, Debug)]
+pub(crate) struct CompressedBatch {
+    /// The codec.
+    pub(crate) codec: Codec,
+    records: Rc<[u8]>,
+}
+
+impl CompressedBatch {
+    /// The size of the records on the wire, in bytes.
+    pub(crate) fn size(&self) -> usize {
+        self.records.len()
+    }
+
+    /// The size of the records in bytes after decompression. Returns `None` if they are corrupt or exceed its limits.
+    pub(crate) fn uncompressed_size(&self) -> Option<usize> {
+        let mut limits = DecompressLimits::proportional_to(self.records.len());
+        let mut buffer = Vec::new();
+        match decompress(self.codec, &self.records, false, &mut limits, &mut buffer) {
+            DecompressOutcome::Complete => Some(buffer.len()),
+            _ => None,
+        }
     }
 }
 

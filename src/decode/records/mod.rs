@@ -26,5 +26,5 @@ pub(crate) use self::fields::{
     RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,
 };
 pub use self::fields::{RECORD_BATCH, SET_VALUE};
-pub(crate) use self::header::{BatchHeader, batch_checksums, batch_headers, count_records};
+pub(crate) use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_headers, count_records};
 pub(crate) use self::layout::batch_size;

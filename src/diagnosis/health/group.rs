@@ -91,6 +91,11 @@ impl GroupWatcher {
         }
     }
 
+    /// The number of partitions of a topic, or `None` if it is unknown.
+    pub(super) fn partition_count(&self, topic: Name) -> Option<i32> {
+        Some(self.topic_sizes.get(&topic)?.partitions)
+    }
+
     /// Processes a message of a member.
     pub(super) fn on_message(&mut self, facts: &RuleContext, marks: &mut Marks, state: &State) {
         for (group, client) in timed_out_members(facts) {
@@ -410,7 +415,7 @@ fn rebalance_storm(group: &ConsumerGroup, state: &State) -> Option<Failure> {
     if occurrences.count < MANY_REBALANCES || !occurrences.is_ongoing(state.now) {
         return None;
     }
-    let advances = group.lag() == Some(0) || group.advanced_at.is_some_and(|at| state.now - at < PATIENCE);
+    let advances = group.is_caught_up() || group.advanced_at.is_some_and(|at| state.now - at < PATIENCE);
     // In a rolling restart, each member comes back once.
     let membership = group
         .last_joined

@@ -164,6 +164,11 @@ impl Health {
             .recovery(Component::Endpoint { client_host, server }, at, &state.clock, |_| true);
     }
 
+    /// The number of partitions of a topic, or `None` unless a Metadata response has listed them.
+    pub(crate) fn partition_count(&self, topic: Name) -> Option<i32> {
+        self.groups.partition_count(topic)
+    }
+
     /// Whether a connection has failed in this frame.
     pub(crate) fn has_failure_in(&self, frame: u32) -> bool {
         self.failed_frames.binary_search(&frame).is_ok()

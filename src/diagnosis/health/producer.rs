@@ -65,7 +65,7 @@ pub(crate) struct ProducerAccount {
 /// The accounts of all producers.
 #[derive(Debug, Default)]
 pub(crate) struct Producers {
-    /// By producer and partition.
+    /// By producer and partition. After an eviction, an account may lack its beginning.
     pub(crate) accounts: BoundedMap<(ClientKey, TopicPartition), ProducerAccount, MAX_ACCOUNTS>,
 }
 

@@ -8,6 +8,7 @@ use smallvec::SmallVec;
 use super::ranges::OffsetRanges;
 use super::{MarksAtEnd, SeenMessage, before_it_was_named};
 use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::Endpoint;
 use crate::bytes::pdu::{ConnectionId, PduRef};
 use crate::decode::records::batch_headers;
 use crate::diagnosis::component::{Component, ReaderId};
@@ -15,7 +16,7 @@ use crate::diagnosis::marks::{Failure, Marks, Persistence};
 use crate::diagnosis::symptom::Symptom;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::facts::fetch::{self, AcquiredRecords, FetchPartition, FetchedPartition};
+use crate::facts::fetch::{self, AcquiredRecords, FetchPartition, FetchedPartition, PartitionKey};
 use crate::state::State;
 use crate::state::occurrences::{Occurrences, RepeatedOffset};
 use crate::thresholds::{LATE_RESPONSE, MANY_DELIVERIES, PATIENCE, REPEATED, STALE};
@@ -27,12 +28,26 @@ const MAX_TRANSACTIONS: usize = 16;
 
 /// The last response for a partition.
 #[derive(Clone, Copy, Debug)]
-struct Cursor {
-    connection: ConnectionId,
+pub(crate) struct Cursor {
+    /// The connection.
+    pub(crate) connection: ConnectionId,
+    /// The server.
+    pub(crate) server: Endpoint,
+    /// The key of the partition on that connection.
+    pub(crate) key: PartitionKey,
     /// The fetch offset, or `None` if it was sent before the capture began.
     position: Option<i64>,
-    /// Whether the partition had an error, after which the reader may go on at a broker outside the capture.
-    has_error: bool,
+    /// The offset after the delivered records, or `None` if it is unknown.
+    pub(crate) next_offset: Option<i64>,
+    /// The offset up to which the reader may read. `None` if the partition had an error, after which the reader may go on at
+    /// a broker outside the capture.
+    pub(crate) end_offset: Option<i64>,
+}
+
+impl Cursor {
+    const fn has_error(&self) -> bool {
+        self.end_offset.is_none()
+    }
 }
 
 /// The numbers of records that a reader has fetched from one partition.
@@ -53,7 +68,8 @@ pub(crate) struct ReaderAccount {
     offsets: OffsetRanges,
     /// The producer id of each open transaction, and the number of its records that were delivered.
     transactions: SmallVec<[(i64, u64); 1]>,
-    cursor: Option<Cursor>,
+    /// The last response, unless the capture lacks a part of it.
+    pub(crate) cursor: Option<Cursor>,
 }
 
 /// A reader, and the partition that it reads.
@@ -62,7 +78,7 @@ type AccountKey = (ReaderId, TopicPartition);
 /// The accounts of all readers.
 #[derive(Debug, Default)]
 pub(crate) struct Readers {
-    /// By reader and partition.
+    /// By reader and partition. After an eviction, an account may lack its beginning.
     pub(crate) accounts: BoundedMap<AccountKey, ReaderAccount, MAX_ACCOUNTS>,
 }
 
@@ -132,7 +148,7 @@ impl Readers {
         let account = self.accounts.get(&(ReaderId::Consumer(client), target));
         account
             .and_then(|account| account.cursor)
-            .is_none_or(|cursor| cursor.has_error)
+            .is_none_or(|cursor| cursor.has_error())
     }
 }
 
@@ -221,8 +237,11 @@ impl ReaderAccount {
         let previous_response = std::mem::replace(&mut self.last_response, response.at);
         let previous = self.cursor.replace(Cursor {
             connection: response.connection,
+            server: response.server,
+            key: partition.key(),
             position,
-            has_error: fetched.is_none(),
+            next_offset: position.and(fetched).map(|fetched| fetched.next_offset),
+            end_offset: fetched.map(|fetched| fetched.end_offset),
         });
         let Some(mut fetched) = fetched else { return };
         fetched.target = target;
@@ -234,7 +253,7 @@ impl ReaderAccount {
             return;
         }
 
-        let previous = previous.filter(|cursor| cursor.connection == response.connection && !cursor.has_error);
+        let previous = previous.filter(|cursor| cursor.connection == response.connection && !cursor.has_error());
         let is_consumer = matches!(reader, ReaderId::Consumer(_));
         // A follower that gets records without moving on cannot append them. For a consumer, that is a refetch loop.
         let has_progress = is_consumer && fetched.next_offset > fetched.fetch_offset;

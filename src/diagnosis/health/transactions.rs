@@ -7,7 +7,6 @@ use crate::bytes::time::TimeDelta;
 use crate::diagnosis::component::{Component, ReaderId};
 use crate::diagnosis::marks::{Failure, Persistence};
 use crate::diagnosis::symptom::Symptom;
-use crate::schema::messages::FETCH_REQUEST;
 use crate::state::State;
 use crate::state::occurrences::RepeatedOffset;
 use crate::state::partition::ConsumedPartition;
@@ -49,16 +48,9 @@ pub(super) fn at_end(end: &mut MarksAtEnd) {
 fn long_transaction(consumed: &ConsumedPartition, state: &State) -> Option<(RepeatedOffset, TimeDelta)> {
     let open = **consumed.open_transaction.as_ref()?;
     let last = consumed.last?;
-    let connection = state.connection(last.connection);
-    // In a session, a response that leaves the partition out says that nothing has changed.
-    let is_watched = connection.fetch_config.has_session && connection.fetch_offsets.get(&last.key).is_some();
-    let last_fetch = connection
-        .activity
-        .filter(|work| is_watched && work.api.0 == FETCH_REQUEST.key);
-    let confirmed_at = last_fetch
-        .map(|work| work.last_request_at)
-        .unwrap_or_default()
-        .max(open.occurrences.last.time);
+    let confirmed_at = state
+        .connection(last.connection)
+        .last_fetch_of(last.key, open.occurrences.last.time);
     let length = confirmed_at - open.occurrences.first.time;
     if length >= STALE && length >= consumed.longest_transaction * 2 {
         Some((open, length))

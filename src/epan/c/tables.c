@@ -55,7 +55,7 @@ is_open(const table_state *state)
 static void
 set_width(table_state *state, guint column, guint width)
 {
-    static const char *const formats[] = { "%%-%us", "%%%ud", "%%%uu", "%%%u.0f", "%%%u.3f" };
+    static const char *const formats[] = { "%%-%us", "%%%us", "%%%uu", "%%%us", "%%%us" };
     stat_tap_table_item *item = &state->columns[column];
 
     state->widths[column] = width;
@@ -129,8 +129,8 @@ set_cell(stat_tap_table *section, guint row, guint column, stat_tap_table_item_t
 }
 
 /*
- * All cells of a column need the same type: tshark would stop printing the row, and a window compares them. An unknown
- * number is -1.
+ * All cells of a column need the same type: tshark would stop printing the row, and a window compares them. A number
+ * cannot be empty, so those that may be unknown are texts.
  */
 static void
 clear_row(const table_state *state, stat_tap_table *section, guint row)
@@ -139,14 +139,8 @@ clear_row(const table_state *state, stat_tap_table *section, guint row)
         stat_tap_table_item_type cell = { 0 };
 
         cell.type = state->columns[column].type;
-        if (cell.type == TABLE_ITEM_FLOAT && !state->is_printed)
-            cell.type = TABLE_ITEM_STRING; /* see kraft_show_number() */
         if (cell.type == TABLE_ITEM_STRING)
             cell.value.string_value = g_strdup("");
-        if (cell.type == TABLE_ITEM_INT)
-            cell.value.int_value = -1;
-        if (cell.type == TABLE_ITEM_FLOAT && state->table->columns[column].kind == KRAFT_TOTAL)
-            cell.value.float_value = -1;
         set_cell(section, row, column, &cell);
     }
 }
@@ -311,39 +305,31 @@ kraft_show_text(const kraft_row *position, guint32 column, const char *text)
     widen_column(&tables[position->table], column, (guint)g_utf8_strlen(text, -1));
 }
 
-/* Sets a cell of a numeric column. Wireshark's integers have 32 bits, so totals are floats. */
+/* Sets a cell of a numeric column. */
 void
 kraft_show_number(const kraft_row *position, guint32 column, double number)
 {
     table_state *state = &tables[position->table];
-    const gboolean is_seconds = state->table->columns[column].kind == KRAFT_SECONDS;
-    stat_tap_table_item_type cell = { .type = state->columns[column].type };
+    const kraft_column_kind kind = state->table->columns[column].kind;
+    /* A window sorts texts by their characters, so all have the same length there. */
+    const int width = state->is_printed ? 0 : kind == KRAFT_TOTAL ? 13 : 10;
+    stat_tap_table_item_type count = { .type = TABLE_ITEM_UINT };
     gchar digits[64];
 
-    if (cell.type == TABLE_ITEM_FLOAT && !state->is_printed) {
-        /* A window would show six decimals. It sorts texts by their characters, so all have the same length. */
-        snprintf(digits, sizeof digits, is_seconds ? "%10.3f s" : "%13.0f", number);
+    snprintf(digits, sizeof digits, kind == KRAFT_SECONDS ? "%*.3f s" : "%*.0f", width, number);
+    if (kind != KRAFT_COUNT) {
         kraft_show_text(position, column, digits);
         return;
     }
-    if (cell.type == TABLE_ITEM_FLOAT)
-        cell.value.float_value = number;
-    else if (cell.type == TABLE_ITEM_UINT)
-        cell.value.uint_value = (guint)MIN(number, G_MAXUINT);
-    else
-        cell.value.int_value = (gint)number;
-    set_cell(ensure_row(position), position->row, column, &cell);
-    if (state->is_printed)
-        widen_column(state, column, (guint)snprintf(digits, sizeof digits, "%.*f", is_seconds ? 3 : 0, number));
+
+    count.value.uint_value = (guint)MIN(number, G_MAXUINT);
+    set_cell(ensure_row(position), position->row, column, &count);
+    widen_column(state, column, (guint)strlen(digits));
 }
 
 static void
 describe_columns(table_state *state)
 {
-    static const stat_tap_table_item_enum types[] = {
-        TABLE_ITEM_STRING, TABLE_ITEM_INT, TABLE_ITEM_UINT, TABLE_ITEM_FLOAT, TABLE_ITEM_FLOAT
-    };
-    static const char *const formats[] = { "%s", "%d", "%u", "%.0f", "%.3f" };
     guint count = state->table->column_count;
 
     state->columns = g_new0(stat_tap_table_item, count);
@@ -353,10 +339,10 @@ describe_columns(table_state *state)
         const kraft_column *description = &state->table->columns[column];
 
         state->names[column] = description->name;
-        state->columns[column].type = types[description->kind];
+        state->columns[column].type = description->kind == KRAFT_COUNT ? TABLE_ITEM_UINT : TABLE_ITEM_STRING;
         state->columns[column].align = description->kind == KRAFT_TEXT ? TAP_ALIGN_LEFT : TAP_ALIGN_RIGHT;
         state->columns[column].column_name = g_strdup(description->name);
-        state->columns[column].field_format = g_strdup(formats[description->kind]);
+        state->columns[column].field_format = g_strdup(description->kind == KRAFT_COUNT ? "%u" : "%s");
     }
 }
 

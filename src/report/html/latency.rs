@@ -153,18 +153,13 @@ fn bar_segment(phase: &PhaseStyle, percent: i64) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::PHASES;
-    use crate::analysis::Analysis;
-    use crate::report::selection::Selection;
-    use crate::report::tables::latency::LatencyTable;
-    use crate::report::tables::table::Table;
+    use crate::report::tables::layouts;
 
     #[test]
     fn each_phase_of_the_table_has_a_color() {
-        let sections = LatencyTable::default().sections(&Analysis::new(), &Selection::default());
-        let phases = sections[0]
-            .columns
-            .iter()
-            .filter_map(|(name, _)| name.strip_suffix(" %"));
+        let latency = layouts().into_iter().find(|layout| layout.section.name == "latency");
+        let section = latency.expect("there is a latency table").section;
+        let phases = section.columns.iter().filter_map(|(name, _)| name.strip_suffix(" %"));
         let mut in_table = phases.map(str::to_lowercase).collect::<Vec<_>>();
         let mut in_bars = PHASES.map(|phase| phase.name);
         in_table.sort_unstable();

@@ -69,7 +69,7 @@ fn page(report: &Report, limits: PageLimits) -> io::Result<Markup> {
                 (notes)
                 (latency::section(report, limits))
                 (events(report, limits))
-                (tables::sections(report, limits))
+                @for part in tables::sections(report, limits) { (part.markup) }
                 footer {
                     "Made by wireshark-kraft " (limits.truncate(&report.version))
                     ". All times are in UTC. A frame is a packet of the capture."

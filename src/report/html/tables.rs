@@ -3,93 +3,93 @@
 use maud::{Markup, html};
 
 use super::limits::{PageLimits, omitted_note};
+use crate::diagnosis::status::Status;
 use crate::report::Report;
-use crate::report::rows::{Cell, Cells, ColumnType, TableSection};
-use crate::report::tables::TABLES;
-use crate::report::text::table::{PROBLEM_COLUMN, layouts};
-
-/// The column with display filters, which are useless without Wireshark.
-const FILTER_COLUMN: &str = "Filter";
+use crate::report::overview::{MAX_OVERVIEW_ROWS, ShownColumn, all_columns, status_of};
+use crate::report::rows::{Cells, ColumnType, FILTER_COLUMN, PROBLEM_COLUMN};
+use crate::report::tables::{Layout, layouts};
+use crate::report::text::lines::pluralize;
 
 /// A cell with more bytes than this may wrap.
 const MAX_UNWRAPPED_BYTES: usize = 28;
 
+/// A section of the page with one table.
+pub(super) struct TablePart {
+    /// The id of the section, for links to it.
+    pub(super) id: &'static str,
+    /// The section.
+    pub(super) markup: Markup,
+}
+
 /// A section for each table that has rows.
-pub(super) fn sections(report: &Report, limits: PageLimits) -> Markup {
-    let mut distinct: Vec<TableSection> = Vec::new();
-    for layout in TABLES.iter().flat_map(|new_table| layouts(new_table())) {
+pub(super) fn sections(report: &Report, limits: PageLimits) -> Vec<TablePart> {
+    let mut parts: Vec<TablePart> = Vec::new();
+    for layout in layouts() {
+        let name = layout.section.name;
+        let rows = report.tables.get(name).filter(|rows| !rows.is_empty());
         // Several tables share the section with failed connections.
-        if distinct.iter().all(|known| known.name != layout.name) {
-            distinct.push(layout);
+        if let (Some(rows), true) = (rows, parts.iter().all(|part| part.id != name)) {
+            parts.push(TablePart {
+                id: name,
+                markup: section(&layout, rows, report.omitted_rows_of(name), limits),
+            });
         }
     }
-    html! {
-        @for layout in &distinct {
-            @if let Some(rows) = report.tables.get(layout.name).filter(|rows| !rows.is_empty()) {
-                (table(layout, rows, limits))
-            }
-        }
-    }
+    parts
 }
 
-struct HtmlColumn {
-    name: &'static str,
-    /// The key of the column's cells.
-    key: String,
-    column_type: ColumnType,
-}
-
-fn table(layout: &TableSection, rows: &[Cells], limits: PageLimits) -> Markup {
+/// A table with the unhealthy rows first. A long one shows as many rows as the text does, and all of them on demand.
+fn section(layout: &Layout, rows: &[Cells], omitted_rows: u64, limits: PageLimits) -> Markup {
     let mut shown: Vec<&Cells> = rows.iter().collect();
-    if rows.len() > limits.rows {
-        // Rows with a problem take precedence.
-        shown.sort_by_key(|row| !has_value(row, "problem"));
-        shown.truncate(limits.rows);
-    }
+    shown.sort_by_cached_key(|row| status_of(row));
+    shown.truncate(limits.rows);
     let columns = visible_columns(layout, &shown);
-
+    let (first, folded) = shown.split_at(shown.len().min(MAX_OVERVIEW_ROWS));
     html! {
-        section {
-            h2 { (layout.title) }
-            .table {
-                table {
-                    thead { tr { @for column in &columns { th.number[column.column_type != ColumnType::Text] { (column.name) } } } }
-                    tbody {
-                        @for row in &shown {
-                            tr {
-                                @for column in &columns {
-                                    @let text = limits.cell_text(row, &column.key, column.column_type);
-                                    td.number[column.column_type != ColumnType::Text].long[text.len() > MAX_UNWRAPPED_BYTES] { (text) }
-                                }
+        section id=(layout.section.name) {
+            h2 { (layout.section.title) }
+            (table(&columns, first, limits))
+            @if !folded.is_empty() {
+                details {
+                    summary { (pluralize(folded.len() as u64, "more row")) }
+                    (table(&columns, folded, limits))
+                }
+            }
+            (omitted_note((rows.len() - shown.len()) as u64 + omitted_rows, "row"))
+        }
+    }
+}
+
+fn table(columns: &[ShownColumn], rows: &[&Cells], limits: PageLimits) -> Markup {
+    html! {
+        .table {
+            table {
+                thead { tr { @for column in columns { th.number[column.column_type != ColumnType::Text] { (column.name) } } } }
+                tbody {
+                    @for row in rows {
+                        tr.failing[status_of(row) == Status::Failing].degraded[status_of(row) == Status::Degraded] {
+                            @for column in columns {
+                                @let text = limits.cell_text(row, &column.key, column.column_type);
+                                td.number[column.column_type != ColumnType::Text].long[text.len() > MAX_UNWRAPPED_BYTES] { (text) }
                             }
                         }
                     }
                 }
             }
-            (omitted_note((rows.len() - shown.len()) as u64, "row"))
         }
     }
 }
 
-/// The columns to show, with the problem last. Empty columns are omitted, and so are percentages that are always 0.
-fn visible_columns(layout: &TableSection, rows: &[&Cells]) -> Vec<HtmlColumn> {
-    let mut columns = Vec::new();
-    for (&(name, column_type), key) in layout.columns.iter().zip(layout.keys().iter()) {
-        let is_empty = !rows.iter().any(|row| has_value(row, key));
-        let is_always_zero = rows.iter().all(|row| row.get(key).is_none_or(|cell| *cell == 0));
-        if name == FILTER_COLUMN || is_empty || (name.ends_with('%') && is_always_zero) {
-            continue;
-        }
-        columns.push(HtmlColumn {
-            name,
-            key: key.clone(),
-            column_type,
-        });
-    }
+/// The columns to show, with the problem last. Empty columns are omitted, and so are percentages that are always 0, and
+/// display filters, which are useless without Wireshark.
+fn visible_columns(layout: &Layout, rows: &[&Cells]) -> Vec<ShownColumn> {
+    let mut columns = all_columns(layout);
+    columns.retain(|column| {
+        let is_always_zero = rows
+            .iter()
+            .all(|row| row.get(&column.key).is_none_or(|cell| *cell == 0));
+        column.name != FILTER_COLUMN && column.has_value_in(rows) && !(column.name.ends_with('%') && is_always_zero)
+    });
     columns.sort_by_key(|column| column.name == PROBLEM_COLUMN);
     columns
-}
-
-fn has_value(row: &Cells, key: &str) -> bool {
-    row.get(key).is_some_and(|cell| *cell != Cell::Unknown)
 }

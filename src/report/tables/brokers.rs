@@ -3,20 +3,19 @@
 use std::fmt::Write;
 
 use super::failures;
-use super::problems::RowProblems;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::bytes::name::{Name, RedactableText};
 use crate::bytes::pdu::{Direction, FrameRef};
-use crate::bytes::time::TimeDelta;
-use crate::findings::problem::ProblemId;
+use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::facts::traffic::MessageDetail;
 use crate::findings::sentence::Argument;
-use crate::findings::subject::Who;
-use crate::report::open_problems::RowOwner;
+use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, Row, Rows, TableSection, count, number, seconds, text, timestamp, write_cluster, write_time_and_frame,
+    Column, CountedRows, Row, TableContext, TableSection, count, number, optional_seconds, optional_timestamp, problem,
+    status, text, total, write_cluster, write_name, write_time_and_frame,
 };
-use crate::report::selection::{Selection, TappedPdu};
+use crate::report::selection::TappedPdu;
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION};
 use crate::state::broker::BrokerStatus;
 use crate::state::changes::{BrokerChange, Change};
@@ -30,19 +29,18 @@ pub(crate) struct BrokerRow {
     process: ProcessId,
     /// The source address of its requests.
     host: Option<Name>,
-    problems: RowProblems,
     /// When its registration was accepted.
     accepted: Option<FrameRef>,
     /// When its registration was seen in the metadata log.
     logged: Option<FrameRef>,
     unfenced: Option<FrameRef>,
-    last_seen: FrameRef,
+    last_request_at: Option<Timestamp>,
+    /// The offset in the metadata log that its last heartbeat reports.
+    metadata_offset: Option<i64>,
     heartbeats: u32,
     last_heartbeat: Option<FrameRef>,
-    max_heartbeat_gap: TimeDelta,
+    max_heartbeat_gap: Option<TimeDelta>,
     registration_attempts: u32,
-    /// Whether the broker has requested a controlled shutdown.
-    is_shutting_down: bool,
 }
 
 impl Row for BrokerRow {
@@ -50,18 +48,21 @@ impl Row for BrokerRow {
     const TITLE: &'static str = "Brokers";
     const COLUMNS: &'static [Column<BrokerRow>] = &[
         number("Broker", |row, analysis| Some(row.process(analysis)?.broker)),
+        status(),
         text("Address", BrokerRow::write_address),
+        text("Source", |row, analysis, out| write_name(row.host, analysis, out)),
         text("State", BrokerRow::write_state),
-        text("Problem", BrokerRow::write_problem),
+        problem(),
         text("Registered", BrokerRow::write_registered),
         text("Unfenced", |row, analysis, out| {
             if let Some(at) = row.unfenced {
                 write_time_and_frame(at, analysis, out);
             }
         }),
-        timestamp("Last seen", |row| row.last_seen.time),
+        optional_timestamp("Last seen", |row| row.last_request_at),
         count("Heartbeats", |row| row.heartbeats),
-        seconds("Longest gap", |row| row.max_heartbeat_gap),
+        optional_seconds("Longest gap", |row| row.max_heartbeat_gap),
+        total("Metadata offset", |row, _| row.metadata_offset),
         count("Attempts", |row| row.registration_attempts),
         text("Process", |row, analysis, out| {
             if let Some(id) = row.process(analysis).and_then(|process| process.incarnation) {
@@ -76,23 +77,27 @@ impl Row for BrokerRow {
             write_cluster(row.process(analysis).and_then(|process| process.cluster), analysis, out);
         }),
     ];
+
+    fn owner(&self, analysis: &Analysis) -> Option<RowOwner> {
+        let process = self.process(analysis)?;
+        Some(RowOwner::Node(process.cluster, process.broker))
+    }
 }
 
 impl BrokerRow {
-    fn new(process: ProcessId, at: FrameRef) -> BrokerRow {
+    fn new(process: ProcessId) -> BrokerRow {
         BrokerRow {
             process,
             host: None,
-            problems: RowProblems::default(),
             accepted: None,
             logged: None,
             unfenced: None,
-            last_seen: at,
+            last_request_at: None,
+            metadata_offset: None,
             heartbeats: 0,
             last_heartbeat: None,
-            max_heartbeat_gap: TimeDelta::ZERO,
+            max_heartbeat_gap: None,
             registration_attempts: 0,
-            is_shutting_down: false,
         }
     }
 
@@ -125,27 +130,6 @@ impl BrokerRow {
         }
     }
 
-    fn write_problem(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let ProcessStatus::SessionEnded(heartbeat, session_end) = analysis.state.process_status(self.process) else {
-            self.problems.write(analysis, out);
-            return;
-        };
-        let frame = analysis.state.pdus.frame(heartbeat).unwrap_or_default();
-        let _ = write!(out.text, "No heartbeat since frame {frame}, ");
-        let _ = match session_end {
-            SessionEnd::FencedInLog(offset) => {
-                write!(out.text, "so the controller fenced the broker (offset {offset})")
-            }
-            SessionEnd::TimedOut(timeout) => {
-                write!(
-                    out.text,
-                    "longer than the session timeout of {:.1} s",
-                    timeout.as_secs_f64()
-                )
-            }
-        };
-    }
-
     fn write_registered(&self, analysis: &Analysis, out: &mut RedactableText) {
         let Some(process) = self.process(analysis) else { return };
         let registered = match process.registration {
@@ -161,7 +145,10 @@ impl BrokerRow {
     /// Counts a request of the process, or the response to it.
     fn count(&mut self, pdu: &TappedPdu) {
         if pdu.direction == Direction::Request {
-            self.last_seen = pdu.frame_ref;
+            self.last_request_at = Some(pdu.frame_ref.time);
+        }
+        if let MessageDetail::MetadataOffset(offset) = pdu.traffic.detail {
+            self.metadata_offset = Some(offset).filter(|offset| *offset >= 0);
         }
         self.host = Some(pdu.client.host);
         if pdu.is_request_of(REGISTRATION.key) {
@@ -169,9 +156,7 @@ impl BrokerRow {
         }
         if pdu.is_request_of(HEARTBEAT.key) {
             self.heartbeats += 1;
-            let gap = self
-                .last_heartbeat
-                .map_or(TimeDelta::ZERO, |last| pdu.frame_ref.time - last.time);
+            let gap = self.last_heartbeat.map(|last| pdu.frame_ref.time - last.time);
             self.max_heartbeat_gap = self.max_heartbeat_gap.max(gap);
             self.last_heartbeat = Some(pdu.frame_ref);
         }
@@ -181,39 +166,21 @@ impl BrokerRow {
 /// The table `-z kraft,brokers`.
 #[derive(Debug, Default)]
 pub(crate) struct BrokerTable {
-    brokers: Rows<ProcessId, BrokerRow, MAX_PROCESSES>,
+    brokers: CountedRows<ProcessId, BrokerRow, MAX_PROCESSES>,
 }
 
 impl BrokerTable {
-    /// Adds a finding about a metadata record to the row of the broker that the record names.
-    fn add_log_finding(&mut self, problem: ProblemId, pdu: &TappedPdu, analysis: &Analysis) {
-        let Some(Who::Broker(_, broker)) = analysis.journal.problem(problem).map(|problem| problem.subject.who) else {
-            return;
-        };
-        let Some(row) = self.row(pdu.process_of(broker, &analysis.state), pdu.frame_ref) else {
-            return;
-        };
-        // Being fenced is normal for a broker that has requested a shutdown.
-        if !row.is_shutting_down {
-            row.problems.add(problem, pdu.frame_ref.frame, analysis);
-        }
-    }
-
     /// The row of a process, which is created if it is new.
-    fn row(&mut self, process: Option<ProcessId>, at: FrameRef) -> Option<&mut BrokerRow> {
+    fn row(&mut self, process: Option<ProcessId>) -> Option<&mut BrokerRow> {
         let process = process?;
-        Some(self.brokers.get_or_insert_with(process, || BrokerRow::new(process, at)))
+        self.brokers.get_or_insert_with(process, || BrokerRow::new(process))
     }
 
     /// Counts a change of the process, or of another one that the metadata log names.
     fn count_change(&mut self, change: Change, process: Option<ProcessId>, at: FrameRef) {
-        let Some(row) = self.row(process, at) else { return };
+        let Some(row) = self.row(process) else { return };
         match change {
-            Change::RegistrationAccepted(_) => {
-                row.accepted = Some(at);
-                row.is_shutting_down = false;
-            }
-            Change::Broker(_, BrokerChange::ShutdownRequested) => row.is_shutting_down = true,
+            Change::RegistrationAccepted(_) => row.accepted = Some(at),
             Change::Broker(_, BrokerChange::RegisteredInLog { .. }) => row.logged = Some(at),
             Change::Broker(_, BrokerChange::Unfenced | BrokerChange::FencingInLog { is_fenced: false, .. }) => {
                 row.unfenced = Some(at);
@@ -234,24 +201,23 @@ impl Table for BrokerTable {
 
     fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         let state = &analysis.state;
-        if let Some(row) = self.row(pdu.process(state), pdu.frame_ref) {
+        if let Some(row) = self.row(pdu.process(state)) {
             row.count(pdu);
-            row.problems.add_findings(pdu, analysis);
         }
         for (_, change) in state.changes.caused_by(pdu.id) {
             self.count_change(change, pdu.changed_process(change, state), pdu.frame_ref);
         }
-        for finding in analysis.journal.findings_of(pdu.id) {
-            if finding.rule.is_about_log {
-                self.add_log_finding(finding.problem, pdu, analysis);
-            }
-        }
     }
 
-    fn sections(&mut self, analysis: &Analysis, selection: &Selection) -> Vec<TableSection> {
-        let open = selection.open_problems(analysis);
-        self.brokers
-            .update_all(|process, row| row.problems.update(RowOwner::Broker(process), &open));
-        vec![self.brokers.section(analysis), failures::section(analysis, selection)]
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        let state = &context.analysis.state;
+        let rows = self.brokers.iter().filter(|(process, _)| {
+            state
+                .processes
+                .get(*process)
+                .is_none_or(|process| state.is_broker(process))
+        });
+        let section = context.section::<BrokerRow>(rows.map(|(_, row)| row), self.brokers.omitted());
+        vec![section, failures::section(context)]
     }
 }

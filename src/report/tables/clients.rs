@@ -1,109 +1,355 @@
-//! The clients table, with a row for each client id on each host.
+//! The clients table: an inventory with a row for each client id on each host.
 
-use super::problems::RowProblems;
+use std::fmt::Write;
+
+use super::counters::Period;
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::expert::Severity;
 use crate::bytes::name::{Name, RedactableText};
-use crate::bytes::pdu::ConnectionId;
+use crate::bytes::pdu::{ConnectionId, Direction};
+use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::decode::compression::Codec;
 use crate::facts::client::ClientKey;
-use crate::findings::subject::Who;
-use crate::report::open_problems::RowOwner;
-use crate::report::rows::{Column, Row, Rows, TableSection, count, text, total, write_filter};
-use crate::report::selection::{Selection, TappedPdu};
-use crate::schema::Direction;
+use crate::facts::client::is_node_client_id;
+use crate::facts::produce::ProducerSettings;
+use crate::facts::traffic::MessageDetail;
+use crate::report::row_entries::RowOwner;
+use crate::report::rows::{
+    Column, CountedRows, Row, TableContext, TableSection, count, optional_seconds, problem, status, text, to_total,
+    total, write_client_filter, write_name,
+};
+use crate::report::selection::TappedPdu;
+use crate::schema;
+use crate::schema::Api;
+use crate::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
+use crate::state::connection::{Connection, is_regular_api};
+
+/// The number of batches of each producer that are decompressed for its compression ratio.
+const SAMPLED_BATCHES: u32 = 8;
+/// The number of bytes after which no further batch of any producer is decompressed.
+const MAX_SAMPLED_BYTES: usize = 32 << 20;
+
+/// The requests of a client with one API.
+#[derive(Clone, Copy, Debug)]
+struct ApiUsage {
+    api: &'static Api,
+    lowest_version: i16,
+    highest_version: i16,
+    requests: u32,
+    period: Period,
+}
+
+/// The things that a client says about itself when it opens a connection.
+#[derive(Clone, Copy, Debug, Default)]
+struct Identity {
+    software: Option<Name>,
+    mechanism: Option<Name>,
+    user: Option<Name>,
+    uses_tls: bool,
+    /// Whether the start of the connection was captured up to a regular response, so that SASL would have been seen.
+    is_complete: bool,
+}
+
+impl Identity {
+    /// This identity with what a connection adds to it. A connection that was evicted adds nothing.
+    fn with(self, connection: &Connection) -> Identity {
+        let session = &connection.session;
+        let is_complete = session.has_sent_api_versions && connection.first_regular_response.is_some();
+        Identity {
+            software: session.software.or(self.software),
+            mechanism: session.mechanism.or(self.mechanism),
+            user: session.user.or(self.user),
+            uses_tls: self.uses_tls || connection.inside_tls,
+            is_complete: self.is_complete || is_complete,
+        }
+    }
+
+    /// Writes `SASL/PLAIN`, `TLS, SASL/PLAIN`, `TLS` or `none`.
+    fn write_authentication(&self, analysis: &Analysis, out: &mut RedactableText) {
+        match (self.uses_tls, self.mechanism) {
+            (true, Some(_)) => out.text.push_str("TLS, SASL/"),
+            (false, Some(_)) => out.text.push_str("SASL/"),
+            (true, None) => out.text.push_str("TLS"),
+            (false, None) if self.is_complete => out.text.push_str("none"),
+            (false, None) => {}
+        }
+        write_name(self.mechanism, analysis, out);
+    }
+}
+
+/// The settings and the batches of a producer.
+#[derive(Debug, Default)]
+struct ProducerProfile {
+    /// The `acks` of the last request.
+    acks: i16,
+    is_transactional: bool,
+    /// `None` if no batch has shown it.
+    is_idempotent: Option<bool>,
+    /// The codec of the last compressed batch. A library may leave small batches uncompressed.
+    codec: Option<Codec>,
+    batches: u64,
+    records: u64,
+    sampled_batches: u32,
+    /// The sizes of the sampled batches, in bytes.
+    compressed_bytes: usize,
+    uncompressed_bytes: usize,
+}
+
+impl ProducerProfile {
+    /// Adds a Produce request. `sampled_bytes` counts the decompressed bytes of all producers.
+    fn add(&mut self, settings: &ProducerSettings, request: &TappedPdu, sampled_bytes: &mut usize) {
+        self.acks = settings.acks;
+        self.is_transactional |= settings.is_transactional;
+        for traffic in &request.traffic.topics {
+            // A request has one batch for each partition.
+            if traffic.batch_checksums.len() == traffic.partitions.len() {
+                self.batches += traffic.partitions.len() as u64;
+                self.records += u64::from(traffic.records);
+            }
+        }
+
+        let Some(batch) = &settings.first_batch else { return };
+        self.is_idempotent = Some(batch.is_idempotent);
+        let Some(compressed) = &batch.compressed else { return };
+        self.codec = Some(compressed.codec);
+        if self.sampled_batches == SAMPLED_BATCHES || *sampled_bytes >= MAX_SAMPLED_BYTES {
+            return;
+        }
+        self.sampled_batches += 1;
+        if let Some(size) = compressed.uncompressed_size() {
+            self.compressed_bytes += compressed.size();
+            self.uncompressed_bytes += size;
+            *sampled_bytes += size;
+        }
+    }
+
+    fn write_idempotence(&self, out: &mut RedactableText) {
+        out.text.push_str(match self.is_idempotent {
+            _ if self.is_transactional => "transactional",
+            Some(true) => "yes",
+            Some(false) => "no",
+            None => "",
+        });
+    }
+
+    fn write_codec(&self, out: &mut RedactableText) {
+        match self.codec {
+            Some(codec) => out.text.push_str(codec.name()),
+            None if self.is_idempotent.is_some() => out.text.push_str("none"),
+            None => {}
+        }
+    }
+
+    fn write_ratio(&self, out: &mut RedactableText) {
+        if self.compressed_bytes > 0 {
+            let _ = write!(
+                out.text,
+                "{:.1}:1",
+                self.uncompressed_bytes as f64 / self.compressed_bytes as f64
+            );
+        }
+    }
+}
+
+/// Writes the setting `acks` as it is configured: `all`, `1` or `0`.
+pub(super) fn write_acks(acks: i16, out: &mut RedactableText) {
+    const ALL: i16 = -1;
+    let _ = match acks {
+        ALL => write!(out.text, "all"),
+        acks => write!(out.text, "{acks}"),
+    };
+}
 
 /// The counters of a client.
 #[derive(Debug)]
-pub(crate) struct ClientRow {
-    id: Name,
-    host: Name,
-    /// The last connection on which the client has named its software.
+struct ClientRow {
+    client: ClientKey,
+    /// The last connection on which the client has named its software, or else its first one.
     connection: ConnectionId,
-    /// Copies from that connection, for when it is evicted.
-    software: Option<Name>,
-    user: Option<Name>,
-    problems: RowProblems,
+    /// A copy from that connection, for when it is evicted.
+    identity: Identity,
+    /// Whether the client replicates partitions, or talks to controllers as a node.
+    is_node: bool,
+    apis: Vec<ApiUsage>,
+    producer: Option<Box<ProducerProfile>>,
     requests: u32,
     errors: u32,
     bytes: i64,
+    throttled: TimeDelta,
 }
 
 impl Row for ClientRow {
     const NAME: &'static str = "clients";
     const TITLE: &'static str = "Clients";
     const COLUMNS: &'static [Column<ClientRow>] = &[
-        text("Client", |row, analysis, out| analysis.state.names.write(row.id, out)),
-        text("Problem", |row, analysis, out| row.problems.write(analysis, out)),
-        text("Software", ClientRow::write_software),
+        text("Client", |row, analysis, out| write_name(row.client.id, analysis, out)),
+        status(),
         text("Address", |row, analysis, out| {
-            analysis.state.names.write(row.host, out);
+            write_name(Some(row.client.host), analysis, out);
         }),
-        text("User", ClientRow::write_user),
+        text("Role", ClientRow::write_role),
+        text("Software", |row, analysis, out| {
+            write_name(row.identity(analysis).software, analysis, out);
+        }),
+        text("Authentication", |row, analysis, out| {
+            row.identity(analysis).write_authentication(analysis, out);
+        }),
+        text("User", |row, analysis, out| {
+            write_name(row.identity(analysis).user, analysis, out);
+        }),
         count("Requests", |row| row.requests),
         count("Errors", |row| row.errors),
         total("Bytes", |row, _| Some(row.bytes)),
+        optional_seconds("Throttled", |row| {
+            Some(row.throttled).filter(|time| *time > TimeDelta::ZERO)
+        }),
+        text("Acks", |row, _, out| {
+            row.write_producer(out, |producer, out| write_acks(producer.acks, out));
+        }),
+        text("Idempotent", |row, _, out| {
+            row.write_producer(out, ProducerProfile::write_idempotence);
+        }),
+        text("Codec", |row, _, out| {
+            row.write_producer(out, ProducerProfile::write_codec);
+        }),
+        text("Compression ratio", |row, _, out| {
+            row.write_producer(out, ProducerProfile::write_ratio);
+        }),
+        total("Records/batch", |row, _| {
+            let producer = row.producer.as_ref()?;
+            to_total((producer.records + producer.batches / 2).checked_div(producer.batches)?)
+        }),
+        text("API versions", |row, _, out| row.write_versions(out)),
+        text("Requests by API", ClientRow::write_requests),
+        problem(),
         text("Filter", |row, analysis, out| {
-            write_filter("kraft.client_id", row.id, analysis, out);
+            write_client_filter(row.client, analysis, out);
         }),
     ];
+
+    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+        Some(RowOwner::Client(self.client))
+    }
 }
 
 impl ClientRow {
-    fn new(id: Name, host: Name, connection: ConnectionId) -> ClientRow {
+    fn new(first_request: &TappedPdu) -> ClientRow {
         ClientRow {
-            id,
-            host,
-            connection,
-            software: None,
-            user: None,
-            problems: RowProblems::default(),
+            client: first_request.client,
+            connection: first_request.connection,
+            identity: Identity::default(),
+            is_node: false,
+            apis: Vec::new(),
+            producer: None,
             requests: 0,
             errors: 0,
             bytes: 0,
+            throttled: TimeDelta::ZERO,
         }
     }
 
     fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        let session = &analysis.state.connection(pdu.connection).session;
-        if session.software.is_some() || pdu.connection == self.connection {
+        let connection = analysis.state.connection(pdu.connection);
+        if connection.session.software.is_some() && pdu.connection != self.connection {
             self.connection = pdu.connection;
-            self.software = session.software;
-            self.user = session.user;
+        }
+        if pdu.connection == self.connection {
+            self.identity = self.identity.with(connection);
         }
 
+        self.is_node |= pdu.is_replica;
         if pdu.direction == Direction::Request {
             self.requests += 1;
+            self.count_api(pdu);
         }
         if pdu.traffic.error.is_some() {
             self.errors += 1;
         }
         self.bytes += i64::from(pdu.bytes);
+        self.throttled = self.throttled + pdu.traffic.throttle;
+    }
 
-        // The problems of a broker or controller also belong to the client that it is here. The problems of other
-        // clients name those clients, and are added when the table is rendered.
-        for finding in analysis.journal.findings_of(pdu.id) {
-            if finding.rule.severity <= Severity::Note {
-                continue;
-            }
-            let problem = analysis.journal.problem(finding.problem);
-            if problem.is_some_and(|problem| !matches!(problem.subject.who, Who::Client(_))) {
-                self.problems.add(finding.problem, pdu.frame_ref.frame, analysis);
+    fn count_api(&mut self, request: &TappedPdu) {
+        let Some((key, version)) = request.api else { return };
+        let Some(api) = schema::api(key) else { return };
+        let now = request.frame_ref.time;
+        if let Some(usage) = self.apis.iter_mut().find(|usage| usage.api.request.key == key) {
+            usage.lowest_version = usage.lowest_version.min(version);
+            usage.highest_version = usage.highest_version.max(version);
+            usage.requests += 1;
+            usage.period = Period::at(now).including(Some(usage.period));
+            return;
+        }
+        self.apis.reserve_exact(1);
+        self.apis.push(ApiUsage {
+            api,
+            lowest_version: version,
+            highest_version: version,
+            requests: 1,
+            period: Period::at(now),
+        });
+    }
+
+    fn identity(&self, analysis: &Analysis) -> Identity {
+        self.identity.with(analysis.state.connection(self.connection))
+    }
+
+    fn write_producer(&self, out: &mut RedactableText, write: fn(&ProducerProfile, &mut RedactableText)) {
+        if let Some(producer) = &self.producer {
+            write(producer, out);
+        }
+    }
+
+    fn write_role(&self, analysis: &Analysis, out: &mut RedactableText) {
+        let uses = |key| self.apis.iter().any(|usage| usage.api.request.key == key);
+        let has_node_id = self
+            .client
+            .id
+            .is_some_and(|id| is_node_client_id(&analysis.state.names.bytes(id)));
+        let is_consumer = uses(FETCH_REQUEST.key) || uses(SHARE_FETCH_REQUEST.key);
+        out.text.push_str(match (uses(PRODUCE_REQUEST.key), is_consumer) {
+            (false, _) if self.is_node || has_node_id => "cluster",
+            (true, true) => "producer, consumer",
+            (true, false) => "producer",
+            (false, true) => "consumer",
+            (false, false) => "other",
+        });
+    }
+
+    /// Writes `Metadata v12, Produce v9-11`, in the order of their first use.
+    fn write_versions(&self, out: &mut RedactableText) {
+        for (index, usage) in self.apis.iter().enumerate() {
+            let separator = if index > 0 { ", " } else { "" };
+            let _ = write!(out.text, "{separator}{} v{}", usage.api.name, usage.lowest_version);
+            if usage.highest_version > usage.lowest_version {
+                let _ = write!(out.text, "-{}", usage.highest_version);
             }
         }
     }
 
-    fn write_software(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let session = &analysis.state.connection(self.connection).session;
-        if let Some(software) = session.software.or(self.software) {
-            analysis.state.names.write(software, out);
+    /// Writes `Heartbeat 18 (7-58 s), Fetch 12 (4-10 s)`, the most frequent API first. The times show what a client has
+    /// stopped doing. ApiVersions and SASL are only listed if it has not got beyond them.
+    fn write_requests(&self, analysis: &Analysis, out: &mut RedactableText) {
+        let seconds = |time: Timestamp| (time - analysis.state.coverage.start).as_secs_f64().round() as i64;
+        let mut apis: Vec<&ApiUsage> = self
+            .apis
+            .iter()
+            .filter(|usage| is_regular_api(usage.api.request.key))
+            .collect();
+        if apis.is_empty() {
+            apis.extend(&self.apis);
         }
-    }
-
-    fn write_user(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let session = &analysis.state.connection(self.connection).session;
-        if let Some(user) = session.user.or(self.user) {
-            analysis.state.names.write(user, out);
+        apis.sort_by_key(|usage| std::cmp::Reverse(usage.requests));
+        for (index, usage) in apis.into_iter().enumerate() {
+            let separator = if index > 0 { ", " } else { "" };
+            let first = seconds(usage.period.first);
+            let last = seconds(usage.period.last);
+            let _ = write!(out.text, "{separator}{} {} ({first}", usage.api.name, usage.requests);
+            let _ = if last > first {
+                write!(out.text, "-{last} s)")
+            } else {
+                write!(out.text, " s)")
+            };
         }
     }
 }
@@ -111,7 +357,9 @@ impl ClientRow {
 /// The table `-z kraft,clients`.
 #[derive(Debug, Default)]
 pub(crate) struct ClientTable {
-    clients: Rows<ClientKey, ClientRow>,
+    clients: CountedRows<ClientKey, ClientRow>,
+    /// The number of bytes that were decompressed for compression ratios.
+    sampled_bytes: usize,
 }
 
 impl Table for ClientTable {
@@ -124,32 +372,22 @@ impl Table for ClientTable {
     }
 
     fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        let ClientKey { id: Some(id), host } = pdu.client else {
+        // A response whose request was not captured does not say who its client is.
+        if pdu.client.id.is_none() && pdu.api.is_none() {
+            return;
+        }
+        let Some(row) = self.clients.get_or_insert_with(pdu.client, || ClientRow::new(pdu)) else {
             return;
         };
-        let row = self
-            .clients
-            .get_or_insert_with(pdu.client, || ClientRow::new(id, host, pdu.connection));
         row.add_pdu(pdu, analysis);
+        if let MessageDetail::Produce(settings) = &pdu.traffic.detail {
+            row.producer
+                .get_or_insert_default()
+                .add(settings, pdu, &mut self.sampled_bytes);
+        }
     }
 
-    fn sections(&mut self, analysis: &Analysis, selection: &Selection) -> Vec<TableSection> {
-        let open = selection.open_problems(analysis);
-        self.clients
-            .update_all(|client, row| row.problems.update(RowOwner::Client(client), &open));
-        for (id, problem) in analysis.journal.problems() {
-            let Some(explanation) = problem.explanation() else {
-                continue;
-            };
-            if explanation.rule.severity <= Severity::Note {
-                continue;
-            }
-            for client in problem.who().filter_map(Who::client) {
-                if let Some(row) = self.clients.get_mut(&client) {
-                    row.problems.add(id, explanation.at.frame, analysis);
-                }
-            }
-        }
-        vec![self.clients.section(analysis)]
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        vec![self.clients.section(context)]
     }
 }

@@ -4,20 +4,21 @@
 
 use std::fmt::Write;
 
+use super::counters::Period;
 use crate::analysis::Analysis;
 use crate::bytes::expert::ExpertGroup;
 use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::FrameRef;
 use crate::findings::problem::Explanation;
-use crate::report::rows::{Column, Row, Rows, TableSection, text, timestamp};
-use crate::report::selection::Selection;
+use crate::report::row_entries::RowOwner;
+use crate::report::rows::{Column, CountedRows, Row, TableContext, TableSection, count, status, text, timestamp};
 
 /// A server, and why connections to it fail.
 #[derive(Clone, Debug)]
 struct FailureRow {
     server: Endpoint,
     explanation: Explanation,
-    last: FrameRef,
+    attempts: u32,
+    period: Period,
 }
 
 impl Row for FailureRow {
@@ -27,22 +28,29 @@ impl Row for FailureRow {
         text("Address", |row, analysis, out| {
             analysis.state.names.write_endpoint(row.server, out);
         }),
+        status(),
         text("State", |row, _, out| out.text.extend(row.explanation.rule.outcome)),
-        text("Problem", |row, analysis, out| {
+        text("Finding", |row, analysis, out| {
             row.explanation.write(&analysis.state.names, out);
             let _ = write!(out.text, " (frame {})", row.explanation.at.frame);
         }),
-        timestamp("Last seen", |row| row.last.time),
+        count("Attempts", |row| row.attempts),
+        timestamp("First seen", |row| row.period.first),
+        timestamp("Last seen", |row| row.period.last),
         text("Filter", |row, _, out| {
             let _ = write!(out.text, "tcp.port == {}", row.server.port);
         }),
     ];
+
+    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+        Some(RowOwner::Server(self.server))
+    }
 }
 
 /// Builds the section. Each row shows its most severe failure, and of those the last one.
-pub(crate) fn section(analysis: &Analysis, selection: &Selection) -> TableSection {
-    let mut rows: Rows<_, FailureRow> = Rows::default();
-    for problem in selection.problems(&analysis.journal) {
+pub(crate) fn section(context: &TableContext) -> TableSection {
+    let mut rows: CountedRows<_, FailureRow> = CountedRows::default();
+    for problem in context.selection.problems(&context.analysis.journal) {
         let Some(explanation) = problem
             .explanation()
             .filter(|explanation| explanation.rule.outcome.is_some())
@@ -52,7 +60,11 @@ pub(crate) fn section(analysis: &Analysis, selection: &Selection) -> TableSectio
         let failure = FailureRow {
             server: problem.subject.server,
             explanation: explanation.clone(),
-            last: problem.occurrences.last,
+            attempts: problem.occurrences.count,
+            period: Period {
+                first: problem.occurrences.first.time,
+                last: problem.occurrences.last.time,
+            },
         };
         // Failures that only TCP shows share one row for each server.
         let cause = if explanation.rule.group == ExpertGroup::Sequence {
@@ -60,10 +72,18 @@ pub(crate) fn section(analysis: &Analysis, selection: &Selection) -> TableSectio
         } else {
             Some(explanation.cause.wording())
         };
-        let row = rows.get_or_insert_with((failure.server, cause), || failure.clone());
+        let new_row = || FailureRow {
+            attempts: 0,
+            ..failure.clone()
+        };
+        let Some(row) = rows.get_or_insert_with((failure.server, cause), new_row) else {
+            continue;
+        };
+        row.attempts = row.attempts.saturating_add(failure.attempts);
+        row.period = row.period.including(Some(failure.period));
         if row.explanation.rule.severity <= explanation.rule.severity {
-            *row = failure;
+            row.explanation = failure.explanation;
         }
     }
-    rows.section(analysis)
+    rows.section(context)
 }

@@ -2,22 +2,29 @@
 
 use std::fmt::Write;
 
-use super::problems::RowProblems;
+use foldhash::HashMap;
+
+use super::counters::sum_of;
+use super::offsets::partitions_of;
+use super::rebalances::selected_rebalances;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::bytes::name::{Name, RedactableText};
-use crate::report::open_problems::RowOwner;
-use crate::report::rows::{Column, Row, Rows, TableSection, count, number, text, total, write_filter, write_list};
-use crate::report::selection::{Selection, TappedPdu};
-use crate::state::changes::{Change, GroupChange};
+use crate::report::row_entries::RowOwner;
+use crate::report::rows::{
+    Column, CountedRows, Row, TableContext, TableSection, number, problem, status, text, total, write_filter,
+    write_list, write_name,
+};
+use crate::report::selection::TappedPdu;
 use crate::state::group::ConsumerGroup;
+use crate::state::rebalance::Rebalance;
 
-/// The counters of a group.
+/// A group.
 #[derive(Debug)]
 pub(crate) struct GroupRow {
     group: Name,
-    problems: RowProblems,
-    rebalances: u32,
+    /// The number of its rows in the rebalances table. `None` if some may have been evicted.
+    rebalances: Option<i64>,
 }
 
 impl Row for GroupRow {
@@ -25,24 +32,39 @@ impl Row for GroupRow {
     const TITLE: &'static str = "Groups";
     const COLUMNS: &'static [Column<GroupRow>] = &[
         text("Group", |row, analysis, out| analysis.state.names.write(row.group, out)),
+        status(),
         text("State", |row, analysis, out| {
             if let Some(group) = row.group(analysis) {
                 out.text.push_str(group.state(analysis.state.now).name());
             }
         }),
-        text("Problem", |row, analysis, out| row.problems.write(analysis, out)),
+        problem(),
+        text("Protocol", |row, analysis, out| {
+            out.text.extend(row.group(analysis).and_then(|group| group.protocol));
+        }),
+        text("Assignor", |row, analysis, out| {
+            write_name(row.group(analysis).and_then(|group| group.assignor), analysis, out);
+        }),
+        total("Generation", |row, analysis| row.group(analysis)?.generation),
         number("Members", |row, analysis| {
             let members = row.group(analysis)?.live_members(analysis.state.now).count();
             Some(members.try_into().unwrap_or(i32::MAX))
         }),
         text("Clients", GroupRow::write_clients),
-        count("Rebalances", |row| row.rebalances),
-        total("Lag", |row, analysis| row.group(analysis)?.lag()),
+        total("Rebalances", |row, _| row.rebalances),
+        total("Lag", |row, analysis| {
+            let partitions = partitions_of(row.group, row.group(analysis)?, analysis);
+            sum_of(partitions.iter().map(|partition| partition.lag?.try_into().ok()))
+        }),
         text("Lag by partition", GroupRow::write_lags),
         text("Filter", |row, analysis, out| {
             write_filter("kraft.group_id", row.group, analysis, out);
         }),
     ];
+
+    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+        Some(RowOwner::Group(self.group))
+    }
 }
 
 impl GroupRow {
@@ -68,11 +90,9 @@ impl GroupRow {
         let Some(group) = self.group(analysis) else {
             return;
         };
-        let mut lags: Vec<_> = group
-            .partitions
-            .all()
+        let mut lags: Vec<_> = partitions_of(self.group, group, analysis)
             .iter()
-            .filter_map(|(target, progress)| Some((progress.lag()?, target.topic, target.partition?)))
+            .filter_map(|row| Some((row.lag?, row.target.topic, row.target.partition?)))
             .collect();
         lags.sort_by_key(|(lag, topic, partition)| (std::cmp::Reverse(*lag), *topic, *partition));
         write_list(lags.into_iter(), out, |(lag, topic, partition), out| {
@@ -85,7 +105,7 @@ impl GroupRow {
 /// The table `-z kraft,groups`.
 #[derive(Debug, Default)]
 pub(crate) struct GroupTable {
-    groups: Rows<Name, GroupRow>,
+    groups: CountedRows<Name, ()>,
 }
 
 impl Table for GroupTable {
@@ -98,29 +118,26 @@ impl Table for GroupTable {
     }
 
     fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        let state = &analysis.state;
-        let Some(group) = pdu.group(state) else { return };
-        let row = self.groups.get_or_insert_with(group, || GroupRow {
-            group,
-            problems: RowProblems::default(),
-            rebalances: 0,
-        });
-
-        row.problems.add_findings(pdu, analysis);
-        for (_, change) in state.changes.caused_by(pdu.id) {
-            if change == Change::Group(group, GroupChange::Rebalanced) {
-                row.rebalances += 1;
-            }
+        if let Some(group) = pdu.group(&analysis.state) {
+            self.groups.get_or_insert_with(group, || ());
         }
     }
 
-    fn sections(&mut self, analysis: &Analysis, selection: &Selection) -> Vec<TableSection> {
-        let open = selection.open_problems(analysis);
-        self.groups
-            .update_all(|group, row| row.problems.update(RowOwner::Group(group), &open));
-        vec![
-            self.groups.section(analysis),
-            super::rebalances::section(analysis, selection),
-        ]
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        let rebalances = &context.analysis.state.rebalances;
+        let under_way: Vec<Rebalance> = rebalances.under_way().collect();
+        let mut counts = HashMap::<Name, i64>::default();
+        for rebalance in selected_rebalances(context, &under_way) {
+            *counts.entry(rebalance.group).or_default() += 1;
+        }
+
+        let rows = self.groups.iter().map(|(group, ())| GroupRow {
+            group,
+            rebalances: match rebalances.evicted() {
+                0 => Some(counts.get(&group).copied().unwrap_or(0)),
+                _ => None,
+            },
+        });
+        vec![context.section::<GroupRow>(rows, self.groups.omitted())]
     }
 }

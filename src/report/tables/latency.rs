@@ -8,13 +8,14 @@ use hdrhistogram::Histogram;
 
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::{Endpoint, RedactableText};
+use crate::bytes::name::Endpoint;
 use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
 use crate::report::rows::{
-    Column, MAX_ROWS, Row, Rows, TableSection, count, number, optional_seconds, seconds, text, total,
+    Column, CountedRows, Row, TableContext, TableSection, count, number, optional_seconds, seconds, text, total,
+    write_client,
 };
-use crate::report::selection::{Selection, TappedPdu};
+use crate::report::selection::TappedPdu;
 use crate::schema::{self, Api};
 use crate::state::latency::breakdown::{
     BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTimes, RequestStats,
@@ -99,10 +100,6 @@ const fn role_name(role: ConnectionRole) -> &'static str {
     }
 }
 
-fn write_client(client: ClientKey, analysis: &Analysis, out: &mut RedactableText) {
-    analysis.state.names.write(client.id.unwrap_or(client.host), out);
-}
-
 /// The request latency of one API.
 #[derive(Debug)]
 struct ApiRow {
@@ -172,7 +169,7 @@ impl Row for SlowRequestRow {
 #[derive(Debug, Default)]
 pub(crate) struct LatencyTable {
     /// The pairs of client and broker for which a message has passed the filter.
-    pairs: Rows<(ClientKey, Endpoint), ()>,
+    pairs: CountedRows<(ClientKey, Endpoint), ()>,
     /// By API key and [`ApiRow::is_replication`].
     apis: BTreeMap<(i16, bool), ApiRow>,
     /// Sorted by descending latency.
@@ -241,29 +238,25 @@ impl Table for LatencyTable {
         }
     }
 
-    fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<TableSection> {
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        let analysis = context.analysis;
         let is_shown = |(key, breakdown): &(BreakdownKey, &LatencyBreakdown)| {
             // This omits the short bootstrap connection that every client has.
             (breakdown.has_worked || breakdown.phases.total() >= TimeDelta::from_secs(1))
-                && self.pairs.contains(&(key.client, key.server))
+                && self.pairs.get(&(key.client, key.server)).is_some()
         };
         let mut breakdowns: Vec<_> = analysis.state.latency.breakdowns.iter().filter(is_shown).collect();
         breakdowns.sort_by_key(|(key, breakdown)| (key.role, breakdown.exchanges.first.pdu));
-        let omitted = self
-            .pairs
-            .evicted()
-            .max(breakdowns.len().saturating_sub(MAX_ROWS) as u64);
-        let rows = breakdowns.into_iter().take(MAX_ROWS);
-        let rows = rows.map(|(key, breakdown)| BreakdownRow {
+        let rows = breakdowns.into_iter().map(|(key, breakdown)| BreakdownRow {
             key,
             phases: breakdown.phases,
             round_trip: breakdown.round_trip,
             stats: breakdown.load,
         });
         vec![
-            TableSection::from_rows::<BreakdownRow>(rows, omitted, analysis),
-            TableSection::from_rows::<ApiRow>(self.apis.values(), 0, analysis),
-            TableSection::from_rows::<SlowRequestRow>(self.slowest.iter(), 0, analysis),
+            context.section::<BreakdownRow>(rows, self.pairs.omitted()),
+            context.section::<ApiRow>(self.apis.values(), 0),
+            context.section::<SlowRequestRow>(self.slowest.iter(), 0),
         ]
     }
 }

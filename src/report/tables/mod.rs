@@ -3,28 +3,74 @@
 //!
 //! Cells are computed when a table is rendered, after the first pass. So the result is the same with one pass or two.
 
-pub(crate) mod brokers;
-pub(crate) mod clients;
-mod delivery;
+mod brokers;
+mod clients;
+mod consumers;
+mod counters;
+mod errors;
 mod failures;
-pub(crate) mod groups;
-pub(super) mod latency;
-mod problems;
-pub(crate) mod quorum;
+mod groups;
+mod latency;
+mod members;
+mod offsets;
+mod producers;
+mod quorum;
 mod rebalances;
+mod replication;
+mod servers;
 pub(crate) mod table;
-pub(crate) mod topics;
+mod topics;
 
-/// A constructor for each table, in the order of Wireshark's menu.
-pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 7] = [
+use super::row_entries::RowEntries;
+use super::rows::{TableContext, TableSection};
+use super::selection::Selection;
+use crate::analysis::Analysis;
+
+/// A constructor for each table, in the order of the overview.
+pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 14] = [
+    new::<clients::ClientTable>,
+    new::<errors::ErrorTable>,
+    new::<producers::ProducerTable>,
+    new::<consumers::ConsumerTable>,
+    new::<groups::GroupTable>,
+    new::<members::MemberTable>,
+    new::<offsets::OffsetTable>,
+    new::<rebalances::RebalanceTable>,
+    new::<topics::TopicTable>,
     new::<brokers::BrokerTable>,
     new::<quorum::QuorumTable>,
-    new::<clients::ClientTable>,
-    new::<groups::GroupTable>,
-    new::<topics::TopicTable>,
+    new::<replication::ReplicationTable>,
+    new::<servers::ServerTable>,
     new::<latency::LatencyTable>,
-    new::<delivery::DeliveryTable>,
 ];
+
+/// A section without rows. It provides the title and the column names, which a report does not have.
+pub(crate) struct Layout {
+    /// The name of the table that has the section.
+    pub(crate) table: &'static str,
+    /// The section.
+    pub(crate) section: TableSection,
+}
+
+/// The sections of all tables, in order. Several tables have the section with failed connections.
+pub(crate) fn layouts() -> Vec<Layout> {
+    let context = TableContext {
+        analysis: &Analysis::new(),
+        selection: &Selection::default(),
+        entries: RowEntries::default(),
+    };
+    let mut layouts = Vec::new();
+    for new_table in TABLES {
+        let mut table = new_table();
+        for section in table.sections(&context) {
+            layouts.push(Layout {
+                table: table.name(),
+                section,
+            });
+        }
+    }
+    layouts
+}
 
 fn new<T: table::Table + Default + 'static>() -> Box<dyn table::Table> {
     Box::<T>::default()

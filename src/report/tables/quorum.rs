@@ -3,17 +3,20 @@
 use std::fmt::Write;
 use std::ops::RangeInclusive;
 
+use foldhash::HashMap;
+
 use super::failures;
-use super::problems::RowProblems;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::bytes::name::{Endpoint, RedactableText};
 use crate::bytes::pdu::{Direction, FrameRef};
-use crate::report::open_problems::RowOwner;
+use crate::bytes::time::Timestamp;
+use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, Row, Rows, TableSection, count, number, text, timestamp, total, write_cluster, write_time_and_frame,
+    Column, CountedRows, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, total,
+    write_cluster, write_time_and_frame,
 };
-use crate::report::selection::{Selection, TappedPdu};
+use crate::report::selection::TappedPdu;
 use crate::schema::messages::{
     BEGIN_QUORUM_EPOCH_REQUEST as BEGIN, CONTROLLER_REGISTRATION_REQUEST as REGISTER, END_QUORUM_EPOCH_REQUEST as END,
     FETCH_REQUEST as FETCH, FETCH_SNAPSHOT_REQUEST as SNAPSHOT, VOTE_REQUEST as VOTE,
@@ -66,7 +69,6 @@ pub(crate) struct NodeRow {
     id: QuorumNodeId,
     /// The address at which the node responds, or else the source of its requests, with port 0.
     address: Option<Endpoint>,
-    problems: RowProblems,
     last_seen: FrameRef,
     /// A bit for each entry of [`NODE_ID_FIELDS`] that the node has sent.
     sent_requests: u8,
@@ -76,11 +78,12 @@ pub(crate) struct NodeRow {
 
 impl Row for NodeRow {
     const NAME: &'static str = "quorum";
-    const TITLE: &'static str = "Nodes";
+    const TITLE: &'static str = "Quorum nodes";
     const COLUMNS: &'static [Column<NodeRow>] = &[
         number("Node", |row, analysis| {
             Some(analysis.state.quorum_nodes.get(row.id)?.node)
         }),
+        status(),
         text("Address", |row, analysis, out| {
             if let Some(address) = row.address {
                 analysis.state.names.write_endpoint(address, out);
@@ -89,7 +92,7 @@ impl Row for NodeRow {
         text("State", |row, analysis, out| {
             out.text.push_str(analysis.state.quorum_node_status(row.id).role.name());
         }),
-        text("Problem", |row, analysis, out| row.problems.write(analysis, out)),
+        problem(),
         number("Epoch", |row, analysis| analysis.state.quorum_node_status(row.id).epoch),
         total("Log end", |row, analysis| {
             analysis.state.quorum_node_status(row.id).log_end_offset
@@ -107,6 +110,11 @@ impl Row for NodeRow {
         }),
         text("Cluster", |row, analysis, out| write_cluster_of(row.id, analysis, out)),
     ];
+
+    fn owner(&self, analysis: &Analysis) -> Option<RowOwner> {
+        let node = analysis.state.quorum_nodes.get(self.id)?;
+        Some(RowOwner::Node(analysis.state.known_cluster_id(node.cluster), node.node))
+    }
 }
 
 fn write_cluster_of(id: QuorumNodeId, analysis: &Analysis, out: &mut RedactableText) {
@@ -122,7 +130,6 @@ impl NodeRow {
         NodeRow {
             id,
             address: None,
-            problems: RowProblems::default(),
             last_seen,
             sent_requests: 0,
             votes: VoteCounts::default(),
@@ -194,7 +201,9 @@ pub(crate) struct LeaderRow {
     epoch: i32,
     /// The first message that names the leader.
     at: FrameRef,
-    /// A node that has sent or received that message.
+    /// The time of that message, or of the last Fetch response of the leader in its epoch.
+    last_seen: Timestamp,
+    /// A node that has sent or received the first message.
     reporter: Option<QuorumNodeId>,
 }
 
@@ -209,7 +218,7 @@ impl Row for LeaderRow {
             write_time_and_frame(row.at, analysis, out);
         }),
         number("Epoch", |row, _| Some(row.epoch)),
-        timestamp("Last seen", |row| row.at.time),
+        timestamp("Last seen", |row| row.last_seen),
         text("Filter", |row, _, out| {
             let _ = write!(out.text, "frame.number == {}", row.at.frame);
         }),
@@ -224,15 +233,17 @@ impl Row for LeaderRow {
 /// The table `-z kraft,quorum`.
 #[derive(Debug, Default)]
 pub(crate) struct QuorumTable {
-    nodes: Rows<QuorumNodeId, NodeRow>,
-    leaders: Rows<ChangeId, LeaderRow>,
+    nodes: CountedRows<QuorumNodeId, NodeRow>,
+    leaders: CountedRows<ChangeId, LeaderRow>,
+    /// The row in `leaders` for the last epoch that each node has led.
+    last_epochs: HashMap<QuorumNodeId, ChangeId>,
 }
 
 impl QuorumTable {
     /// The row of a node, which is created if it is new.
     fn row(&mut self, id: Option<QuorumNodeId>, at: FrameRef) -> Option<&mut NodeRow> {
         let id = id?;
-        Some(self.nodes.get_or_insert_with(id, || NodeRow::new(id, at)))
+        self.nodes.get_or_insert_with(id, || NodeRow::new(id, at))
     }
 
     /// Counts a vote that the node `client` has requested or received.
@@ -257,8 +268,26 @@ impl QuorumTable {
     /// Adds the row for a new leader, and makes sure that the leader has a row among the nodes.
     fn add_leader(&mut self, change: ChangeId, leader: LeaderRow, state: &State) {
         self.leaders.get_or_insert_with(change, || leader);
-        if let Some(reporter) = leader.reporter.and_then(|id| state.quorum_nodes.get(id)) {
-            self.row(state.quorum_nodes.find(reporter.cluster, leader.node), leader.at);
+        let reporter = leader.reporter.and_then(|id| state.quorum_nodes.get(id));
+        let Some(node) = reporter.and_then(|reporter| state.quorum_nodes.find(reporter.cluster, leader.node)) else {
+            return;
+        };
+        if self.row(Some(node), leader.at).is_some() {
+            self.last_epochs.insert(node, change);
+        }
+    }
+
+    /// Records a response of `server`. Only a leader serves the metadata log without an error.
+    fn confirm_leader(&mut self, server: QuorumNodeId, response: &TappedPdu) {
+        if response.api_key() != Some(FETCH.key) || response.traffic.error.is_some() {
+            return;
+        }
+        if let Some(leader) = self
+            .last_epochs
+            .get(&server)
+            .and_then(|change| self.leaders.get_mut(change))
+        {
+            leader.last_seen = response.frame_ref.time;
         }
     }
 }
@@ -279,7 +308,6 @@ impl Table for QuorumTable {
             if pdu.direction == Direction::Request {
                 row.count_request(pdu);
             }
-            row.problems.add_findings(pdu, analysis);
         }
         // The server gets its row with a request already, in case it never responds.
         if let Some(row) = self.row(nodes.server, pdu.frame_ref) {
@@ -294,22 +322,23 @@ impl Table for QuorumTable {
                     node,
                     epoch,
                     at: pdu.frame_ref,
+                    last_seen: pdu.frame_ref.time,
                     reporter: nodes.client.or(nodes.server),
                 };
                 self.add_leader(id, leader, state);
             }
             self.count_vote(change, nodes.client, pdu.frame_ref);
         }
+        if let (Direction::Response, Some(server)) = (pdu.direction, nodes.server) {
+            self.confirm_leader(server, pdu);
+        }
     }
 
-    fn sections(&mut self, analysis: &Analysis, selection: &Selection) -> Vec<TableSection> {
-        let open = selection.open_problems(analysis);
-        self.nodes
-            .update_all(|node, row| row.problems.update(RowOwner::Node(node), &open));
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         vec![
-            self.nodes.section(analysis),
-            self.leaders.section(analysis),
-            failures::section(analysis, selection),
+            self.nodes.section(context),
+            self.leaders.section(context),
+            failures::section(context),
         ]
     }
 }

@@ -1,14 +1,17 @@
-//! The section of the groups table that has a row for each rebalance.
+//! The rebalances table, with a row for each rebalance of a group.
 
 use std::fmt::Write;
 
+use super::table::Table;
 use crate::analysis::Analysis;
 use crate::bytes::name::{Name, RedactableText};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::errors::TopicPartition;
 use crate::facts::group::CLASSIC_PROTOCOL;
-use crate::report::rows::{Column, MAX_ROWS, Row, TableSection, number, optional_seconds, text, timestamp};
-use crate::report::selection::Selection;
+use crate::report::rows::{
+    Column, MAX_ROWS, Row, TableContext, TableSection, optional_seconds, text, timestamp, total, write_filter,
+};
+use crate::report::selection::TappedPdu;
 use crate::state::State;
 use crate::state::rebalance::{Assignee, MemberLabel, Rebalance, Trigger, TriggerKind};
 
@@ -31,11 +34,14 @@ impl Row for RebalanceRow {
     const TITLE: &'static str = "Rebalances";
     const COLUMNS: &'static [Column<RebalanceRow>] = &[
         text("Group", |row, analysis, out| analysis.state.names.write(row.group, out)),
-        number("Generation", |row, _| row.generation?.try_into().ok()),
+        total("Generation", |row, _| row.generation),
         timestamp("Start", |row| row.start),
         optional_seconds("Duration", |row| row.duration),
         text("Trigger", RebalanceRow::write_trigger),
         text("Assignment", RebalanceRow::write_assignment),
+        text("Filter", |row, analysis, out| {
+            write_filter("kraft.group_id", row.group, analysis, out);
+        }),
     ];
 }
 
@@ -92,7 +98,7 @@ impl RebalanceRow {
             }
             self.write_member(assignee.member, &analysis.state, out);
             if let Some(partitions) = &assignee.partitions {
-                out.text.push(':');
+                out.text.push_str(": ");
                 write_partitions(partitions, &analysis.state, out);
             }
         }
@@ -140,10 +146,10 @@ fn is_awaiting_members(rebalance: &Rebalance, state: &State) -> bool {
     })
 }
 
-/// Writes sorted partitions, with a space before each topic: ` orders-0..3,7 payments-0,1`.
-fn write_partitions(partitions: &[TopicPartition], state: &State, out: &mut RedactableText) {
+/// Writes sorted partitions: `orders-0..3,7 payments-0,1`, or `none`.
+pub(super) fn write_partitions(partitions: &[TopicPartition], state: &State, out: &mut RedactableText) {
     if partitions.is_empty() {
-        out.text.push_str(" none");
+        out.text.push_str("none");
     }
     let mut topics = Vec::new();
     for of_topic in partitions.chunk_by(|one, other| one.topic == other.topic) {
@@ -152,8 +158,10 @@ fn write_partitions(partitions: &[TopicPartition], state: &State, out: &mut Reda
     }
     topics.sort_by_cached_key(|(topic, _)| state.names.bytes(*topic));
 
-    for (topic, of_topic) in topics {
-        out.text.push(' ');
+    for (index, (topic, of_topic)) in topics.into_iter().enumerate() {
+        if index > 0 {
+            out.text.push(' ');
+        }
         state.names.write(topic, out);
         let indexes: Vec<i32> = of_topic.iter().filter_map(|target| target.partition).collect();
         let mut separator = '-';
@@ -172,19 +180,43 @@ fn write_partitions(partitions: &[TopicPartition], state: &State, out: &mut Reda
     }
 }
 
-/// Renders the rebalances whose first or last message has passed the filter, in the order in which they started.
-pub(super) fn section(analysis: &Analysis, selection: &Selection) -> TableSection {
-    let state = &analysis.state;
-    let under_way: Vec<Rebalance> = state.rebalances.under_way().collect();
-    let is_selected = |rebalance: &&Rebalance| {
+/// The rebalances whose first or last message has passed the filter, from the past ones and those `under_way`.
+pub(super) fn selected_rebalances<'a>(
+    context: &TableContext<'a>,
+    under_way: &'a [Rebalance],
+) -> impl Iterator<Item = &'a Rebalance> {
+    let selection = context.selection;
+    let all = context.analysis.state.rebalances.past().chain(under_way);
+    all.filter(|rebalance| {
         selection.contains(rebalance.start.pdu) || rebalance.end.is_some_and(|(end, _)| selection.contains(end))
-    };
-    let mut selected: Vec<&Rebalance> = state.rebalances.past().chain(&under_way).filter(is_selected).collect();
-    selected.sort_by_key(|rebalance| rebalance.start.pdu);
+    })
+}
 
-    let excess = selected.len().saturating_sub(MAX_ROWS);
-    let rows = selected[excess..]
-        .iter()
-        .map(|rebalance| RebalanceRow::new(rebalance, state));
-    TableSection::from_rows::<RebalanceRow>(rows, state.rebalances.evicted() + excess as u64, analysis)
+/// The table `-z kraft,rebalances`, in the order in which they started.
+#[derive(Debug, Default)]
+pub(crate) struct RebalanceTable;
+
+impl Table for RebalanceTable {
+    fn name(&self) -> &'static str {
+        "rebalances"
+    }
+
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Rebalances"
+    }
+
+    fn add_pdu(&mut self, _: &TappedPdu, _: &Analysis) {}
+
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        let state = &context.analysis.state;
+        let under_way: Vec<Rebalance> = state.rebalances.under_way().collect();
+        let mut selected: Vec<&Rebalance> = selected_rebalances(context, &under_way).collect();
+        selected.sort_by_key(|rebalance| rebalance.start.pdu);
+
+        let excess = selected.len().saturating_sub(MAX_ROWS);
+        let rows = selected[excess..]
+            .iter()
+            .map(|rebalance| RebalanceRow::new(rebalance, state));
+        vec![context.section::<RebalanceRow>(rows, state.rebalances.evicted() + excess as u64)]
+    }
 }

@@ -1,8 +1,8 @@
 //! The interface of all statistics tables.
 
 use crate::analysis::Analysis;
-use crate::report::rows::TableSection;
-use crate::report::selection::{Selection, TappedPdu};
+use crate::report::rows::{TableContext, TableSection};
+use crate::report::selection::TappedPdu;
 
 /// A statistics table. It counts the messages that pass a filter, and shows the state at the end of the capture. A
 /// table neither decodes nor diagnoses anything, so two tables cannot contradict each other.
@@ -17,5 +17,5 @@ pub(crate) trait Table {
     fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis);
 
     /// Renders the sections, from top to bottom. Columns with the same name must have the same type.
-    fn sections(&mut self, analysis: &Analysis, selection: &Selection) -> Vec<TableSection>;
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection>;
 }

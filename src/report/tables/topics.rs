@@ -4,18 +4,23 @@ use std::fmt::Write;
 
 use smallvec::SmallVec;
 
+use super::counters::{Durations, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Name, RedactableText, TextSink};
+use crate::bytes::name::{Name, NameKind, RedactableText, TextSink};
 use crate::bytes::pdu::FrameRef;
 use crate::bytes::text::rfc4122;
 use crate::bytes::time::Timestamp;
-use crate::facts::traffic::{TopicTraffic, TopicUse};
+use crate::facts::errors::TopicPartition;
+use crate::facts::metadata::TopicLayout;
+use crate::facts::traffic::{MessageDetail, TopicTraffic, TopicUse};
+use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, DisplayDuration, Row, Rows, TableSection, count, text, total, write_filter, write_list,
+    Column, CountedRows, DisplayDuration, Row, TableContext, TableSection, count, optional_timestamp, problem, status,
+    text, total, write_filter, write_list,
 };
-use crate::report::selection::{RecentProduces, Selection, TappedPdu};
+use crate::report::selection::{RecentProduces, TappedPdu};
 
 /// The maximum number of clients that are kept for each topic.
 const MAX_CLIENTS: usize = 6;
@@ -81,42 +86,6 @@ impl TopicThroughput {
     }
 }
 
-/// The times from a batch's Produce request to the first Fetch response that delivers it to a consumer, in seconds.
-#[derive(Debug, Default)]
-struct EndToEndLatency {
-    count: u32,
-    sum: f64,
-    max: f64,
-}
-
-impl EndToEndLatency {
-    fn add(&mut self, seconds: f64) {
-        self.merge(&EndToEndLatency {
-            count: 1,
-            sum: seconds,
-            max: seconds,
-        });
-    }
-
-    fn merge(&mut self, other: &EndToEndLatency) {
-        self.count += other.count;
-        self.sum += other.sum;
-        self.max = self.max.max(other.max);
-    }
-
-    /// Writes the mean and the maximum: `mean 4.12 ms, max 20 ms`.
-    fn write(&self, out: &mut RedactableText) {
-        if self.count > 0 {
-            let _ = write!(
-                out.text,
-                "mean {}, max {}",
-                DisplayDuration(self.sum / f64::from(self.count)),
-                DisplayDuration(self.max)
-            );
-        }
-    }
-}
-
 /// The counters of a topic.
 #[derive(Debug)]
 pub(crate) struct TopicRow {
@@ -126,7 +95,10 @@ pub(crate) struct TopicRow {
     produced: TopicThroughput,
     consumed: TopicThroughput,
     errors: u32,
-    latency: EndToEndLatency,
+    /// The times from a batch's Produce request to the first Fetch response that delivers it to a consumer.
+    latency: Durations,
+    /// The partitions according to the last Metadata response, and its time.
+    layout: Option<Box<(TopicLayout, Timestamp)>>,
 }
 
 impl Row for TopicRow {
@@ -134,6 +106,7 @@ impl Row for TopicRow {
     const TITLE: &'static str = "Topics";
     const COLUMNS: &'static [Column<TopicRow>] = &[
         text("Topic", |row, analysis, out| analysis.state.names.write(row.topic, out)),
+        status(),
         text("Producers", |row, analysis, out| {
             row.produced.write_clients(analysis, out);
         }),
@@ -147,12 +120,35 @@ impl Row for TopicRow {
         count("Errors", |row| row.errors),
         text("Produced/s", |row, _, out| row.produced.write_rate(out)),
         text("Consumed/s", |row, _, out| row.consumed.write_rate(out)),
-        text("End-to-end latency", |row, _, out| row.latency.write(out)),
+        text("End-to-end latency", |row, _, out| {
+            if let (Some(mean), Some(max)) = (row.latency.mean(), row.latency.max) {
+                let [mean, max] = [mean, max].map(|latency| DisplayDuration(latency.as_secs_f64()));
+                let _ = write!(out.text, "mean {mean}, max {max}");
+            }
+        }),
+        total("Partitions", |row, _| Some(row.layout()?.partitions.into())),
+        total("Replicas", |row, _| Some(row.layout()?.replicas.into())),
+        text("Leaders", |row, _, out| {
+            let leaders = row.layout().into_iter().flat_map(|layout| &layout.leaders);
+            write_list(leaders, out, |leader, out| _ = write!(out.text, "{leader}"));
+        }),
+        total("Under-replicated", |row, _| Some(row.layout()?.under_replicated.into())),
+        total("Offline", |row, _| Some(row.layout()?.offline.into())),
+        optional_timestamp("Last metadata", |row| row.layout.as_deref().map(|(_, time)| *time)),
+        problem(),
         text("Filter", TopicRow::write_filter),
     ];
+
+    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+        Some(RowOwner::Topic(self.topic))
+    }
 }
 
 impl TopicRow {
+    fn layout(&self) -> Option<&TopicLayout> {
+        self.layout.as_deref().map(|(layout, _)| layout)
+    }
+
     fn new(topic: Name, unresolved_id: Option<[u8; 16]>) -> TopicRow {
         TopicRow {
             topic,
@@ -160,7 +156,8 @@ impl TopicRow {
             produced: TopicThroughput::default(),
             consumed: TopicThroughput::default(),
             errors: 0,
-            latency: EndToEndLatency::default(),
+            latency: Durations::default(),
+            layout: None,
         }
     }
 
@@ -169,7 +166,7 @@ impl TopicRow {
         self.produced.merge_earlier(earlier.produced);
         self.consumed.merge_earlier(earlier.consumed);
         self.errors = self.errors.saturating_add(earlier.errors);
-        self.latency.merge(&earlier.latency);
+        self.latency.merge(earlier.latency);
     }
 
     fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
@@ -179,7 +176,7 @@ impl TopicRow {
         };
         for field in ["kraft.topic_produce_data", " or kraft.topic", " or kraft.response"] {
             let _ = write!(out.text, "{field}.topic_id == ");
-            out.write_name(self.topic.kind(), |text| text.push_str(&id));
+            out.write_name(NameKind::Id, |text| text.push_str(&id));
         }
     }
 }
@@ -187,7 +184,7 @@ impl TopicRow {
 /// The table `-z kraft,topics`.
 #[derive(Debug, Default)]
 pub(crate) struct TopicTable {
-    topics: Rows<Name, TopicRow>,
+    topics: CountedRows<Name, TopicRow>,
     recent_produces: RecentProduces,
     /// When each batch that has not been consumed yet was produced, by topic and checksum.
     unconsumed: BoundedMap<(Name, u32), Timestamp, MAX_UNCONSUMED_BATCHES>,
@@ -208,13 +205,19 @@ impl Table for TopicTable {
             return;
         }
         let now = pdu.frame_ref.time;
+        if let MessageDetail::Topics(layouts) = &pdu.traffic.detail {
+            self.add_layouts(layouts, now);
+        }
         for traffic in &pdu.traffic.topics {
             let Some(topic) = traffic.topic else {
                 continue;
             };
-            let row = self
+            let Some(row) = self
                 .topics
-                .get_or_insert_with(topic, || TopicRow::new(topic, traffic.unresolved_id));
+                .get_or_insert_with(topic, || TopicRow::new(topic, traffic.unresolved_id))
+            else {
+                continue;
+            };
             row.errors = row.errors.saturating_add(traffic.failed_partitions.len() as u32);
             match traffic.usage {
                 TopicUse::Produce => {
@@ -229,7 +232,7 @@ impl Table for TopicTable {
                         .add(traffic, traffic.records.into(), pdu.client.id, pdu.frame_ref);
                     for checksum in &traffic.batch_checksums {
                         if let Some(produced_at) = self.unconsumed.remove(&(topic, *checksum)) {
-                            row.latency.add((now - produced_at).as_secs_f64());
+                            row.latency.add(now - produced_at);
                         }
                     }
                 }
@@ -237,20 +240,61 @@ impl Table for TopicTable {
         }
     }
 
-    fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<TableSection> {
-        // Merge the rows of topic ids whose name has become known since.
-        let mut renames = Vec::new();
-        for row in self.topics.in_order() {
-            if let Some((name, _)) = row.unresolved_id.and_then(|id| analysis.state.names.topic_name(id)) {
-                renames.push((row.topic, name));
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        self.merge_named_ids(context.analysis);
+        self.add_waiting_consumers(context);
+        vec![self.topics.section(context)]
+    }
+}
+
+impl TopicTable {
+    fn add_layouts(&mut self, layouts: &[TopicLayout], now: Timestamp) {
+        for layout in layouts {
+            if let Some(row) = self
+                .topics
+                .get_or_insert_with(layout.topic, || TopicRow::new(layout.topic, None))
+            {
+                row.layout = Some(Box::new((layout.clone(), now)));
             }
         }
-        for (placeholder, name) in renames {
-            if let Some(earlier) = self.topics.remove(&placeholder) {
-                let row = self.topics.get_or_insert_with(name, || TopicRow::new(name, None));
+    }
+
+    /// Merges the rows of topic ids whose name has become known since, or was inferred.
+    fn merge_named_ids(&mut self, analysis: &Analysis) {
+        let mut renames = Vec::new();
+        for (placeholder, row) in self.topics.iter() {
+            let name = latest_name(TopicPartition::topic(placeholder), analysis).topic;
+            if name != placeholder {
+                // No message has an inferred name together with the id, so the filter needs the id.
+                let inferred_id = row
+                    .unresolved_id
+                    .filter(|id| analysis.state.names.topic_name(*id).is_none());
+                renames.push((placeholder, name, inferred_id));
+            }
+        }
+        for (placeholder, name, inferred_id) in renames {
+            let Some(earlier) = self.topics.remove(&placeholder) else {
+                continue;
+            };
+            if let Some(row) = self
+                .topics
+                .get_or_insert_with(name, || TopicRow::new(name, inferred_id))
+            {
                 row.merge_earlier(earlier);
             }
         }
-        vec![self.topics.section(analysis)]
+    }
+
+    /// Adds the consumers that fetch a topic without getting any record.
+    fn add_waiting_consumers(&mut self, context: &TableContext) {
+        for ((client, target), consumed) in context.analysis.state.consumed.iter() {
+            let is_selected = consumed
+                .last
+                .is_some_and(|last| context.selection.contains(last.response.pdu));
+            let row = self.topics.get_mut(&latest_name(target, context.analysis).topic);
+            if let (true, Some(row), Some(id)) = (is_selected, row, client.id) {
+                row.consumed.add_client(id);
+            }
+        }
     }
 }

@@ -13,8 +13,8 @@ use crate::bytes::time::Timestamp;
 pub struct Style {
     /// The number of columns at which text wraps. With `None`, each paragraph is one line.
     pub width: Option<usize>,
-    /// The number of lines on the screen. Less important parts are omitted if they would push the verdict off the
-    /// screen. With `None`, there is no such limit.
+    /// The number of lines on the screen. If the text pushes the verdict off the screen, it ends with the verdict, too. With
+    /// `None`, there is no screen.
     pub height: Option<usize>,
     /// Whether to use colors.
     pub color: bool,

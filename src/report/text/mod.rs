@@ -2,6 +2,7 @@
 //! text.
 
 pub(super) mod lines;
+mod overview;
 pub(super) mod report;
 pub(super) mod table;
 

@@ -1,4 +1,4 @@
-//! The text report: the verdict first, then as much of the rest as fits on the screen.
+//! The text report: the verdict and its entries, and then the overview.
 
 use std::fmt::{self, Display};
 use std::io;
@@ -7,24 +7,27 @@ use anstyle::AnsiColor::{Green, Red, Yellow};
 use foldhash::HashSet;
 
 use super::lines::{BOLD, FAINT, Lines, NORMAL, Style, TextStyle, TimeFormat, pluralize};
+use super::overview::{OVERVIEW_WIDTH, add_section};
 use crate::bytes::expert::Severity;
 use crate::diagnosis::component::ComponentKind;
 use crate::diagnosis::status::Status;
 use crate::findings::sentence::Certainty;
 use crate::report::entry::{Cause, Entry, MAX_ENTRIES_SHOWN, strip_prefixes};
 use crate::report::events::Event;
+use crate::report::overview::MAX_OVERVIEW_ROWS;
+use crate::report::tables::layouts;
 use crate::report::updates::ProblemUpdate;
-use crate::report::{CaptureSummary, Report, Verdict};
+use crate::report::{CaptureSummary, EVENTS_TABLE, Report, Verdict};
 
 const INDENT: &str = "  ";
 const SENTENCE_ENDS: [char; 2] = ['.', '?'];
-/// This many problems are shown even if the screen is too small for them, because they are the result.
-const MIN_PROBLEMS_SHOWN: usize = 10;
+/// The maximum number of entries in each list on a terminal.
+const MAX_ENTRIES_ON_SCREEN: usize = 10;
 /// The number of related entries that are shown under one entry.
 const MAX_RELATED_SHOWN: usize = 5;
 
-/// The lines of the screen that the command, the next prompt and the footer need.
-const RESERVED_LINES: usize = 5;
+/// The lines of the screen that the next prompt needs.
+const RESERVED_LINES: usize = 2;
 
 /// The notice in a masked report.
 pub(crate) const MASKED: &str =
@@ -50,7 +53,7 @@ impl EntryList<'_> {
 }
 
 impl Report {
-    /// Writes the report as text: the problems, their remedies, and the latest events. The text says what it omits.
+    /// Writes the report as text: the verdict, its entries with their remedies, and the overview. The text says what it omits.
     ///
     /// # Errors
     /// Fails if `out` fails.
@@ -69,30 +72,20 @@ impl Report {
         selected: Option<usize>,
         out: &mut impl io::Write,
     ) -> io::Result<()> {
-        let mut writer = ReportWriter {
-            report: self,
-            style,
-            max_lines: style
-                .height
-                .map_or(usize::MAX, |height| height.saturating_sub(RESERVED_LINES)),
-            lines: Lines::new(style),
-            selected: None,
-            omitted: Vec::new(),
-        };
-        writer.add_header();
-        if let Some((list, index)) = selected.and_then(|index| self.numbered_entries().nth(index)) {
-            writer.add_selected(list, index);
-        }
+        let mut writer = ReportWriter::new(self, style);
+        writer.add_verdict(selected);
+        writer.add_overview();
+        writer.finish(out)
+    }
 
-        let [problems, warnings, resolved, notes] = self.lists();
-        writer.add_entries(problems, MIN_PROBLEMS_SHOWN);
-        writer.add_entries(warnings, MIN_PROBLEMS_SHOWN.saturating_sub(problems.entries.len()));
-        add_not_read(self, &mut writer.lines);
-        writer.add_entries(resolved, 0);
-        writer.add_entries(notes, 0);
-        let omitted_events = writer.add_events();
-        writer.add_footer(omitted_events);
-        writer.lines.write(out)
+    /// Like [`write_text`](Report::write_text), but without the overview.
+    ///
+    /// # Errors
+    /// Fails if `out` fails.
+    pub fn write_verdict(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
+        let mut writer = ReportWriter::new(self, style);
+        writer.add_verdict(None);
+        writer.finish(out)
     }
 
     /// The problems, the warnings, the resolved problems and the notes.
@@ -318,24 +311,40 @@ impl Display for Entry {
 struct ReportWriter<'a> {
     report: &'a Report,
     style: Style,
-    /// The number of lines that fit on the screen.
-    max_lines: usize,
     lines: Lines,
     /// The entry that is shown before all others.
     selected: Option<&'a Entry>,
-    /// The counts of the entries that are not shown, such as `3 notes`.
-    omitted: Vec<String>,
 }
 
 impl<'a> ReportWriter<'a> {
+    fn new(report: &'a Report, style: Style) -> ReportWriter<'a> {
+        ReportWriter {
+            report,
+            style,
+            lines: Lines::new(style),
+            selected: None,
+        }
+    }
+
+    /// Adds the verdict and all its entries. `selected` is an index into [`Report::numbered_entries`].
+    fn add_verdict(&mut self, selected: Option<usize>) {
+        let report = self.report;
+        self.add_header();
+        if let Some((list, index)) = selected.and_then(|index| report.numbered_entries().nth(index)) {
+            self.add_selected(list, index);
+        }
+        let [problems, warnings, resolved, notes] = report.lists();
+        self.add_entries(problems);
+        self.add_entries(warnings);
+        add_not_read(report, &mut self.lines);
+        self.add_entries(resolved);
+        self.add_entries(notes);
+    }
+
     /// Adds the verdict, unless the list of problems takes its place, and a description of the capture.
     fn add_header(&mut self) {
         let Report { verdict, masked, .. } = *self.report;
-        if let Some(text) = verdict_text(verdict) {
-            let color = if verdict == Verdict::Ok { Green } else { Yellow };
-            self.lines
-                .paragraph(color.on_default().bold(), "", &with_full_stop(text));
-        }
+        self.add_verdict_line();
         if let Some(line) = self.report.capture_line() {
             self.lines.paragraph(NORMAL, "", &line);
         }
@@ -357,8 +366,8 @@ impl<'a> ReportWriter<'a> {
         self.lines.append(entry.lines(self.report.time_format(), self.style));
     }
 
-    /// Adds a section with the first `min_shown` entries of a list, and more as long as they fit.
-    fn add_entries(&mut self, list: EntryList, min_shown: usize) {
+    /// Adds a section with the first entries of a list, and says how many more it has.
+    fn add_entries(&mut self, list: EntryList) {
         let is_selected = |entry: &Entry| self.selected.is_some_and(|selected| std::ptr::eq(selected, entry));
         let entries: Vec<&Entry> = list.entries.iter().filter(|entry| !is_selected(entry)).collect();
         let title = if entries.len() < list.entries.len() {
@@ -367,82 +376,119 @@ impl<'a> ReportWriter<'a> {
             list.title.to_owned()
         };
 
-        let mut shown = 0;
-        for entry in entries.iter().take(MAX_ENTRIES_SHOWN) {
-            let lines = entry.lines(self.report.time_format(), self.style);
-            // A blank line, and for the first entry also the title.
-            let lines_above = if shown == 0 { 2 } else { 1 };
-            if shown >= min_shown && self.lines.count() + lines_above + lines.count() > self.max_lines {
-                break;
-            }
+        let limit = if self.style.height.is_some() {
+            MAX_ENTRIES_ON_SCREEN
+        } else {
+            MAX_ENTRIES_SHOWN
+        };
+        for (index, entry) in entries.iter().enumerate().take(limit) {
             self.lines.blank_line();
-            if shown == 0 {
+            if index == 0 {
                 self.lines.line(BOLD, &title);
             }
-            self.lines.append(lines);
-            shown += 1;
+            self.lines.append(entry.lines(self.report.time_format(), self.style));
         }
-
-        if shown < entries.len() {
-            self.omitted
-                .push(pluralize((entries.len() - shown) as u64, list.singular));
+        if let Some(omitted @ 1..) = entries.len().checked_sub(limit) {
+            let omitted = pluralize(omitted as u64, &format!("more {}", list.singular));
+            self.lines.blank_line();
+            self.lines
+                .paragraph(NORMAL, INDENT, &format!("{omitted}: --json, or tshark -z kraft,json"));
         }
     }
 
-    /// Adds as many of the latest events as fit. Returns the number of omitted events.
-    fn add_events(&mut self) -> usize {
+    /// Adds the most telling parts of the tables, and the latest events.
+    fn add_overview(&mut self) {
+        let width = self
+            .style
+            .width
+            .map_or(OVERVIEW_WIDTH, |width| width.min(OVERVIEW_WIDTH));
+        let style = Style {
+            width: Some(width),
+            ..self.style
+        };
+        let mut lines = Lines::new(style);
+
+        let capture = &self.report.capture;
+        let sections = self.report.overview(&layouts());
+        if !sections.is_empty() {
+            let duration = capture.end.unwrap_or_default() - capture.start.unwrap_or_default();
+            let seconds = duration.as_secs_f64();
+            lines.paragraph(
+                NORMAL,
+                "",
+                &format!("Overview. In the tables, the capture runs from 0 to {seconds:.1} s."),
+            );
+        }
+        for section in &sections {
+            add_section(section, width, &mut lines);
+        }
+        self.add_events(style, &mut lines);
+
+        if lines.count() > 0 {
+            self.lines.blank_line();
+            self.lines.append(lines);
+        }
+    }
+
+    /// Adds the first sentence of each of the latest events.
+    fn add_events(&self, style: Style, lines: &mut Lines) {
         let events = self.report.events_without_repeats();
-        // A blank line and the title come first.
-        let mut total_lines = self.lines.count() + 2;
-        let mut newest_first = Vec::new();
-        for (event, text) in events.iter().rev().take(MAX_ENTRIES_SHOWN) {
-            let lines = event.lines(text, self.report.time_format(), self.style);
-            total_lines += lines.count();
-            if total_lines > self.max_lines {
-                break;
-            }
-            newest_first.push(lines);
+        let (earlier, latest) = events.split_at(events.len().saturating_sub(MAX_OVERVIEW_ROWS));
+        if latest.is_empty() {
+            return;
         }
-
-        let omitted = events.len() - newest_first.len();
-        if !newest_first.is_empty() {
-            let title = if omitted == 0 {
-                "Timeline"
-            } else {
-                "Timeline (latest events)"
-            };
-            self.lines.blank_line();
-            self.lines.line(BOLD, title);
+        lines.blank_line();
+        lines.line(BOLD, "Timeline");
+        let omitted = earlier.len() as u64 + self.report.omitted_rows_of(EVENTS_TABLE);
+        if omitted > 0 {
+            let events = pluralize(omitted, "earlier event");
+            lines.paragraph(
+                FAINT,
+                INDENT,
+                &format!("{events}: --table events, or tshark -z kraft,events"),
+            );
         }
-        for lines in newest_first.into_iter().rev() {
-            self.lines.append(lines);
+        for (event, text) in latest {
+            let first_sentence = sentences(text)[0].trim_end_matches([' ', '.']);
+            lines.append(event.lines(first_sentence, self.report.time_format(), style));
         }
-        omitted
     }
 
-    /// Says what was omitted and how to see it. The text has to suit both kraftshark and tshark.
-    fn add_footer(&mut self, omitted_events: usize) {
-        if omitted_events > 0 || !self.omitted.is_empty() {
+    /// Writes the lines. If they push the verdict off the screen, it is repeated after them.
+    fn finish(mut self, out: &mut impl io::Write) -> io::Result<()> {
+        if self
+            .style
+            .height
+            .is_some_and(|height| self.lines.count() + RESERVED_LINES > height)
+        {
             self.lines.blank_line();
+            self.add_closing_verdict();
         }
-        if !self.omitted.is_empty() {
-            let pipe_shows_all = self
-                .report
-                .lists()
-                .iter()
-                .all(|list| list.entries.len() <= MAX_ENTRIES_SHOWN);
-            let hint = if pipe_shows_all {
-                "To see all, add | more"
-            } else {
-                "See --json, or tshark -z kraft,json"
-            };
-            let text = format!("Not shown: {}. {hint}", self.omitted.join(", "));
-            self.lines.paragraph(NORMAL, "", &text);
-        }
-        if omitted_events > 0 {
-            let events = pluralize(omitted_events as u64, "event");
-            let text = format!("Not shown: {events}. See --table events, or tshark -z kraft,events");
-            self.lines.paragraph(FAINT, "", &text);
+        self.lines.write(out)
+    }
+
+    /// Adds `2 problems and 1 warning, see above: ` with the first of them, or the verdict if there are none.
+    fn add_closing_verdict(&mut self) {
+        let [problems, warnings, ..] = self.report.lists();
+        let Some(first) = problems.entries.first().or(warnings.entries.first()) else {
+            self.add_verdict_line();
+            return;
+        };
+        let lists = [problems, warnings].into_iter().filter(|list| !list.entries.is_empty());
+        let counts: Vec<String> = lists
+            .map(|list| pluralize(list.entries.len() as u64, list.singular))
+            .collect();
+        let text = format!("{}, see above: {}", counts.join(" and "), first.statements()[0]);
+        self.lines.paragraph(first.text_style().bold(), "", &text);
+    }
+
+    /// Adds the verdict, unless the list of problems takes its place.
+    fn add_verdict_line(&mut self) {
+        let verdict = self.report.verdict;
+        if let Some(text) = verdict_text(verdict) {
+            let color = if verdict == Verdict::Ok { Green } else { Yellow };
+            self.lines
+                .paragraph(color.on_default().bold(), "", &with_full_stop(text));
         }
     }
 }

@@ -4,69 +4,96 @@ use std::io;
 
 use super::lines::{BOLD, Lines, NORMAL, Style, sanitize, width_of};
 use super::report::add_not_read;
-use crate::analysis::Analysis;
-use crate::report::Report;
-use crate::report::rows::{Cells, ColumnType, TableSection};
-use crate::report::selection::Selection;
-use crate::report::tables::TABLES;
-use crate::report::tables::table::Table;
+use crate::report::rows::{Cells, ColumnType, PROBLEM_COLUMN, TableSection, omitted_rows_text};
+use crate::report::tables::{TABLES, layouts};
+use crate::report::{EVENTS_TABLE, Report};
 
-/// The table name for the complete list of events.
-const EVENTS: &str = "events";
-/// The column with whole sentences. It comes last, because they are long.
-pub(crate) const PROBLEM_COLUMN: &str = "Problem";
+/// The name that stands for all tables.
+const ALL: &str = "all";
 /// A longer cell shifts the rest of its row, instead of widening all rows.
 const MAX_COLUMN_WIDTH: usize = 50;
 const COLUMN_GAP: &str = "  ";
 
 impl Report {
-    /// The names that [`write_table`](Report::write_table) takes.
+    /// The names that [`write_tables`](Report::write_tables) takes, apart from `all`.
     pub fn table_names() -> impl Iterator<Item = &'static str> {
-        TABLES.iter().map(|new_table| new_table().name()).chain([EVENTS])
+        TABLES.iter().map(|new_table| new_table().name()).chain([EVENTS_TABLE])
     }
 
-    /// Writes a table, followed by the parts of the capture that could not be read. Unknown values are empty.
+    /// Writes tables with all their rows and columns, followed by the parts of the capture that could not be read. Unknown
+    /// values are empty. The name `all` stands for all tables that have rows.
     ///
     /// # Errors
-    /// Fails if `out` fails, and with [`io::ErrorKind::InvalidInput`] if there is no table with this name.
-    pub fn write_table(&self, name: &str, style: Style, out: &mut impl io::Write) -> io::Result<()> {
+    /// Fails if `out` fails, and with [`io::ErrorKind::InvalidInput`] if there is no table with one of the names.
+    pub fn write_tables(&self, names: &[impl AsRef<str>], style: Style, out: &mut impl io::Write) -> io::Result<()> {
+        let layouts = layouts();
+        let mut printed = Vec::new();
         let mut lines = Lines::new(style);
-        if name == EVENTS {
-            add_title("Timeline", self.events.is_empty(), &mut lines);
-            // There may be thousands of events, so each is written before the next one is rendered.
-            for event in &self.events {
-                lines.write(out)?;
-                lines = event.lines(&event.text, self.time_format(), style);
+        for (name, is_named) in selected_tables(names)? {
+            if name == EVENTS_TABLE {
+                self.write_events(is_named, style, &mut lines, out)?;
             }
-        } else {
-            for (index, layout) in layouts(table_by_name(name)?).iter().enumerate() {
-                let rows = self.tables.get(layout.name).map_or(&[][..], Vec::as_slice);
-                if index == 0 || !rows.is_empty() {
-                    add_title(layout.title, rows.is_empty(), &mut lines);
-                    add_rows(columns(layout, rows), style.width, &mut lines);
+            for (index, layout) in layouts.iter().filter(|layout| layout.table == name).enumerate() {
+                let section = &layout.section;
+                let rows = self.tables.get(section.name).map_or(&[][..], Vec::as_slice);
+                if printed.contains(&section.name) || (rows.is_empty() && !(is_named && index == 0)) {
+                    continue;
                 }
+                printed.push(section.name);
+                add_title(section.title, rows.is_empty(), &mut lines);
+                add_rows(columns(section, rows), style.width, &mut lines);
+                add_omitted(self.omitted_rows_of(section.name), &mut lines);
             }
         }
         add_not_read(self, &mut lines);
         lines.write(out)
     }
+
+    /// Adds all events. There may be thousands, so the lines before each one are written before it is rendered.
+    fn write_events(
+        &self,
+        is_named: bool,
+        style: Style,
+        lines: &mut Lines,
+        out: &mut impl io::Write,
+    ) -> io::Result<()> {
+        if is_named || !self.events.is_empty() {
+            add_title("Timeline", self.events.is_empty(), lines);
+        }
+        for event in &self.events {
+            lines.write(out)?;
+            *lines = event.lines(&event.text, self.time_format(), style);
+        }
+        add_omitted(self.omitted_rows_of(EVENTS_TABLE), lines);
+        Ok(())
+    }
 }
 
-/// The sections of a table, without rows. They provide the titles and column names, which a report does not have.
-pub(crate) fn layouts(mut table: Box<dyn Table>) -> Vec<TableSection> {
-    table.sections(&Analysis::new(), &Selection::default())
-}
-
-fn table_by_name(name: &str) -> io::Result<Box<dyn Table>> {
-    for new_table in TABLES {
-        let table = new_table();
-        if table.name() == name {
-            return Ok(table);
+/// The tables that a list of names stands for, each once, and whether the list has its own name.
+fn selected_tables(names: &[impl AsRef<str>]) -> io::Result<Vec<(&'static str, bool)>> {
+    let mut selected = Vec::new();
+    for name in names.iter().map(AsRef::as_ref) {
+        let matching: Vec<_> = Report::table_names()
+            .filter(|table| name == *table || name == ALL)
+            .collect();
+        if matching.is_empty() {
+            let names = Report::table_names().collect::<Vec<_>>().join(", ");
+            let message = format!("There is no table {name}, only {names} and {ALL}");
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
+        }
+        for table in matching {
+            if selected.iter().all(|(known, _)| *known != table) {
+                selected.push((table, name != ALL));
+            }
         }
     }
-    let names = Report::table_names().collect::<Vec<_>>().join(", ");
-    let message = format!("There is no table {name}, only {names}");
-    Err(io::Error::new(io::ErrorKind::InvalidInput, message))
+    Ok(selected)
+}
+
+fn add_omitted(rows: u64, lines: &mut Lines) {
+    if rows > 0 {
+        lines.paragraph(NORMAL, "", &omitted_rows_text(rows));
+    }
 }
 
 fn add_title(title: &str, is_empty: bool, lines: &mut Lines) {

@@ -7,6 +7,7 @@ use smallvec::SmallVec;
 use crate::bytes::pdu::{ConnectionId, PduRef};
 use crate::bytes::tape::StructView;
 use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::decode::records::batch_headers;
 use crate::facts::fetch::{self, FetchConfig};
 use crate::facts::produce;
 use crate::net::correlation::Exchange;
@@ -24,7 +25,7 @@ use crate::state::latency::patterns::{ClientPatterns, ProduceSample, has_lingere
 use crate::state::latency::tracker::{
     ExchangeLatency, ExchangeTimes, FetchStats, LatencyTracker, MessageTimes, ResponseOutcome,
 };
-use crate::thresholds::NOTICEABLE_DELAY;
+use crate::thresholds::{BUSY_PAUSE, NOTICEABLE_DELAY};
 
 /// The APIs whose service time includes replication, because the coordinator writes them to an internal topic.
 const REPLICATED_APIS: [i16; 6] = [
@@ -105,6 +106,27 @@ pub(crate) fn on_follower_fetch(request: &StructView, id: ConnectionId, now: Tim
             latency.follower_acks.entry(leader.host).add(ack);
         }
     }
+}
+
+/// Stores the totals of a Fetch response in its outcome, if a follower gets it. So a follower that is behind is not idle.
+pub(crate) fn on_follower_response(response: &StructView, id: ConnectionId, state: &mut State) {
+    let connection = state.connection_mut(id);
+    if connection.fetch_config.replica_id.is_none() {
+        return;
+    }
+    let mut stats = FetchStats::default();
+    for partition in fetch::partitions(FETCH_RESPONSE.id, response) {
+        let Some(&fetch_offset) = connection.fetch_offsets.get(&partition.key()) else {
+            continue;
+        };
+        let next_offset = batch_headers(partition.batches())
+            .last()
+            .map_or(fetch_offset, |batch| batch.next_offset);
+        stats.records = stats.records.saturating_add(next_offset.abs_diff(fetch_offset));
+        stats.bytes += partition.batches().len() as u64;
+        stats.has_backlog |= next_offset < partition.offset;
+    }
+    connection.latency.outcome.fetch = Some(stats);
 }
 
 /// Finds the follower that a Produce request with `acks=all` had to wait for, and stores it in the response's outcome.
@@ -228,15 +250,17 @@ pub(crate) fn on_unmatched_response(id: ConnectionId, client_side: Side, respons
 fn phase_before(exchange: &Exchange<PendingRequest>, tracker: &LatencyTracker, client_side: Side) -> Phase {
     let (api, _) = exchange.api;
     let previous_fetch = tracker.last_fetch;
-    let had_records = if previous_fetch.has_backlog {
+    let Some(previous_end) = tracker.accounted_until else {
+        return Phase::Idle;
+    };
+    let pause = exchange.fact.first_byte_at - tracker.delay(client_side) - previous_end;
+    let is_processing = previous_fetch.records > 0 && pause >= BUSY_PAUSE;
+    let had_records = if previous_fetch.has_backlog || is_processing {
         true
     } else if is_fetch_api(api) {
         previous_fetch.records > 0 && tracker.outcome.fetch.is_some_and(|fetch| fetch.records > 0)
-    } else if let Some(previous_end) = tracker.accounted_until {
-        let pause = exchange.fact.first_byte_at - tracker.delay(client_side) - previous_end;
-        has_lingered(first_record_age(exchange, tracker, client_side), pause)
     } else {
-        false
+        has_lingered(first_record_age(exchange, tracker, client_side), pause)
     };
     if had_records { Phase::Client } else { Phase::Idle }
 }

@@ -1,0 +1,253 @@
+//! The overview: the most telling columns and rows of the tables. It only reads the [`Report`], so it says what the JSON says.
+
+use std::cmp::Reverse;
+
+use super::Report;
+use super::row_entries::status_of_word;
+use super::rows::{Cell, Cells, ColumnType, STATUS_COLUMN, json_key};
+use super::tables::Layout;
+use crate::diagnosis::status::Status;
+
+/// The maximum number of rows that the overview shows of one section.
+pub(super) const MAX_OVERVIEW_ROWS: usize = 8;
+
+/// The part of a section that the overview shows.
+struct Excerpt {
+    /// The name of the section.
+    section: &'static str,
+    /// The columns, from left to right. Those that are empty in all shown rows are left out, and so are the last ones on a
+    /// narrow screen.
+    columns: &'static [&'static str],
+    /// Those of the columns that are also left out if they are 0 in all shown rows.
+    unless_zero: &'static [&'static str],
+    /// Among rows with the same status, those with the highest number in this column are shown.
+    rank: &'static str,
+    /// Whether a row tells nothing unless it has a status.
+    is_routine: fn(&Cells) -> bool,
+}
+
+impl Excerpt {
+    const fn new(section: &'static str, rank: &'static str, columns: &'static [&'static str]) -> Excerpt {
+        Excerpt {
+            section,
+            columns,
+            unless_zero: &[],
+            rank,
+            is_routine: |_| false,
+        }
+    }
+
+    const fn unless_zero(mut self, columns: &'static [&'static str]) -> Excerpt {
+        self.unless_zero = columns;
+        self
+    }
+
+    const fn without(mut self, is_routine: fn(&Cells) -> bool) -> Excerpt {
+        self.is_routine = is_routine;
+        self
+    }
+}
+
+/// The sections of the overview, from top to bottom.
+#[rustfmt::skip]
+const EXCERPTS: [Excerpt; 14] = [
+    Excerpt::new("clients", "Requests", &["Client", "Status", "Address", "Software", "User", "Throttled", "Requests by API"])
+        .without(is_node),
+    Excerpt::new("errors", "Responses", &[
+        "Client", "Status", "API", "Error", "Resource", "Responses", "First", "Last", "Server", "Message",
+    ]),
+    Excerpt::new("producers", "Sent", &[
+        "Client", "Status", "Topic", "Sent", "Acknowledged", "Failed", "Sent again", "Acks", "Queue time", "Latency", "Last",
+        "Pause", "Records/request",
+    ])
+    .unless_zero(&["Failed", "Sent again"]),
+    Excerpt::new("consumers", "Records", &[
+        "Client", "Status", "Topic", "Records", "Delivered again", "Skipped", "Aborted", "Unfetched", "Fetches", "Pause",
+        "Last record", "Last fetch", "Isolation",
+    ])
+    .unless_zero(&["Delivered again", "Skipped", "Aborted"]),
+    Excerpt::new("groups", "Lag", &[
+        "Group", "Status", "State", "Protocol", "Assignor", "Generation", "Members", "Rebalances", "Lag",
+    ]),
+    Excerpt::new("members", "Last", &[
+        "Group", "Client", "Status", "State", "First", "Last", "Subscription", "Assignment", "Max poll interval",
+    ]),
+    Excerpt::new("offsets", "Lag", &[
+        "Group", "Status", "Partition", "Owner", "Committed", "Last advance", "Position", "Log end", "Lag", "Last fetch",
+    ]),
+    Excerpt::new("rebalances", "Start", &["Group", "Generation", "Start", "Duration", "Trigger", "Assignment"]),
+    Excerpt::new("topics", "Records produced", &[
+        "Topic", "Status", "Partitions", "Replicas", "Leaders", "Under-replicated", "Offline", "Producers", "Records produced",
+        "Consumers", "Records consumed",
+    ])
+    .unless_zero(&["Under-replicated", "Offline"])
+    .without(is_unused_internal_topic),
+    Excerpt::new("brokers", "Last seen", &[
+        "Broker", "Status", "Address", "Source", "State", "Last seen", "Heartbeats", "Longest gap", "Metadata offset", "Attempts",
+        "Cluster",
+    ]),
+    Excerpt::new("quorum", "Lag", &[
+        "Node", "Status", "Address", "State", "Epoch", "Log end", "Lag", "Votes requested", "Last seen", "Cluster",
+    ])
+    .unless_zero(&["Votes requested"]),
+    Excerpt::new("replication", "Lag", &[
+        "Follower", "Status", "Leader", "Partitions", "Furthest behind", "Position", "High watermark", "Lag", "Last fetch",
+    ]),
+    Excerpt::new("servers", "Requests", &[
+        "Address", "Status", "Role", "Advertised by", "Requests", "Errors", "RTT", "Latency", "Max latency", "Last response",
+    ]),
+    Excerpt::new("failed_connections", "Attempts", &["Address", "Status", "State", "Attempts", "First seen", "Last seen"]),
+];
+
+/// Whether a client is a broker or a controller. Those have tables of their own.
+fn is_node(client: &Cells) -> bool {
+    client.get("role").is_some_and(|role| *role == "cluster")
+}
+
+/// Whether a topic is one of Kafka's own that is only listed in Metadata responses, and has all its replicas.
+fn is_unused_internal_topic(topic: &Cells) -> bool {
+    let is_internal = matches!(topic.get("topic"), Some(Cell::Text(name)) if name.starts_with("__"));
+    let counts = ["records_produced", "records_consumed", "under_replicated", "offline"];
+    is_internal && counts.iter().all(|key| number_in(topic, key) == 0)
+}
+
+/// A column of a section, with its key in the rows.
+pub(super) struct ShownColumn {
+    /// The heading.
+    pub(super) name: &'static str,
+    /// The key of its cells.
+    pub(super) key: String,
+    /// The type of its cells.
+    pub(super) column_type: ColumnType,
+}
+
+/// One section of the overview.
+pub(super) struct OverviewSection<'a> {
+    /// The heading.
+    pub(super) title: &'static str,
+    /// The table that has all columns and rows.
+    pub(super) table: &'static str,
+    /// The columns, from left to right.
+    pub(super) columns: Vec<ShownColumn>,
+    /// The rows. Those with the worst status come first.
+    pub(super) rows: Vec<&'a Cells>,
+    /// The number of rows that are left out.
+    pub(super) omitted: u64,
+}
+
+impl Report {
+    /// The sections of the overview that have rows. `layouts` are those of all tables.
+    pub(super) fn overview(&self, layouts: &[Layout]) -> Vec<OverviewSection<'_>> {
+        let mut sections = Vec::new();
+        for excerpt in &EXCERPTS {
+            let layout = layouts.iter().rfind(|layout| layout.section.name == excerpt.section);
+            let (Some(layout), Some(all)) = (layout, self.tables.get(excerpt.section)) else {
+                continue;
+            };
+            let rows = excerpt.select_rows(all);
+            if !rows.is_empty() {
+                sections.push(OverviewSection {
+                    title: layout.section.title,
+                    table: layout.table,
+                    columns: excerpt.select_columns(layout, &rows),
+                    omitted: (all.len() - rows.len()) as u64 + self.omitted_rows_of(excerpt.section),
+                    rows,
+                });
+            }
+        }
+        sections
+    }
+
+    /// The number of rows that a section lacks because it has too many.
+    pub(super) fn omitted_rows_of(&self, section: &str) -> u64 {
+        self.rows_omitted.get(section).copied().unwrap_or(0)
+    }
+}
+
+impl Excerpt {
+    /// The rows to show, by status. The rank decides which rows are shown, but rows with one status keep their order.
+    fn select_rows<'a>(&self, all: &'a [Cells]) -> Vec<&'a Cells> {
+        let rank = json_key(self.rank);
+        let is_telling = |row: &Cells| status_of(row) != Status::Ok || !(self.is_routine)(row);
+        let mut rows: Vec<(usize, &Cells)> = all.iter().enumerate().filter(|(_, row)| is_telling(row)).collect();
+        rows.sort_by_cached_key(|(_, row)| (status_of(row), Reverse(number_in(row, &rank))));
+        rows.truncate(MAX_OVERVIEW_ROWS);
+        rows.sort_by_key(|(index, row)| (status_of(row), *index));
+        rows.into_iter().map(|(_, row)| row).collect()
+    }
+
+    fn select_columns(&self, layout: &Layout, rows: &[&Cells]) -> Vec<ShownColumn> {
+        let mut all = all_columns(layout);
+        let mut columns = Vec::new();
+        for name in self.columns {
+            let Some(index) = all.iter().position(|column| column.name == *name) else {
+                continue;
+            };
+            let column = all.swap_remove(index);
+            let is_zero = rows.iter().all(|row| number_in(row, &column.key) == 0);
+            if column.has_value_in(rows) && !(is_zero && self.unless_zero.contains(name)) {
+                columns.push(column);
+            }
+        }
+        columns
+    }
+}
+
+impl ShownColumn {
+    /// Whether any of these rows has a value in the column.
+    pub(super) fn has_value_in(&self, rows: &[&Cells]) -> bool {
+        rows.iter()
+            .any(|row| row.get(&self.key).is_some_and(|cell| *cell != Cell::Unknown))
+    }
+}
+
+/// All columns of a section, from left to right.
+pub(super) fn all_columns(layout: &Layout) -> Vec<ShownColumn> {
+    let columns = layout.section.columns.iter();
+    columns
+        .map(|&(name, column_type)| ShownColumn {
+            name,
+            key: json_key(name),
+            column_type,
+        })
+        .collect()
+}
+
+/// The status of a row. One without an entry in the report counts as [`Status::Ok`].
+pub(super) fn status_of(row: &Cells) -> Status {
+    match row.get(&json_key(STATUS_COLUMN)) {
+        Some(Cell::Text(word)) => status_of_word(word).unwrap_or(Status::Ok),
+        _ => Status::Ok,
+    }
+}
+
+/// The number in a cell for comparing it with others, with seconds in milliseconds. Any other cell counts as 0.
+fn number_in(row: &Cells, key: &str) -> i64 {
+    match row.get(key) {
+        Some(Cell::Number(number)) => *number,
+        Some(Cell::Seconds(seconds)) => (seconds * 1e3) as i64,
+        _ => 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::tables::layouts;
+
+    #[test]
+    fn the_overview_only_names_columns_that_exist() {
+        let layouts = layouts();
+        for excerpt in &EXCERPTS {
+            let layout = layouts.iter().find(|layout| layout.section.name == excerpt.section);
+            let columns = all_columns(layout.expect("the section should exist"));
+            for name in [excerpt.columns, excerpt.unless_zero, &[excerpt.rank]].concat() {
+                assert!(
+                    columns.iter().any(|column| column.name == name),
+                    "{}: {name}",
+                    excerpt.section
+                );
+            }
+        }
+    }
+}

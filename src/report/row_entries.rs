@@ -1,0 +1,158 @@
+//! The entries of the report, by the row of a table that they belong to. So a table cannot contradict the report.
+
+use foldhash::HashMap;
+use smallvec::SmallVec;
+
+use crate::bytes::name::{Endpoint, Name};
+use crate::diagnosis::component::{Component, ReaderId};
+use crate::diagnosis::correlate::Diagnosed;
+use crate::diagnosis::fold::order;
+use crate::diagnosis::status::Status;
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::findings::sentence::Argument;
+use crate::findings::subject::Who;
+use crate::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
+use crate::state::State;
+
+/// The words of the *Status* column, which are those for the sections of the report, from worst to best.
+const STATUS_WORDS: [(Status, &str); 4] = [
+    (Status::Failing, "problem"),
+    (Status::Degraded, "warning"),
+    (Status::Unsure, "note"),
+    (Status::Recovered, "resolved"),
+];
+
+/// The word for a status in the *Status* column. A row without an entry has none, because it may not have been seen working.
+pub(crate) fn status_word(status: Status) -> Option<&'static str> {
+    let (_, word) = STATUS_WORDS.iter().find(|(known, _)| *known == status)?;
+    Some(word)
+}
+
+/// The status that a word of the *Status* column stands for.
+pub(crate) fn status_of_word(word: &str) -> Option<Status> {
+    let (status, _) = STATUS_WORDS.iter().find(|(_, known)| *known == word)?;
+    Some(*status)
+}
+
+/// The thing that a row of a table stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum RowOwner {
+    /// A broker or a controller by its `node.id`, with its cluster id if that is known.
+    Node(Option<Name>, i32),
+    /// The address of a server.
+    Server(Endpoint),
+    /// A broker as the follower of other brokers.
+    Follower(i32),
+    /// A client.
+    Client(ClientKey),
+    /// An error code that a client gets.
+    Error(ClientKey, i64),
+    /// A client as the producer of a topic.
+    Producer(ClientKey, Name),
+    /// A client as the consumer of a topic.
+    Consumer(ClientKey, Name),
+    /// A group.
+    Group(Name),
+    /// A client as the member of a group.
+    Member(Name, ClientKey),
+    /// A group in a partition.
+    GroupPartition(Name, TopicPartition),
+    /// A topic.
+    Topic(Name),
+}
+
+/// The worst entry that each row has.
+#[derive(Debug, Default)]
+pub(crate) struct RowEntries<'a> {
+    by_owner: HashMap<RowOwner, &'a Diagnosed<'a>>,
+    has_several_clusters: bool,
+}
+
+impl<'a> RowEntries<'a> {
+    /// Assigns the problems from which the entries of the report are made.
+    pub(crate) fn new(problems: &'a [Diagnosed<'a>], state: &State) -> RowEntries<'a> {
+        let mut entries = RowEntries {
+            by_owner: HashMap::default(),
+            has_several_clusters: state.has_several_clusters(),
+        };
+        let mut worst_first: Vec<&Diagnosed> = problems.iter().collect();
+        worst_first.sort_by_key(|problem| order(problem));
+        for problem in worst_first {
+            for owner in owners(problem, state) {
+                entries.by_owner.entry(entries.key(owner)).or_insert(problem);
+            }
+        }
+        entries
+    }
+
+    /// The worst entry of a row, or `None` if it has none.
+    pub(crate) fn of(&self, owner: RowOwner) -> Option<&'a Diagnosed<'a>> {
+        self.by_owner.get(&self.key(owner)).copied()
+    }
+
+    /// A node may learn its cluster id late, so the id only counts if there are several.
+    const fn key(&self, owner: RowOwner) -> RowOwner {
+        match owner {
+            RowOwner::Node(_, id) if !self.has_several_clusters => RowOwner::Node(None, id),
+            owner => owner,
+        }
+    }
+}
+
+/// The rows that a problem belongs to.
+fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
+    let subject = problem.headline.problem.subject;
+    let latest_name = |target| state.inferred_topics.latest_name(target, &state.names);
+    let topic = problem
+        .component
+        .target()
+        .or(subject.target)
+        .map(|target| latest_name(target).topic);
+
+    let mut owners = SmallVec::new();
+    owners.extend(subject.who.id().map(|id| RowOwner::Node(subject.scope, id)));
+    match problem.component {
+        Component::Broker { cluster, id } => owners.push(RowOwner::Node(cluster, id)),
+        Component::Endpoint { server, .. } => owners.push(RowOwner::Server(server)),
+        Component::Reader(ReaderId::Replica(id), _) => owners.push(RowOwner::Follower(id)),
+        Component::Partition(target) => owners.push(RowOwner::Topic(latest_name(target).topic)),
+        Component::Group(group) | Component::Reader(ReaderId::ShareGroup(group), _) => {
+            owners.push(RowOwner::Group(group));
+        }
+        Component::GroupPartition(group, target) => {
+            owners.push(RowOwner::Group(group));
+            owners.push(RowOwner::GroupPartition(group, latest_name(target)));
+        }
+        _ => {}
+    }
+
+    for client in problem.headline.problem.who().filter_map(Who::client) {
+        owners.push(RowOwner::Client(client));
+        owners.extend(error_codes(problem).map(|code| RowOwner::Error(client, code)));
+        owners.extend(role_of(client, problem.component, topic));
+    }
+    owners
+}
+
+/// The row of a client in the role in which a component involves it. `topic` is the one that its problem is about.
+fn role_of(client: ClientKey, component: Component, topic: Option<Name>) -> Option<RowOwner> {
+    match component {
+        Component::Group(group) => Some(RowOwner::Member(group, client)),
+        Component::Producer(..) => Some(RowOwner::Producer(client, topic?)),
+        Component::Reader(..) | Component::GroupPartition(..) => Some(RowOwner::Consumer(client, topic?)),
+        Component::Client(_, Some(api)) if api == PRODUCE_REQUEST.key => Some(RowOwner::Producer(client, topic?)),
+        Component::Client(_, Some(api)) if api == FETCH_REQUEST.key => Some(RowOwner::Consumer(client, topic?)),
+        _ => None,
+    }
+}
+
+/// The error codes that the symptom of a problem names, or at which its finding stands.
+fn error_codes(problem: &Diagnosed) -> impl Iterator<Item = i64> {
+    let values = problem.symptom.map(|symptom| symptom.explanation.cause.values());
+    let named = values.into_iter().flatten().filter_map(|(_, value)| match value {
+        Argument::Error(code) => Some(*code),
+        _ => None,
+    });
+    named.chain(problem.headline.explanation.error)
+}

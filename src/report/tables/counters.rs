@@ -1,0 +1,189 @@
+//! The counters that several tables have.
+
+use std::collections::BTreeMap;
+
+use crate::analysis::Analysis;
+use crate::bytes::name::Name;
+use crate::bytes::pdu::ConnectionId;
+use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::facts::traffic::TopicTraffic;
+use crate::report::rows::CountedRows;
+use crate::report::selection::TappedPdu;
+use crate::thresholds::STALE;
+
+/// The times of the first and the last of some messages.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Period {
+    /// The time of the first message.
+    pub(super) first: Timestamp,
+    /// The time of the last message.
+    pub(super) last: Timestamp,
+}
+
+impl Period {
+    /// The period of one message.
+    pub(super) const fn at(time: Timestamp) -> Period {
+        Period {
+            first: time,
+            last: time,
+        }
+    }
+
+    /// The period that covers this one and `other`, if there is one.
+    pub(super) fn including(self, other: Option<Period>) -> Period {
+        let other = other.unwrap_or(self);
+        Period {
+            first: self.first.min(other.first),
+            last: self.last.max(other.last),
+        }
+    }
+}
+
+/// The mean and the maximum of some durations.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Durations {
+    count: u32,
+    sum: TimeDelta,
+    /// The longest duration; `None` if there is none.
+    pub(super) max: Option<TimeDelta>,
+}
+
+impl Durations {
+    /// Adds a duration.
+    pub(super) fn add(&mut self, duration: TimeDelta) {
+        self.merge(Durations {
+            count: 1,
+            sum: duration,
+            max: Some(duration),
+        });
+    }
+
+    /// Adds other durations.
+    pub(super) fn merge(&mut self, other: Durations) {
+        self.count = self.count.saturating_add(other.count);
+        self.sum = self.sum + other.sum;
+        self.max = self.max.max(other.max);
+    }
+
+    /// The mean duration, or `None` if there is none.
+    pub(super) fn mean(&self) -> Option<TimeDelta> {
+        self.max?;
+        Some(self.sum / self.count.into())
+    }
+}
+
+/// The latency of a client's Produce or Fetch requests, and its pauses between them.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ClientTimes {
+    /// The latencies, excluding long polls.
+    pub(super) latency: Durations,
+    /// The times from a response to the first byte of the next request, if that uses the same connection.
+    pub(super) pause: Durations,
+    /// The last response, if the pause after it counts.
+    last_response: Option<(ConnectionId, Timestamp)>,
+}
+
+impl ClientTimes {
+    /// Counts a response. `counts_pause` says whether the pause after it is of interest.
+    pub(super) fn add_response(&mut self, response: &TappedPdu, counts_pause: bool) {
+        if let Some(latency) = response.latency() {
+            self.latency.add(latency);
+        }
+        if let Some((_, previous_at)) = self.last_response.take_if(|(id, _)| *id == response.connection) {
+            // A pipelined request was sent before the previous response.
+            self.pause.add((response.began_at() - previous_at).max(TimeDelta::ZERO));
+        }
+        if counts_pause {
+            self.last_response = Some((response.connection, response.frame_ref.time));
+        }
+    }
+}
+
+/// The records that a client has produced to a topic, or consumed from it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct TopicCounters {
+    /// The number of messages with records.
+    pub(super) messages: u64,
+    /// The number of records.
+    pub(super) records: u64,
+    /// The size of their batches on the wire, in bytes.
+    pub(super) bytes: u64,
+    /// The first and the last message with records.
+    pub(super) period: Option<Period>,
+}
+
+impl TopicCounters {
+    fn add(&mut self, other: TopicCounters) {
+        self.messages += other.messages;
+        self.records += other.records;
+        self.bytes += other.bytes;
+        self.period = other.period.map(|period| period.including(self.period)).or(self.period);
+    }
+
+    /// The mean number of records in a message, or `None` if there is no message.
+    pub(super) fn records_per_message(&self) -> Option<i64> {
+        let rounded = (self.records + self.messages / 2).checked_div(self.messages)?;
+        rounded.try_into().ok()
+    }
+}
+
+/// The [`TopicCounters`] of each client and topic.
+#[derive(Debug, Default)]
+pub(super) struct TopicsByClient(CountedRows<(ClientKey, Name), TopicCounters>);
+
+impl TopicsByClient {
+    /// Counts the records of one topic in a message.
+    pub(super) fn add(&mut self, pdu: &TappedPdu, traffic: &TopicTraffic) {
+        let Some(topic) = traffic.topic else { return };
+        let Some(counters) = self.0.get_or_insert_with((pdu.client, topic), TopicCounters::default) else {
+            return;
+        };
+        if traffic.bytes > 0 {
+            counters.add(TopicCounters {
+                messages: 1,
+                records: traffic.records.into(),
+                bytes: traffic.bytes.into(),
+                period: Some(Period::at(pdu.frame_ref.time)),
+            });
+        }
+    }
+
+    /// The counters under the latest name of each topic. Those that were counted under its id are added to them.
+    pub(super) fn by_latest_name(&self, analysis: &Analysis) -> BTreeMap<(ClientKey, Name), TopicCounters> {
+        let mut merged = BTreeMap::<_, TopicCounters>::new();
+        for ((client, topic), counters) in self.0.iter() {
+            let topic = latest_name(TopicPartition::topic(topic), analysis).topic;
+            merged.entry((client, topic)).or_default().add(*counters);
+        }
+        merged
+    }
+
+    /// The number of pairs of a client and a topic that were not counted.
+    pub(super) fn omitted(&self) -> u64 {
+        self.0.omitted()
+    }
+}
+
+/// A partition under the best name that its topic has by now.
+pub(super) fn latest_name(target: TopicPartition, analysis: &Analysis) -> TopicPartition {
+    let state = &analysis.state;
+    state.inferred_topics.latest_name(target, &state.names)
+}
+
+/// Whether a log end that a reader last asked for at `fetched_at` still tells its lag. A reader that has stopped fetching
+/// does not see the records that were produced since. `connection` is that of its last response.
+pub(super) fn is_recent(fetched_at: Timestamp, connection: ConnectionId, analysis: &Analysis) -> bool {
+    let state = &analysis.state;
+    state.now - fetched_at <= STALE + state.connection(connection).fetch_config.max_wait
+}
+
+/// The sum of some counts. It is unknown if any of them is, or if there is none.
+pub(super) fn sum_of(counts: impl Iterator<Item = Option<u64>>) -> Option<i64> {
+    let mut total = None;
+    for count in counts {
+        total = Some(count?.saturating_add(total.unwrap_or(0)));
+    }
+    total?.try_into().ok()
+}

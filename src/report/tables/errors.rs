@@ -1,0 +1,154 @@
+//! The errors table: how often each client has got each error, for which topic or group, and from which server.
+
+use std::fmt::Write;
+
+use super::counters::{Period, latest_name};
+use super::table::Table;
+use crate::analysis::Analysis;
+use crate::bytes::name::{Endpoint, Name, RedactableText};
+use crate::bytes::time::Timestamp;
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::facts::traffic::CountedError;
+use crate::findings::sentence::Argument;
+use crate::report::row_entries::RowOwner;
+use crate::report::rows::{
+    Column, CountedRows, Row, TableContext, TableSection, count, status, text, timestamp, write_client,
+    write_client_filter, write_name,
+};
+use crate::report::selection::TappedPdu;
+use crate::schema;
+use crate::schema::error_codes::ErrorCode;
+
+/// The maximum number of rows. One response can have an error for each of thousands of topics.
+const MAX_ERROR_ROWS: usize = 2000;
+
+/// Identifies the responses that one row counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct ErrorKey {
+    client: ClientKey,
+    server: Endpoint,
+    api: i16,
+    code: i16,
+    /// The topic or the group.
+    resource: Option<Name>,
+}
+
+/// The responses with one error.
+#[derive(Debug)]
+struct ErrorRow {
+    key: ErrorKey,
+    /// The partition index, if it is always the same one.
+    partition: Option<i32>,
+    /// The error message in the last response that had one.
+    message: Option<Name>,
+    responses: u32,
+    period: Period,
+}
+
+impl Row for ErrorRow {
+    const NAME: &'static str = "errors";
+    const TITLE: &'static str = "Errors";
+    const COLUMNS: &'static [Column<ErrorRow>] = &[
+        text("Client", |row, analysis, out| {
+            write_client(row.key.client, analysis, out);
+        }),
+        status(),
+        text("API", |row, _, out| {
+            out.text.extend(schema::api(row.key.api).map(|api| api.name));
+        }),
+        text("Error", |row, _, out| match ErrorCode::from_code(row.key.code.into()) {
+            Some(error) => out.text.push_str(error.name),
+            None => _ = write!(out.text, "error {}", row.key.code),
+        }),
+        text("Resource", ErrorRow::write_resource),
+        count("Responses", |row| row.responses),
+        timestamp("First", |row| row.period.first),
+        timestamp("Last", |row| row.period.last),
+        text("Server", |row, analysis, out| {
+            analysis.state.names.write_endpoint(row.key.server, out);
+        }),
+        text("Client address", |row, analysis, out| {
+            write_name(Some(row.key.client.host), analysis, out);
+        }),
+        text("Message", |row, analysis, out| write_name(row.message, analysis, out)),
+        text("Filter", ErrorRow::write_filter),
+    ];
+
+    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+        Some(RowOwner::Error(self.key.client, self.key.code.into()))
+    }
+}
+
+impl ErrorRow {
+    fn add(&mut self, error: &CountedError, now: Timestamp) {
+        self.partition = self.partition.filter(|partition| Some(*partition) == error.partition);
+        self.message = error.message.or(self.message);
+        self.responses += 1;
+        self.period = Period::at(now).including(Some(self.period));
+    }
+
+    /// Writes a display filter for the client's responses with this error, from any server and about any resource.
+    fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
+        let ErrorKey { client, api, code, .. } = self.key;
+        write_client_filter(client, analysis, out);
+        if !out.text.is_empty() {
+            out.text.push_str(" and ");
+        }
+        let _ = write!(out.text, "kraft.api_key == {api} and kraft.error == {code}");
+    }
+
+    fn write_resource(&self, analysis: &Analysis, out: &mut RedactableText) {
+        if let Some(topic) = self.key.resource {
+            let target = TopicPartition {
+                topic,
+                partition: self.partition,
+            };
+            Argument::Target(latest_name(target, analysis)).write(&analysis.state.names, out);
+        }
+    }
+}
+
+/// The table `-z kraft,errors`. Errors that are a normal step of the protocol, such as `MEMBER_ID_REQUIRED`, are left out.
+#[derive(Debug, Default)]
+pub(crate) struct ErrorTable {
+    errors: CountedRows<ErrorKey, ErrorRow, MAX_ERROR_ROWS>,
+}
+
+impl Table for ErrorTable {
+    fn name(&self) -> &'static str {
+        "errors"
+    }
+
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Errors"
+    }
+
+    fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
+        let Some(api) = pdu.api_key() else { return };
+        let now = pdu.frame_ref.time;
+        for error in &pdu.traffic.errors {
+            let key = ErrorKey {
+                client: pdu.client,
+                server: pdu.server,
+                api,
+                code: error.code,
+                resource: error.resource,
+            };
+            let new_row = || ErrorRow {
+                key,
+                partition: error.partition,
+                message: None,
+                responses: 0,
+                period: Period::at(now),
+            };
+            if let Some(row) = self.errors.get_or_insert_with(key, new_row) {
+                row.add(error, now);
+            }
+        }
+    }
+
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        vec![self.errors.section(context)]
+    }
+}

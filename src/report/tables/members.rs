@@ -1,0 +1,110 @@
+//! The members table: the members that each group has at the end of the capture.
+
+use super::rebalances::write_partitions;
+use super::table::Table;
+use crate::analysis::Analysis;
+use crate::bytes::name::{Name, RedactableText};
+use crate::report::row_entries::RowOwner;
+use crate::report::rows::{
+    Column, CountedRows, Row, TableContext, TableSection, optional_seconds, status, text, timestamp, write_client,
+    write_client_filter, write_list, write_name,
+};
+use crate::report::selection::TappedPdu;
+use crate::state::group::GroupMember;
+
+/// A member of a group.
+struct MemberRow {
+    group: Name,
+    member: GroupMember,
+}
+
+impl Row for MemberRow {
+    const NAME: &'static str = "members";
+    const TITLE: &'static str = "Group members";
+    const COLUMNS: &'static [Column<MemberRow>] = &[
+        text("Group", |row, analysis, out| write_name(Some(row.group), analysis, out)),
+        text("Client", |row, analysis, out| {
+            write_client(row.member.client, analysis, out);
+        }),
+        status(),
+        text("Client address", |row, analysis, out| {
+            write_name(Some(row.member.client.host), analysis, out);
+        }),
+        text("State", MemberRow::write_state),
+        text("Instance id", |row, analysis, out| {
+            write_name(row.member.instance_id, analysis, out);
+        }),
+        timestamp("First", |row| row.member.began),
+        timestamp("Last", |row| row.member.last_request.time),
+        optional_seconds("Session timeout", |row| row.member.timeouts.session),
+        optional_seconds("Max poll interval", |row| row.member.timeouts.max_poll_interval),
+        text("Subscription", |row, analysis, out| {
+            let topics = row.member.subscription.iter().flat_map(|topics| topics.iter());
+            write_list(topics, out, |topic, out| write_name(Some(*topic), analysis, out));
+        }),
+        text("Assignment", |row, analysis, out| {
+            if let Some(partitions) = &row.member.partitions {
+                write_partitions(partitions, &analysis.state, out);
+            }
+        }),
+        text("Filter", |row, analysis, out| {
+            write_client_filter(row.member.client, analysis, out);
+        }),
+    ];
+
+    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+        Some(RowOwner::Member(self.group, self.member.client))
+    }
+}
+
+impl MemberRow {
+    fn write_state(&self, analysis: &Analysis, out: &mut RedactableText) {
+        let state = &analysis.state;
+        out.text.push_str(if self.member.is_session_expired(state.now) {
+            "session expired"
+        } else if state.connection(self.member.connection).is_closed() {
+            "disconnected"
+        } else {
+            "active"
+        });
+    }
+}
+
+/// The table `-z kraft,members`. It has the groups of the messages that pass the filter. A member that has left is not
+/// listed: the rebalances table shows it.
+#[derive(Debug, Default)]
+pub(crate) struct MemberTable {
+    groups: CountedRows<Name, ()>,
+}
+
+impl Table for MemberTable {
+    fn name(&self) -> &'static str {
+        "members"
+    }
+
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Group Members"
+    }
+
+    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        if let Some(group) = pdu.group(&analysis.state) {
+            self.groups.get_or_insert_with(group, || ());
+        }
+    }
+
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        let mut rows = Vec::new();
+        for (name, ()) in self.groups.iter() {
+            let Some(group) = context.analysis.state.groups.get(&name) else {
+                continue;
+            };
+            let mut members: Vec<&GroupMember> = group.members.all().values().collect();
+            members.sort_by_key(|member| member.first_request);
+            rows.extend(members.into_iter().map(|member| MemberRow {
+                group: name,
+                member: member.clone(),
+            }));
+        }
+        vec![context.section::<MemberRow>(rows, 0)]
+    }
+}

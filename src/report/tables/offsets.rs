@@ -1,0 +1,180 @@
+//! The offsets table: the progress of each group in each partition, including those that no member fetches.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::counters::{is_recent, latest_name};
+use super::table::Table;
+use crate::analysis::Analysis;
+use crate::bytes::name::Name;
+use crate::bytes::time::Timestamp;
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::findings::sentence::Argument;
+use crate::report::row_entries::RowOwner;
+use crate::report::rows::MAX_ROWS;
+use crate::report::rows::{
+    Column, CountedRows, Row, TableContext, TableSection, optional_timestamp, status, text, total, write_client,
+    write_filter, write_name,
+};
+use crate::report::selection::TappedPdu;
+use crate::state::group::{ConsumerGroup, GroupProgress};
+
+/// A group in a partition.
+pub(super) struct OffsetRow {
+    group: Name,
+    /// The partition.
+    pub(super) target: TopicPartition,
+    /// The member to which the partition is assigned, or else the consumer that has fetched it last.
+    owner: Option<ClientKey>,
+    committed: Option<i64>,
+    advanced_at: Option<Timestamp>,
+    position: Option<i64>,
+    log_end: Option<i64>,
+    fetched_at: Option<Timestamp>,
+    /// The consumer lag. `None` without a commit or a recent log end.
+    pub(super) lag: Option<i64>,
+}
+
+impl Row for OffsetRow {
+    const NAME: &'static str = "offsets";
+    const TITLE: &'static str = "Group offsets";
+    const COLUMNS: &'static [Column<OffsetRow>] = &[
+        text("Group", |row, analysis, out| write_name(Some(row.group), analysis, out)),
+        status(),
+        text("Partition", |row, analysis, out| {
+            Argument::Target(row.target).write(&analysis.state.names, out);
+        }),
+        text("Owner", |row, analysis, out| {
+            if let Some(owner) = row.owner {
+                write_client(owner, analysis, out);
+            }
+        }),
+        total("Committed", |row, _| row.committed),
+        optional_timestamp("Last advance", |row| row.advanced_at),
+        total("Position", |row, _| row.position),
+        total("Log end", |row, _| row.log_end),
+        total("Lag", |row, _| row.lag),
+        optional_timestamp("Last fetch", |row| row.fetched_at),
+        text("Filter", |row, analysis, out| {
+            write_filter("kraft.group_id", row.group, analysis, out);
+        }),
+    ];
+
+    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+        Some(RowOwner::GroupPartition(self.group, self.target))
+    }
+}
+
+impl OffsetRow {
+    const fn new(group: Name, target: TopicPartition) -> OffsetRow {
+        OffsetRow {
+            group,
+            target,
+            owner: None,
+            committed: None,
+            advanced_at: None,
+            position: None,
+            log_end: None,
+            fetched_at: None,
+            lag: None,
+        }
+    }
+
+    /// Adds the progress that is stored under `target`. That is the topic id if its name has only become known later.
+    fn add(&mut self, target: TopicPartition, progress: &GroupProgress, analysis: &Analysis) {
+        let state = &analysis.state;
+        if let Some(committed) = progress.committed {
+            self.committed = Some(committed.offset);
+            self.advanced_at = progress.advanced_at;
+        }
+        let mut is_current = self.lag.is_some();
+        let last_fetch = progress
+            .fetched_by
+            .and_then(|client| state.consumed.get(&(client, target))?.last);
+        if let Some(last) = last_fetch {
+            let fetched_at = state
+                .connection(last.connection)
+                .last_fetch_of(last.key, last.response.time);
+            self.owner = progress.fetched_by;
+            self.position = Some(last.next_offset);
+            self.log_end = progress.log_end();
+            self.fetched_at = Some(fetched_at);
+            is_current = is_recent(fetched_at, last.connection, analysis);
+        }
+        self.lag = if is_current { progress.lag() } else { None };
+    }
+}
+
+/// The partitions that a group has fetched or committed, that its members own, or whose topic they subscribe to, in order.
+pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analysis) -> Vec<OffsetRow> {
+    let mut rows = BTreeMap::new();
+    for (stored, progress) in group.partitions.all().iter() {
+        let target = latest_name(stored, analysis);
+        rows.entry(target)
+            .or_insert(OffsetRow::new(name, target))
+            .add(stored, progress, analysis);
+    }
+
+    let mut subscribed = BTreeSet::new();
+    for member in group.live_members(analysis.state.now) {
+        subscribed.extend(member.subscription.iter().flat_map(|topics| topics.iter().copied()));
+        for &assigned in member.partitions.iter().flat_map(|partitions| partitions.iter()) {
+            let target = latest_name(assigned, analysis);
+            rows.entry(target).or_insert(OffsetRow::new(name, target)).owner = Some(member.client);
+        }
+    }
+    // Share groups and streams groups assign partitions in other ways.
+    if !matches!(group.protocol, Some("share" | "streams")) {
+        for topic in subscribed {
+            let size = analysis.health.partition_count(topic).unwrap_or(0);
+            for index in (0..size).take(MAX_ROWS.saturating_sub(rows.len())) {
+                let target = TopicPartition {
+                    topic,
+                    partition: Some(index),
+                };
+                rows.entry(target).or_insert(OffsetRow::new(name, target));
+            }
+        }
+    }
+    rows.into_values().collect()
+}
+
+/// The table `-z kraft,offsets`. It has the groups of the messages that pass the filter.
+#[derive(Debug, Default)]
+pub(crate) struct OffsetTable {
+    groups: CountedRows<Name, ()>,
+}
+
+impl Table for OffsetTable {
+    fn name(&self) -> &'static str {
+        "offsets"
+    }
+
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Group Offsets"
+    }
+
+    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        if let Some(group) = pdu.group(&analysis.state) {
+            self.groups.get_or_insert_with(group, || ());
+        }
+    }
+
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        let analysis = context.analysis;
+        let mut rows = Vec::new();
+        let mut omitted = 0;
+        for (name, ()) in self.groups.iter() {
+            let Some(group) = analysis.state.groups.get(&name) else {
+                continue;
+            };
+            // Many groups may subscribe to one large topic, so the surplus is only counted.
+            if rows.len() >= MAX_ROWS && context.entries.of(RowOwner::Group(name)).is_none() {
+                omitted += group.partitions.all().len() as u64;
+            } else {
+                rows.extend(partitions_of(name, group, analysis));
+            }
+        }
+        vec![context.section::<OffsetRow>(rows, omitted)]
+    }
+}

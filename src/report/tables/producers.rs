@@ -1,0 +1,230 @@
+//! The producers table: what has become of the records of each producer, by topic and by partition.
+
+use foldhash::HashMap;
+
+use super::clients::write_acks;
+use super::counters::sum_of;
+use super::counters::{ClientTimes, Durations, TopicCounters, TopicsByClient, latest_name};
+use super::table::Table;
+use crate::analysis::Analysis;
+use crate::bytes::name::Name;
+use crate::bytes::pdu::Direction;
+use crate::diagnosis::health::producer::ProducerAccount;
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::facts::traffic::MessageDetail;
+use crate::findings::sentence::Argument;
+use crate::report::row_entries::RowOwner;
+use crate::report::rows::{
+    Column, CountedRows, Row, TableContext, TableSection, optional_seconds, optional_timestamp, status, text, to_total,
+    total, write_client, write_client_filter, write_name,
+};
+use crate::report::selection::TappedPdu;
+use crate::schema::messages::PRODUCE_REQUEST;
+
+/// The counters of a producer for all its topics. One request may carry several of them.
+#[derive(Clone, Copy, Debug, Default)]
+struct Producer {
+    /// The `acks` of the last request.
+    acks: Option<i16>,
+    /// The age of the first record of each request when it was sent. This compares two clocks, so it may be negative.
+    queue_time: Durations,
+    times: ClientTimes,
+}
+
+/// What has become of some records. A count is `None` if it is unknown.
+#[derive(Clone, Copy, Debug, Default)]
+struct Outcomes {
+    acknowledged: Option<i64>,
+    failed: Option<i64>,
+    sent_again: Option<i64>,
+}
+
+impl Outcomes {
+    fn of(accounts: &[&ProducerAccount]) -> Outcomes {
+        Outcomes {
+            acknowledged: sum_of(accounts.iter().map(|account| account.acknowledged)),
+            failed: sum_of(accounts.iter().map(|account| account.failed)),
+            sent_again: sum_of(accounts.iter().map(|account| account.sent_again)),
+        }
+    }
+}
+
+/// A producer in a topic.
+struct ProducerRow {
+    client: ClientKey,
+    topic: Name,
+    sent: TopicCounters,
+    outcomes: Outcomes,
+    partitions: Option<usize>,
+    producer: Producer,
+}
+
+impl Row for ProducerRow {
+    const NAME: &'static str = "producers";
+    const TITLE: &'static str = "Producers";
+    const COLUMNS: &'static [Column<ProducerRow>] = &[
+        text("Client", |row, analysis, out| write_client(row.client, analysis, out)),
+        status(),
+        text("Client address", |row, analysis, out| {
+            write_name(Some(row.client.host), analysis, out);
+        }),
+        text("Topic", |row, analysis, out| write_name(Some(row.topic), analysis, out)),
+        total("Partitions", |row, _| to_total(row.partitions?)),
+        total("Sent", |row, _| to_total(row.sent.records)),
+        total("Acknowledged", |row, _| row.outcomes.acknowledged),
+        total("Failed", |row, _| row.outcomes.failed),
+        total("Sent again", |row, _| row.outcomes.sent_again),
+        total("Bytes", |row, _| to_total(row.sent.bytes)),
+        total("Records/request", |row, _| row.sent.records_per_message()),
+        text("Acks", |row, _, out| {
+            if let Some(acks) = row.producer.acks {
+                write_acks(acks, out);
+            }
+        }),
+        optional_seconds("Queue time", |row| row.producer.queue_time.mean()),
+        optional_seconds("Latency", |row| row.producer.times.latency.mean()),
+        optional_seconds("Max latency", |row| row.producer.times.latency.max),
+        optional_seconds("Pause", |row| row.producer.times.pause.mean()),
+        optional_timestamp("First", |row| Some(row.sent.period?.first)),
+        optional_timestamp("Last", |row| Some(row.sent.period?.last)),
+        text("Filter", |row, analysis, out| {
+            write_client_filter(row.client, analysis, out);
+        }),
+    ];
+
+    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+        Some(RowOwner::Producer(self.client, self.topic))
+    }
+}
+
+/// A producer in a partition.
+struct PartitionRow {
+    client: ClientKey,
+    target: TopicPartition,
+    sent: u64,
+    outcomes: Outcomes,
+}
+
+impl Row for PartitionRow {
+    const NAME: &'static str = "produced";
+    const TITLE: &'static str = "Produced records by partition";
+    const COLUMNS: &'static [Column<PartitionRow>] = &[
+        text("Client", |row, analysis, out| write_client(row.client, analysis, out)),
+        text("Client address", |row, analysis, out| {
+            write_name(Some(row.client.host), analysis, out);
+        }),
+        text("Partition", |row, analysis, out| {
+            Argument::Target(row.target).write(&analysis.state.names, out);
+        }),
+        total("Sent", |row, _| to_total(row.sent)),
+        total("Acknowledged", |row, _| row.outcomes.acknowledged),
+        total("Failed", |row, _| row.outcomes.failed),
+        total("Sent again", |row, _| row.outcomes.sent_again),
+    ];
+}
+
+/// The table `-z kraft,producers`.
+#[derive(Debug, Default)]
+pub(crate) struct ProducerTable {
+    producers: CountedRows<ClientKey, Producer>,
+    topics: TopicsByClient,
+}
+
+impl ProducerTable {
+    fn add_request(&mut self, request: &TappedPdu) {
+        for traffic in &request.traffic.topics {
+            self.topics.add(request, traffic);
+        }
+        let MessageDetail::Produce(settings) = &request.traffic.detail else {
+            return;
+        };
+        let Some(producer) = self.producers.get_or_insert_with(request.client, Producer::default) else {
+            return;
+        };
+        producer.acks = Some(settings.acks);
+        if let Some(created_at) = settings.first_batch.as_ref().and_then(|batch| batch.created_at) {
+            producer.queue_time.add(request.frame_ref.time - created_at);
+        }
+    }
+
+    /// The row of a producer in a topic, and its rows for the partitions.
+    fn rows(
+        &self,
+        (client, topic): (ClientKey, Name),
+        sent: TopicCounters,
+        accounts: &[(TopicPartition, &ProducerAccount)],
+    ) -> (ProducerRow, Vec<PartitionRow>) {
+        // The accounts lack records if some were evicted, and have more if a filter has excluded requests.
+        let accounted: u64 = accounts.iter().map(|(_, account)| account.sent).sum();
+        let accounts = if accounted == sent.records { accounts } else { &[] };
+
+        let mut partitions = Vec::new();
+        for same_partition in accounts.chunk_by(|(one, _), (other, _)| one == other) {
+            let of_partition: Vec<_> = same_partition.iter().map(|(_, account)| *account).collect();
+            partitions.push(PartitionRow {
+                client,
+                target: same_partition[0].0,
+                sent: of_partition.iter().map(|account| account.sent).sum(),
+                outcomes: Outcomes::of(&of_partition),
+            });
+        }
+        let of_topic: Vec<_> = accounts.iter().map(|(_, account)| *account).collect();
+        let row = ProducerRow {
+            client,
+            topic,
+            sent,
+            outcomes: Outcomes::of(&of_topic),
+            partitions: Some(partitions.len()).filter(|count| *count > 0),
+            producer: self.producers.get(&client).copied().unwrap_or_default(),
+        };
+        (row, partitions)
+    }
+}
+
+impl Table for ProducerTable {
+    fn name(&self) -> &'static str {
+        "producers"
+    }
+
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Producers"
+    }
+
+    fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
+        if pdu.api_key() != Some(PRODUCE_REQUEST.key) {
+            return;
+        }
+        if pdu.direction == Direction::Request {
+            self.add_request(pdu);
+        } else if let Some(producer) = self.producers.get_mut(&pdu.client) {
+            producer.times.add_response(pdu, true);
+        }
+    }
+
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        let analysis = context.analysis;
+        let mut accounts = HashMap::<_, Vec<_>>::default();
+        for ((client, target), account) in analysis.health.producers.accounts.iter() {
+            let target = latest_name(target, analysis);
+            accounts
+                .entry((client, target.topic))
+                .or_default()
+                .push((target, account));
+        }
+
+        let mut by_topic = Vec::new();
+        let mut by_partition = Vec::new();
+        for (key, sent) in self.topics.by_latest_name(analysis) {
+            let mut accounts = accounts.remove(&key).unwrap_or_default();
+            accounts.sort_by_key(|(target, _)| *target);
+            let (row, partitions) = self.rows(key, sent, &accounts);
+            by_topic.push(row);
+            by_partition.extend(partitions);
+        }
+        vec![
+            context.section::<ProducerRow>(by_topic, self.topics.omitted()),
+            context.section::<PartitionRow>(by_partition, 0),
+        ]
+    }
+}

@@ -1,0 +1,144 @@
+//! The replication table: how far each follower is behind each leader from which it fetches.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use super::counters::{is_recent, latest_name};
+use super::table::Table;
+use crate::analysis::Analysis;
+use crate::bytes::name::Endpoint;
+use crate::bytes::time::Timestamp;
+use crate::diagnosis::component::ReaderId;
+use crate::diagnosis::health::reader::ReaderAccount;
+use crate::facts::errors::TopicPartition;
+use crate::findings::sentence::Argument;
+use crate::report::row_entries::RowOwner;
+use crate::report::rows::{
+    Column, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, to_total, total,
+};
+use crate::report::selection::TappedPdu;
+
+/// How far a reader has got in a partition.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ReaderPosition {
+    server: Endpoint,
+    /// The offset after the records that the reader has received. `None` if it was only sent before the capture began.
+    pub(super) next_offset: Option<i64>,
+    /// The offset up to which the reader could read at its last response. `None` if that had an error.
+    pub(super) end_offset: Option<i64>,
+    /// The number of records between the two. `None` if either is unknown or out of date.
+    pub(super) lag: Option<u64>,
+    fetched_at: Timestamp,
+}
+
+impl ReaderPosition {
+    /// The position in an account. Returns `None` if the capture lacks a part of the last response.
+    pub(super) fn of(account: &ReaderAccount, analysis: &Analysis) -> Option<ReaderPosition> {
+        let cursor = account.cursor?;
+        let connection = analysis.state.connection(cursor.connection);
+        let fetched_at = connection.last_fetch_of(cursor.key, account.last_response.time);
+        let lag = match (cursor.next_offset, cursor.end_offset) {
+            // A follower gets records before the high watermark reaches them.
+            (Some(next), Some(end)) if is_recent(fetched_at, cursor.connection, analysis) => {
+                Some(end.max(next).abs_diff(next))
+            }
+            _ => None,
+        };
+        Some(ReaderPosition {
+            server: cursor.server,
+            next_offset: cursor.next_offset,
+            end_offset: cursor.end_offset,
+            lag,
+            fetched_at,
+        })
+    }
+
+    /// Orders positions from the least to the most telling. An unknown lag may be a large one.
+    fn rank(&self) -> (u64, bool) {
+        (self.lag.unwrap_or(0), self.lag.is_none())
+    }
+}
+
+/// A follower and a leader, with the partition in which the follower is furthest behind.
+struct FollowerRow {
+    follower: i32,
+    partitions: u32,
+    target: TopicPartition,
+    position: ReaderPosition,
+}
+
+impl Row for FollowerRow {
+    const NAME: &'static str = "replication";
+    const TITLE: &'static str = "Replication";
+    const COLUMNS: &'static [Column<FollowerRow>] = &[
+        number("Follower", |row, _| Some(row.follower)),
+        status(),
+        text("Leader", |row, analysis, out| {
+            analysis.state.names.write_endpoint(row.position.server, out);
+        }),
+        count("Partitions", |row| row.partitions),
+        text("Furthest behind", |row, analysis, out| {
+            Argument::Target(row.target).write(&analysis.state.names, out);
+        }),
+        total("Position", |row, _| row.position.next_offset),
+        total("High watermark", |row, _| row.position.end_offset),
+        total("Lag", |row, _| to_total(row.position.lag?)),
+        timestamp("Last fetch", |row| row.position.fetched_at),
+        problem(),
+        text("Filter", |row, _, out| {
+            let _ = write!(
+                out.text,
+                "kraft.replica_state.replica_id == {0} or kraft.replica_id == {0}",
+                row.follower
+            );
+        }),
+    ];
+
+    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+        Some(RowOwner::Follower(self.follower))
+    }
+}
+
+/// The table `-z kraft,replication`. It has the partitions whose last response passes the filter. The metadata log is in
+/// the quorum table.
+#[derive(Debug, Default)]
+pub(crate) struct ReplicationTable;
+
+impl Table for ReplicationTable {
+    fn name(&self) -> &'static str {
+        "replication"
+    }
+
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Replication"
+    }
+
+    fn add_pdu(&mut self, _: &TappedPdu, _: &Analysis) {}
+
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        let analysis = context.analysis;
+        let mut rows = BTreeMap::new();
+        for ((reader, target), account) in analysis.health.readers.accounts.iter() {
+            let ReaderId::Replica(follower) = reader else { continue };
+            let Some(position) = ReaderPosition::of(account, analysis) else {
+                continue;
+            };
+            if !context.selection.contains(account.last_response.pdu) {
+                continue;
+            }
+            let target = latest_name(target, analysis);
+            let row = rows.entry((follower, position.server)).or_insert(FollowerRow {
+                follower,
+                partitions: 0,
+                target,
+                position,
+            });
+            row.partitions += 1;
+            if position.rank() >= row.position.rank() {
+                row.target = target;
+                row.position = position;
+            }
+        }
+        vec![context.section::<FollowerRow>(rows.into_values(), 0)]
+    }
+}

@@ -1,0 +1,165 @@
+//! The servers table: the addresses to which clients send requests, and those that brokers advertise to them.
+
+use std::fmt::Write;
+
+use foldhash::{HashMap, HashSet};
+
+use super::counters::Durations;
+use super::failures;
+use super::table::Table;
+use crate::analysis::Analysis;
+use crate::bytes::name::Endpoint;
+use crate::bytes::pdu::Direction;
+use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::report::row_entries::RowOwner;
+use crate::report::rows::{
+    Column, CountedRows, Row, TableContext, TableSection, number, optional_seconds, optional_timestamp, problem,
+    status, text, to_total, total,
+};
+use crate::report::selection::TappedPdu;
+use crate::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
+
+/// The maximum number of rows.
+const MAX_SERVERS: usize = 2000;
+
+/// The counters of one address.
+#[derive(Clone, Copy, Debug)]
+struct ServerRow {
+    address: Endpoint,
+    /// The broker that advertises the address, if that is certain.
+    advertised_by: Option<i32>,
+    requests: u32,
+    errors: u32,
+    latency: Durations,
+    /// The longest round-trip time of any client.
+    round_trip: Option<TimeDelta>,
+    last_response_at: Option<Timestamp>,
+}
+
+impl Row for ServerRow {
+    const NAME: &'static str = "servers";
+    const TITLE: &'static str = "Servers";
+    const COLUMNS: &'static [Column<ServerRow>] = &[
+        text("Address", |row, analysis, out| {
+            analysis.state.names.write_endpoint(row.address, out);
+        }),
+        status(),
+        text("Role", |row, analysis, out| {
+            if analysis.state.servers.get(row.address).is_controller {
+                out.text.push_str("controller");
+            } else if row.advertised_by.is_some() {
+                out.text.push_str("broker");
+            }
+        }),
+        number("Advertised by", |row, _| row.advertised_by),
+        total("Requests", |row, _| to_total(row.requests).filter(|count| *count > 0)),
+        total("Errors", |row, _| row.last_response_at.and(to_total(row.errors))),
+        optional_seconds("RTT", |row| row.round_trip),
+        optional_seconds("Latency", |row| row.latency.mean()),
+        optional_seconds("Max latency", |row| row.latency.max),
+        optional_timestamp("Last response", |row| row.last_response_at),
+        problem(),
+        text("Filter", |row, _, out| {
+            let _ = write!(out.text, "tcp.port == {}", row.address.port);
+        }),
+    ];
+
+    fn owner(&self, _: &Analysis) -> Option<RowOwner> {
+        Some(RowOwner::Server(self.address))
+    }
+}
+
+impl ServerRow {
+    fn new(address: Endpoint) -> ServerRow {
+        ServerRow {
+            address,
+            advertised_by: None,
+            requests: 0,
+            errors: 0,
+            latency: Durations::default(),
+            round_trip: None,
+            last_response_at: None,
+        }
+    }
+}
+
+/// The table `-z kraft,servers`. An advertised host name has a row of its own without counts, because the capture does not
+/// tell which IP address it resolves to.
+#[derive(Debug, Default)]
+pub(crate) struct ServerTable {
+    servers: CountedRows<Endpoint, ServerRow, MAX_SERVERS>,
+}
+
+impl Table for ServerTable {
+    fn name(&self) -> &'static str {
+        "servers"
+    }
+
+    fn title(&self) -> &'static str {
+        "Kafka KRaft Servers"
+    }
+
+    fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
+        let Some(row) = self
+            .servers
+            .get_or_insert_with(pdu.server, || ServerRow::new(pdu.server))
+        else {
+            return;
+        };
+        if pdu.direction == Direction::Request {
+            row.requests += 1;
+            return;
+        }
+        row.last_response_at = Some(pdu.frame_ref.time);
+        if pdu.traffic.error.is_some() {
+            row.errors += 1;
+        }
+        // JoinGroup and SyncGroup wait for the other members of the group.
+        let is_rebalance = [JOIN_GROUP_REQUEST.key, SYNC_GROUP_REQUEST.key]
+            .map(Some)
+            .contains(&pdu.api_key());
+        if let (false, Some(latency)) = (is_rebalance, pdu.latency()) {
+            row.latency.add(latency);
+        }
+    }
+
+    fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
+        let state = &context.analysis.state;
+        let mut round_trips = HashMap::<Endpoint, Option<TimeDelta>>::default();
+        for (key, breakdown) in state.latency.breakdowns.iter() {
+            let longest = round_trips.entry(key.server).or_default();
+            *longest = breakdown.round_trip.max(*longest);
+        }
+
+        let mut rows = Vec::new();
+        let mut listed = HashSet::default();
+        for (address, row) in self.servers.iter() {
+            let advertised = state
+                .advertised
+                .find(address, &state.names)
+                .filter(|found| found.is_certain);
+            listed.extend(advertised.map(|found| found.address));
+            rows.push(ServerRow {
+                advertised_by: advertised.and_then(|found| found.broker),
+                round_trip: round_trips.get(&address).copied().flatten(),
+                ..*row
+            });
+        }
+        if !rows.is_empty() {
+            let mut advertised: Vec<_> = state
+                .advertised
+                .all()
+                .filter(|(address, _)| !listed.contains(address))
+                .collect();
+            advertised.sort_by_key(|(address, broker)| (*broker, *address));
+            rows.extend(advertised.into_iter().map(|(address, broker)| ServerRow {
+                advertised_by: Some(broker),
+                ..ServerRow::new(address)
+            }));
+        }
+        vec![
+            context.section::<ServerRow>(rows, self.servers.omitted()),
+            failures::section(context),
+        ]
+    }
+}

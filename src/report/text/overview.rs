@@ -1,0 +1,210 @@
+//! The overview as text: tables that fit into a given width.
+
+use anstyle::AnsiColor::{Red, Yellow};
+use textwrap::{Options, WordSeparator, WordSplitter};
+
+use super::lines::{BOLD, FAINT, Lines, NORMAL, TextStyle, pluralize, sanitize, width_of};
+use crate::diagnosis::status::Status;
+use crate::report::overview::{OverviewSection, ShownColumn, status_of};
+use crate::report::rows::{Cell, Cells, ColumnType};
+
+/// The width of the overview in a pipe, and its maximum width on a terminal.
+pub(super) const OVERVIEW_WIDTH: usize = 120;
+const INDENT: &str = "  ";
+const COLUMN_GAP: &str = "  ";
+/// The width down to which the last column is wrapped if it has text. It has lists or sentences, which wrap well.
+const MIN_LAST_WIDTH: usize = 40;
+/// The width down to which any other text is wrapped.
+const MIN_TEXT_WIDTH: usize = 16;
+/// The length up to which a word is never split, because people search for names.
+const MAX_WORD_WIDTH: usize = 44;
+/// The maximum number of lines of one cell.
+const MAX_CELL_LINES: usize = 3;
+/// The number of columns that are kept however narrow the screen is, so that a row can be recognized.
+const MIN_COLUMNS: usize = 3;
+
+/// A column with its text in each row.
+struct FittedColumn {
+    name: &'static str,
+    is_text: bool,
+    cells: Vec<String>,
+    width: usize,
+    /// The width of the heading or the longest word in the cells, up to [`MAX_WORD_WIDTH`].
+    word_width: usize,
+}
+
+/// Adds a section with its title, in lines of at most `width` columns.
+pub(super) fn add_section(section: &OverviewSection, width: usize, lines: &mut Lines) {
+    let columns = section
+        .columns
+        .iter()
+        .map(|column| FittedColumn::new(column, &section.rows));
+    let columns = fit(columns.collect(), width.saturating_sub(INDENT.len()));
+
+    lines.blank_line();
+    lines.line(BOLD, section.title);
+    let headings: Vec<&str> = columns.iter().map(|column| column.name).collect();
+    add_row(&columns, &headings, FAINT, lines);
+    for (index, row) in section.rows.iter().enumerate() {
+        let cells: Vec<&str> = columns.iter().map(|column| &*column.cells[index]).collect();
+        add_row(&columns, &cells, style_of(status_of(row)), lines);
+    }
+    if section.omitted > 0 {
+        let rows = pluralize(section.omitted, "more row");
+        lines.paragraph(
+            FAINT,
+            INDENT,
+            &format!("{rows}: --table {0}, or tshark -z kraft,{0}", section.table),
+        );
+    }
+}
+
+fn style_of(status: Status) -> TextStyle {
+    match status {
+        Status::Failing => Red.on_default(),
+        Status::Degraded => Yellow.on_default(),
+        Status::Unsure | Status::Recovered | Status::Ok => NORMAL,
+    }
+}
+
+impl FittedColumn {
+    fn new(column: &ShownColumn, rows: &[&Cells]) -> FittedColumn {
+        let cell_text = |row: &&Cells| match (column.column_type, row.get(&column.key)) {
+            (_, None | Some(Cell::Unknown)) if column.column_type != ColumnType::Text => "-".to_owned(),
+            (ColumnType::Time, Some(Cell::Seconds(seconds))) => format!("{seconds:.1} s"),
+            (column_type, cell) => sanitize(&column_type.format(cell.unwrap_or(&Cell::Unknown))),
+        };
+        let cells: Vec<String> = rows.iter().map(cell_text).collect();
+        let widest = cells.iter().map(|cell| width_of(cell)).max().unwrap_or(0);
+        let words = cells.iter().flat_map(|cell| cell.split(' ')).chain([column.name]);
+        FittedColumn {
+            word_width: words.map(width_of).max().unwrap_or(0).min(MAX_WORD_WIDTH),
+            name: column.name,
+            is_text: column.column_type == ColumnType::Text,
+            width: widest.max(column.name.len()),
+            cells,
+        }
+    }
+
+    /// The width down to which the column may be wrapped.
+    fn min_width(&self, is_last: bool) -> usize {
+        match (self.is_text, is_last) {
+            (false, _) => self.width,
+            (true, true) => self.width.min(MIN_LAST_WIDTH.max(self.word_width)),
+            (true, false) => self.width.min(MIN_TEXT_WIDTH.max(self.word_width)),
+        }
+    }
+}
+
+/// Makes columns fit into `width`: drops the last ones while even their minimum widths are too much, and then hands out the
+/// spare room.
+fn fit(mut columns: Vec<FittedColumn>, width: usize) -> Vec<FittedColumn> {
+    let min_widths = |columns: &[FittedColumn]| -> Vec<usize> {
+        let indexed = columns.iter().enumerate();
+        indexed
+            .map(|(index, column)| column.min_width(index + 1 == columns.len()))
+            .collect()
+    };
+    let room = |count: usize| width.saturating_sub(count.saturating_sub(1) * COLUMN_GAP.len());
+    while columns.len() > MIN_COLUMNS && min_widths(&columns).iter().sum::<usize>() > room(columns.len()) {
+        columns.pop();
+    }
+
+    // Names should stay whole, so the columns get the spare room from left to right.
+    let min_widths = min_widths(&columns);
+    let mut spare = room(columns.len()).saturating_sub(min_widths.iter().sum());
+    for (column, min_width) in columns.iter_mut().zip(min_widths) {
+        column.width = column.width.min(min_width + spare);
+        spare -= column.width - min_width;
+    }
+    columns
+}
+
+/// Adds the lines of one row. Text is aligned left and wrapped, and numbers are aligned right.
+fn add_row(columns: &[FittedColumn], cells: &[&str], style: TextStyle, lines: &mut Lines) {
+    let wrapped: Vec<Vec<String>> = columns
+        .iter()
+        .zip(cells)
+        .map(|(column, cell)| wrap(cell, column.width))
+        .collect();
+    for index in 0..wrapped.iter().map(Vec::len).max().unwrap_or(0) {
+        let mut parts = Vec::new();
+        for (column, cell_lines) in columns.iter().zip(&wrapped) {
+            let text = cell_lines.get(index).map_or("", String::as_str);
+            let padding = " ".repeat(column.width.saturating_sub(width_of(text)));
+            parts.push(if column.is_text {
+                format!("{text}{padding}")
+            } else {
+                format!("{padding}{text}")
+            });
+        }
+        lines.line(style, &format!("{INDENT}{}", parts.join(COLUMN_GAP)));
+    }
+}
+
+/// Breaks a cell into at most [`MAX_CELL_LINES`] lines, if possible between the items of a list. Three dots stand for the rest.
+fn wrap(cell: &str, width: usize) -> Vec<String> {
+    let options = Options::new(width)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .word_separator(WordSeparator::AsciiSpace);
+    let mut lines: Vec<String> = Vec::new();
+    for item in list_items(cell) {
+        match lines.last_mut() {
+            Some(line) if width_of(line) + 1 + width_of(item) <= width => *line += &format!(" {item}"),
+            _ => lines.extend(textwrap::wrap(item, &options).into_iter().map(String::from)),
+        }
+        if lines.len() > MAX_CELL_LINES {
+            lines.truncate(MAX_CELL_LINES);
+            add_ellipsis(&mut lines[MAX_CELL_LINES - 1], width);
+            break;
+        }
+    }
+    lines
+}
+
+/// Splits a text at each space that follows a comma or a semicolon.
+fn list_items(text: &str) -> Vec<&str> {
+    let mut items = Vec::new();
+    let mut start = 0;
+    for (space, _) in text.match_indices(' ') {
+        if text[..space].ends_with([',', ';']) {
+            items.push(&text[start..space]);
+            start = space + 1;
+        }
+    }
+    items.push(&text[start..]);
+    items
+}
+
+/// Appends three dots to a line. If it would then exceed `width`, they replace its last items, or else its last characters.
+fn add_ellipsis(line: &mut String, width: usize) {
+    const ELLIPSIS: &str = " ...";
+    while !line.is_empty() && width_of(line) + ELLIPSIS.len() > width {
+        if let [.., _, last] = list_items(line)[..] {
+            line.truncate(line.len() - last.len() - 1);
+        } else {
+            line.pop();
+        }
+    }
+    line.push_str(ELLIPSIS);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_is_broken_between_its_items() {
+        assert_eq!(wrap("ann: a-0,1; bob: a-2", 20), ["ann: a-0,1; bob: a-2"]);
+        assert_eq!(wrap("ann: a-0,1; bob: a-2", 19), ["ann: a-0,1;", "bob: a-2"]);
+    }
+
+    #[test]
+    fn dots_stand_for_what_three_lines_cannot_hold() {
+        assert_eq!(
+            wrap("a 1, b 2, c 3, d 4, e 5, f 6, g 7", 9),
+            ["a 1, b 2,", "c 3, d 4,", "e 5, ..."]
+        );
+        assert_eq!(wrap(&"x".repeat(40), 8), ["xxxxxxxx", "xxxxxxxx", "xxxx ..."]);
+    }
+}

@@ -1,0 +1,172 @@
+//! Tests the overview, and that the numbers in the tables are true or absent.
+
+use std::collections::BTreeSet;
+
+use kraft::{Cell, Cells, Entry, Report, Style};
+
+use crate::support::corpus::{all_captures, in_parallel, name, regression_captures};
+
+const LATE_POLL: &str = "ok/clients-late-poll.pcap";
+
+fn report(capture: &str) -> Report {
+    kraft::report(format!("captures/{capture}")).expect("the bundled capture should be readable")
+}
+
+/// The first row of a table that has `value` under `key`.
+fn row<'a>(report: &'a Report, table: &str, key: &str, value: &str) -> &'a Cells {
+    let found = report.tables[table].iter().find(|row| row[key] == value);
+    found.unwrap_or_else(|| panic!("{table} has no row for {value}:\n{report}"))
+}
+
+/// The cells of a row with these keys, joined with ` | `.
+fn cells(row: &Cells, keys: &[&str]) -> String {
+    let cells: Vec<String> = keys.iter().map(|key| row[*key].to_string()).collect();
+    cells.join(" | ")
+}
+
+/// The lines of one section of the overview, without its title.
+fn section<'a>(text: &'a str, title: &str) -> Vec<&'a str> {
+    let lines = text.lines().skip_while(|line| *line != title);
+    lines.skip(1).take_while(|line| !line.is_empty()).collect()
+}
+
+fn sum(report: &Report, table: &str, key: &str) -> u64 {
+    let numbers = report.tables[table].iter().map(|row| match row[key] {
+        Cell::Number(number) => number.unsigned_abs(),
+        _ => 0,
+    });
+    numbers.sum()
+}
+
+#[test]
+fn every_overview_fits_120_columns_and_agrees_with_its_report() {
+    in_parallel(&[all_captures(), regression_captures()].concat(), |capture| {
+        let report = kraft::report(capture).expect("the bundled capture should be readable");
+        let text = report.to_string();
+        let mut verdict = Vec::new();
+        report
+            .write_verdict(Style::PLAIN, &mut verdict)
+            .expect("writing to a Vec cannot fail");
+        let overview = text
+            .strip_prefix(&*String::from_utf8_lossy(&verdict))
+            .expect("the verdict comes first");
+        let has_overview = overview.starts_with("\nOverview.");
+        assert!(
+            has_overview || report.capture.messages == 0,
+            "{}: {text}",
+            name(capture)
+        );
+        assert!(
+            overview.lines().all(|line| line.chars().count() <= 120),
+            "{}: {overview}",
+            name(capture)
+        );
+
+        let totals = ["records_produced", "records_consumed"].map(|key| sum(&report, "topics", key));
+        assert_eq!(
+            totals,
+            [report.capture.records_produced, report.capture.records_consumed],
+            "{}",
+            name(capture)
+        );
+        assert_eq!(
+            sum(&report, "groups", "rebalances"),
+            report.tables["rebalances"].len() as u64,
+            "{}",
+            name(capture)
+        );
+        assert_statuses_have_entries(&report, name(capture));
+    });
+}
+
+/// Asserts that no row has a status that is worse than any entry of the report.
+fn assert_statuses_have_entries(report: &Report, capture: &str) {
+    let rows = report.tables.values().flatten();
+    let statuses: BTreeSet<String> = rows.filter_map(|row| Some(row.get("status")?.to_string())).collect();
+    let lists: [(&str, &[Entry]); 4] = [
+        ("problem", &report.problems),
+        ("warning", &report.warnings),
+        ("note", &report.notes),
+        ("resolved", &report.resolved),
+    ];
+    // A milder entry may be folded under a worse one.
+    for (status, _) in lists.iter().take_while(|(_, entries)| entries.is_empty()) {
+        assert!(!statuses.contains(*status), "{capture}: a row is a {status}\n{report}");
+    }
+}
+
+#[test]
+fn unhealthy_rows_come_first_and_omitted_rows_are_counted() {
+    let mut report = report(LATE_POLL);
+    let healthy = row(&report, "clients", "client", "feeder").clone();
+    let clients = report.tables.get_mut("clients").expect("there is a clients table");
+    clients.splice(..0, vec![healthy; 100]);
+    report.rows_omitted.insert("clients".to_owned(), 1000);
+
+    let text = report.to_string();
+    let lines = section(&text, "Clients");
+    assert!(lines[1].starts_with("  worker-2  problem"), "{text}");
+    assert_eq!(
+        lines.last(),
+        Some(&"  1095 more rows: --table clients, or tshark -z kraft,clients")
+    );
+}
+
+#[test]
+fn a_group_that_never_commits_has_no_lag() {
+    let report = report(LATE_POLL);
+    assert_eq!(row(&report, "groups", "group", "billing")["lag"], Cell::Unknown);
+    let partition = row(&report, "offsets", "partition", "slow-0");
+    assert_eq!(
+        cells(partition, &["committed", "position", "log_end", "lag"]),
+        " | 72 | 72 | "
+    );
+}
+
+#[test]
+fn a_consumer_that_processes_its_records_is_not_idle() {
+    let report = report(LATE_POLL);
+    let consumers: Vec<&Cells> = report.tables["latency"]
+        .iter()
+        .filter(|row| row["role"] == "consumer")
+        .collect();
+    assert!(!consumers.is_empty());
+    for consumer in consumers {
+        assert!(matches!(consumer["idle_percent"], Cell::Number(..50)), "{consumer:?}");
+    }
+}
+
+#[test]
+fn the_inventory_has_the_settings_of_a_producer() {
+    let report = report("ok/codecs-kafka-4.4.pcap");
+    for codec in ["gzip", "snappy", "lz4", "zstd"] {
+        let client = row(&report, "clients", "client", &format!("producer-{codec}"));
+        let settings = cells(client, &["role", "authentication", "acks", "idempotent", "codec"]);
+        assert_eq!(settings, format!("producer | none | all | yes | {codec}"));
+        assert!(client["compression_ratio"].to_string().ends_with(":1"), "{client:?}");
+        assert!(client["api_versions"].to_string().contains("Produce v13"), "{client:?}");
+    }
+}
+
+#[test]
+fn an_error_is_shown_even_if_it_is_no_problem() {
+    let report = report("cases/symptom-empty-assignment.pcap");
+    let error = row(&report, "errors", "error", "UNKNOWN_TOPIC_OR_PARTITION");
+    assert_eq!(
+        cells(error, &["api", "resource", "responses", "status"]),
+        "Metadata | jobs | 1 | "
+    );
+    assert!(
+        section(&report.to_string(), "Errors")[1].contains(" UNKNOWN_TOPIC_OR_PARTITION "),
+        "{report}"
+    );
+}
+
+#[test]
+fn a_leader_is_seen_as_long_as_it_serves_the_log() {
+    let report = report("ok/problem-duplicate-id.pcap");
+    assert!(
+        matches!(report.tables["leaders"][0]["last_seen"], Cell::Seconds(12.0..)),
+        "{report}"
+    );
+}
