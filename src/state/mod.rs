@@ -540,10 +540,8 @@ impl State {
     /// turns out to be a controller.
     pub(crate) fn may_be_broker(&self, cluster: Option<Name>, node: i32) -> bool {
         let id = self.processes.of_broker(cluster, node, self.pdus.next_id());
-        let Some(process) = id.and_then(|id| self.processes.get(id)) else {
-            return false;
-        };
-        !(process.is_only_known_by_fetch() && self.is_identified(node))
+        id.and_then(|id| self.processes.get(id))
+            .is_some_and(|process| self.is_broker(process))
     }
 
     /// A node that fetches the metadata log, or `None` if its messages or the log show what kind of node it is.

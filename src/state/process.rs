@@ -47,7 +47,7 @@ pub(crate) struct BrokerProcess {
     pub(crate) registration: RegistrationStatus,
     /// Whether the process has sent a registration or a heartbeat. Otherwise, it is only known from metadata records,
     /// or from its fetches of the metadata log.
-    pub(super) has_sent_request: bool,
+    has_sent_request: bool,
     /// The first PDU that shows the process.
     first_pdu: PduId,
     /// The first response that accepted the registration, and the broker epoch in it.

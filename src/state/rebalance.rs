@@ -57,7 +57,7 @@ pub(crate) enum TriggerKind {
 
 /// The event that has started a rebalance.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Trigger {
+pub(crate) struct RebalanceTrigger {
     /// The member.
     pub(crate) member: MemberLabel,
     /// The action of the member.
@@ -72,7 +72,7 @@ pub(crate) struct RebalanceStart {
     /// The time of the message.
     pub(crate) time: Timestamp,
     /// The trigger; `None` if the capture does not show it.
-    pub(crate) trigger: Option<Trigger>,
+    pub(crate) trigger: Option<RebalanceTrigger>,
 }
 
 /// A member with the partitions that it has in one generation.
@@ -131,14 +131,14 @@ impl Rebalance {
     }
 
     /// The trigger that follows from the difference to the member list of the `previous` generation.
-    fn trigger_since(&self, previous: &Rebalance) -> Option<Trigger> {
+    fn trigger_since(&self, previous: &Rebalance) -> Option<RebalanceTrigger> {
         let (member, kind) = match (self.member_missing_from(previous), previous.member_missing_from(self)) {
             (Some(added), None) => (added, TriggerKind::Joined),
             (None, Some(removed)) => (removed, TriggerKind::Gone),
             // Either change may have come first. A static member also changes its id without any rebalance.
             _ => return None,
         };
-        Some(Trigger { member, kind })
+        Some(RebalanceTrigger { member, kind })
     }
 }
 
@@ -302,7 +302,7 @@ impl Rebalances {
     }
 
     /// Sets the trigger of the rebalance that has led to `generation`, unless it has one.
-    pub(crate) fn explain(&mut self, group: Name, generation: i64, trigger: Trigger) {
+    pub(crate) fn explain(&mut self, group: Name, generation: i64, trigger: RebalanceTrigger) {
         if let Some(index) = self.index_of(group, generation) {
             self.stored[index].start.trigger.get_or_insert(trigger);
         }

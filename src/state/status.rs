@@ -219,13 +219,11 @@ impl State {
     /// Whether a process belongs to a broker. One that is only known from a rejected fetch of the metadata log may be a
     /// controller.
     pub(crate) fn is_broker(&self, process: &BrokerProcess) -> bool {
-        let is_only_rejected = !process.has_sent_request && process.registration == RegistrationStatus::Rejected;
-        !is_only_rejected
-            || process.epoch.is_some()
-            || !self
-                .quorums
-                .clusters()
-                .any(|(_, quorum)| quorum.is_controller(process.broker))
+        let is_in_quorum = self
+            .quorums
+            .clusters()
+            .any(|(_, quorum)| quorum.is_controller(process.broker));
+        !process.is_only_known_by_fetch() || !(is_in_quorum || self.is_identified(process.broker))
     }
 
     /// The number of broker ids that register, send heartbeats, or are in the metadata log.

@@ -13,7 +13,7 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::state::State;
-use crate::state::rebalance::{Assignee, MemberLabel, Rebalance, Trigger, TriggerKind};
+use crate::state::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
 
 /// The length of an assignment, in bytes, after which the rest is left out.
 const MAX_LENGTH: usize = 1_000;
@@ -25,7 +25,7 @@ struct RebalanceRow {
     generation: Option<i64>,
     start: Timestamp,
     duration: Option<TimeDelta>,
-    trigger: Option<Trigger>,
+    trigger: Option<RebalanceTrigger>,
     assignees: Vec<Assignee>,
 }
 

@@ -13,7 +13,7 @@ use crate::facts::message::Facts;
 use crate::schema::messages::{HEARTBEAT_RESPONSE, JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, SYNC_GROUP_RESPONSE};
 use crate::state::State;
 use crate::state::group::GroupMember;
-use crate::state::rebalance::{Assignee, JoinStage, MemberLabel, RebalanceStart, Trigger, TriggerKind};
+use crate::state::rebalance::{Assignee, JoinStage, MemberLabel, RebalanceStart, RebalanceTrigger, TriggerKind};
 
 /// The time by which a request on one connection may overtake an earlier one on another connection.
 const REORDERING: TimeDelta = TimeDelta::from_secs(1);
@@ -64,7 +64,7 @@ fn noticed_at(facts: &Facts) -> RebalanceStart {
 fn started_by(facts: &Facts, kind: TriggerKind) -> RebalanceStart {
     let member = MemberLabel::Client(facts.client);
     RebalanceStart {
-        trigger: Some(Trigger { member, kind }),
+        trigger: Some(RebalanceTrigger { member, kind }),
         ..noticed_at(facts)
     }
 }
@@ -120,7 +120,7 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, pending: &PendingGrou
         None => TriggerKind::Left,
     };
     let start = RebalanceStart {
-        trigger: Some(Trigger { member: label, kind }),
+        trigger: Some(RebalanceTrigger { member: label, kind }),
         ..noticed_at(facts)
     };
     // The other members notice it at their next heartbeat.
@@ -231,7 +231,7 @@ fn on_join_response(facts: &Facts, request: &PendingGroupRequest, response: &Gro
     };
     let mut unlisted = group.unlisted_members(response.listed_members(facts.kind));
     if let Some((_, silent)) = unlisted.find(|(_, member)| member.is_session_expired(facts.now)) {
-        let trigger = Trigger {
+        let trigger = RebalanceTrigger {
             member: MemberLabel::Client(silent.client),
             kind: TriggerKind::SessionTimeout,
         };
