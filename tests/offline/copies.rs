@@ -84,6 +84,22 @@ fn three_legs_count_once_wherever_the_capture_begins() {
 }
 
 #[test]
+fn copies_of_a_packet_do_not_raise_the_count_of_an_entry() {
+    let counts = |frames: &[Frame]| {
+        let report = report_of(frames);
+        let entries = report.problems.iter().chain(&report.warnings);
+        entries.map(|entry| entry.count).collect::<Vec<_>>()
+    };
+    for name in ["symptom-reads-aborted", "report-oauth-audience"] {
+        let once = case(name);
+        let expected = counts(&once);
+        assert!(expected.iter().any(|count| *count > Some(1)), "{name}: {expected:?}");
+        assert_eq!(counts(&twice(&once)), expected, "{name}");
+        assert_eq!(counts(&through_nat(&once, End::Client)), expected, "{name}");
+    }
+}
+
+#[test]
 fn the_two_sides_of_a_nat_may_be_written_in_batches() {
     let capture = report_of_case("docker-two-interfaces.pcapng").capture;
     assert_eq!(
