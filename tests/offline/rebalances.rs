@@ -112,3 +112,10 @@ fn a_rebalance_goes_on_if_the_last_member_leaves_while_a_new_one_waits() {
     assert_eq!(rows[1]["trigger"], "worker-1 joined");
     assert_eq!(column(&rows[1..2], "duration"), ["1.527 s"]);
 }
+
+#[test]
+fn a_rebalance_starts_at_the_request_to_join_even_if_the_member_gives_up() {
+    let rows = rebalances(&frames("captures/cases/lookalike-gives-up-before-join.pcap"));
+    let first = rows.iter().position(|row| row["group"] == "import");
+    assert_eq!(column(&rows, "start")[first.expect("the group has a row")], "0.440 s");
+}

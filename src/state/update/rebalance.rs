@@ -60,6 +60,15 @@ fn noticed_at(facts: &Facts) -> RebalanceStart {
     }
 }
 
+/// The start of a rebalance at the request of a response, without a trigger.
+fn noticed_at_request(facts: &Facts, request: &PendingGroupRequest) -> RebalanceStart {
+    RebalanceStart {
+        pdu: facts.request.unwrap_or(facts.id),
+        time: request.time,
+        trigger: None,
+    }
+}
+
 /// The start of a rebalance that the client of a message triggers.
 fn started_by(facts: &Facts, kind: TriggerKind) -> RebalanceStart {
     let member = MemberLabel::Client(facts.client);
@@ -219,7 +228,8 @@ fn on_join_response(facts: &Facts, request: &PendingGroupRequest, response: &Gro
     let Some(generation) = response.generation else { return };
     if is_new_generation(generation, facts, request, state) {
         let pending = state.rebalances.take_pending(request.group, facts.now);
-        let start = pending.unwrap_or_else(|| noticed_at(facts));
+        // Nothing is pending if the member has left while it waited for this response.
+        let start = pending.unwrap_or_else(|| noticed_at_request(facts, request));
         state.rebalances.add(request.group, generation, start);
     } else {
         state.rebalances.record_initial_generation(request.group, generation);
