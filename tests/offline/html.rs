@@ -2,6 +2,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
+use std::path::Path;
 use std::process::Command;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -41,7 +42,7 @@ fn the_page_has_the_verdict_the_charts_and_the_tables_in_order() {
         "Request latency",
         "Consumer lag",
         "<polyline",
-        "<h2>Latency breakdown",
+        "<h2>Where the time goes",
         "<h2>Groups",
         "pill-0: 64",
     ];
@@ -80,6 +81,80 @@ fn the_page_is_self_contained_and_survives_a_json_round_trip() {
             path.display()
         );
     });
+}
+
+fn report_of(name: &str) -> Report {
+    kraft::report(format!("captures/{name}.pcap")).expect("the bundled capture should be readable")
+}
+
+/// The part of a text after the first `start`, up to the next `end`.
+fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
+    let (_, rest) = text.split_once(start).unwrap_or_else(|| panic!("no {start}"));
+    let (part, _) = rest.split_once(end).unwrap_or_else(|| panic!("no {end}"));
+    part
+}
+
+#[test]
+fn the_table_of_contents_links_to_each_section() {
+    let text = page(&report_of("cases/report-poison-pill"));
+    let contents = between(&text, "<nav", "</nav>");
+    let sections: Vec<&str> = text.split("<section").skip(1).collect();
+    assert_eq!(contents.matches("<a ").count(), sections.len());
+    for section in sections {
+        let id = between(section, "id=\"", "\"");
+        let title = between(section, "<h2>", "</h2>");
+        assert!(contents.contains(&format!("<a href=\"#{id}\">{title}</a>")), "{title}");
+        assert_eq!(text.matches(&format!(" id=\"{id}\"")).count(), 1, "{id}");
+    }
+}
+
+#[test]
+fn the_page_names_its_file_without_the_folder_unless_it_is_masked() {
+    let named_page = |report: &Report| {
+        let files = [Path::new("customers/acme<1>.pcap"), Path::new("b.pcap")];
+        let mut page = Vec::new();
+        report
+            .write_html_with_files(&files, &mut page)
+            .expect("writing to a Vec should not fail");
+        String::from_utf8(page).expect("the text should be UTF-8")
+    };
+    let mut report = report_of("ok/clients-old-version");
+    let text = named_page(&report);
+    assert!(between(&text, "<header", "</header>").contains("acme&lt;1&gt;.pcap and 1 more file"));
+    assert!(!text.contains("customers"));
+
+    report.masked = true;
+    assert!(!named_page(&report).contains("acme"));
+}
+
+#[test]
+fn a_resolved_problem_looks_different_from_an_open_one() {
+    let mut report = report_of("cases/report-poison-pill");
+    let mut ended = report.problems[0].clone();
+    ended.ongoing = false;
+    report.resolved = vec![ended.clone()];
+    report.warnings = vec![ended];
+    let text = page(&report);
+
+    let heading = |id: &str| between(&text, &format!("<article id=\"{id}\""), "</h3>");
+    assert!(heading("problem-1").contains(">open<"));
+    assert!(!heading("warning-1").contains(">open<"));
+    assert!(heading("resolved-problem-1").starts_with(" class=\"resolved\""));
+    assert!(text.contains("class=\"stripe error\"") && text.contains("class=\"stripe resolved\""));
+}
+
+#[test]
+fn the_bars_of_idle_clients_are_folded() {
+    let mut report = report_of("cases/slow-sync-send");
+    let rows = report.tables.get_mut("latency").expect("the table exists");
+    let idle = serde_json::from_str(r#"{"idle_percent": 100}"#).expect("it is a row");
+    *rows = vec![idle, rows[0].clone()];
+
+    let text = page(&report);
+    let section = between(&text, "<h2>Where the time goes", "</section>");
+    let (open, folded) = section.split_once("<details>").expect("a bar is folded");
+    assert!(open.contains("title=\"network ") && !open.contains("idle 100 %"));
+    assert!(folded.contains("idle 100 %"));
 }
 
 #[test]
@@ -240,4 +315,26 @@ fn in_a_browser_no_request_leaves_and_no_script_from_a_name_runs() {
         (false, false)
     );
     assert_eq!(harm(load_in_browser(hostile)), (false, false));
+}
+
+#[test]
+#[ignore = "needs Chromium; .ci/run all runs it"]
+fn in_a_browser_no_page_is_wider_than_a_phone() {
+    let pages = [
+        page(&report_of("cases/report-poison-pill")),
+        page(&report_of("ok/log-kafka-4.4")),
+        page(&report_of("ok/problem-no-commit-3.3")),
+        page_with(&"x".repeat(200)),
+    ];
+    // Chromium's window cannot be that narrow, so each page is in a frame.
+    let mut frames = String::new();
+    for page in pages {
+        let unfolded = page.replace("<details>", "<details open>");
+        let source = unfolded.replace('&', "&amp;").replace('"', "&quot;");
+        frames += &format!("<iframe width=400 srcdoc=\"{source}\"></iframe>");
+    }
+    let script = "onload = () => document.title = [...document.querySelectorAll('iframe')]\
+        .map(frame => frame.contentDocument.documentElement).map(root => root.scrollWidth - root.clientWidth)";
+    let load = load_in_browser(|_| format!("<!DOCTYPE html><title></title><script>{script}</script>{frames}"));
+    assert_eq!(between(&load.dom, "<title>", "</title>"), "0,0,0,0");
 }

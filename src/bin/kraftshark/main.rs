@@ -11,14 +11,14 @@ mod progress;
 mod tshark;
 
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
 use kraft::{NotRead, NotReadReason, Reader, Report, Style, Verdict};
 
-use crate::arguments::{Action, CaptureArguments, CheckLevel, CommandLine, ReportArguments, ReportOptions};
+use crate::arguments::{Action, CaptureArguments, CheckLevel, CommandLine, ReportArguments};
 use crate::messages::{open, print_message};
 use crate::pipe::Pipe;
 
@@ -46,7 +46,7 @@ fn run(action: Action) -> io::Result<ExitCode> {
     };
     let report = build_report(&arguments)?;
 
-    if let Err(error) = print_report(&report, &arguments.options) {
+    if let Err(error) = print_report(&report, &arguments) {
         // A reader that closes the pipe, such as `head`, has all that it wants.
         if error.kind() != ErrorKind::BrokenPipe {
             return Err(io::Error::other(format!("The report cannot be written: {error}")));
@@ -177,12 +177,15 @@ fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> 
     Ok(reader)
 }
 
-fn print_report(report: &Report, options: &ReportOptions) -> io::Result<()> {
+fn print_report(report: &Report, arguments: &ReportArguments) -> io::Result<()> {
+    let options = &arguments.options;
     let mut out = BufWriter::new(io::stdout().lock());
     if options.json {
         report.write_json(&mut out)?;
     } else if options.html {
-        report.write_html(&mut out)?;
+        let files = arguments.files.iter().map(PathBuf::as_path);
+        let files: Vec<&Path> = files.filter(|file| !is_pipe(file)).collect();
+        report.write_html_with_files(&files, &mut out)?;
     } else if !options.table.is_empty() {
         report.write_tables(&options.table, Style::of_stdout(), &mut out)?;
     } else if options.quiet {

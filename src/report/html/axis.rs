@@ -18,6 +18,7 @@ const MAX_TICK_PERCENT: f64 = 94.0;
 pub(super) struct TimeAxis {
     start: Timestamp,
     duration: TimeDelta,
+    capture_end: Timestamp,
 }
 
 /// A labeled mark on the time axis.
@@ -38,7 +39,16 @@ impl TimeAxis {
         if duration <= TimeDelta::ZERO {
             return None;
         }
-        Some(TimeAxis { start, duration })
+        Some(TimeAxis {
+            start,
+            duration,
+            capture_end: report.capture.end?,
+        })
+    }
+
+    /// The time of the last frame. The axis goes on to the end of the last interval.
+    pub(super) fn capture_end(&self) -> Timestamp {
+        self.capture_end
     }
 
     /// The position of a time, from 0 to 100.

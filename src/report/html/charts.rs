@@ -5,6 +5,7 @@ use plotters::prelude::*;
 
 use super::axis::TimeAxis;
 use super::limits::PageLimits;
+use super::section::PageSection;
 use crate::report::timeline::{Interval, Timeline};
 
 type DrawResult<T> = Result<T, DrawingAreaErrorKind<std::io::Error>>;
@@ -73,11 +74,11 @@ struct Chart {
     min_top: f64,
 }
 
-/// The section with all charts that have data. Empty if there is none.
+/// The section with all charts that have data; `None` if there is none.
 ///
 /// # Errors
 /// Fails if the chart library fails.
-pub(super) fn section(timeline: &Timeline, axis: &TimeAxis, limits: PageLimits) -> DrawResult<Markup> {
+pub(super) fn section(timeline: &Timeline, axis: &TimeAxis, limits: PageLimits) -> DrawResult<Option<PageSection>> {
     let mut charts = vec![
         throughput_chart(timeline),
         error_chart(timeline),
@@ -85,14 +86,11 @@ pub(super) fn section(timeline: &Timeline, axis: &TimeAxis, limits: PageLimits) 
         lag_chart(timeline, limits),
     ];
     charts.retain(|chart| chart.values().next().is_some());
-    Ok(html! {
-        @if !charts.is_empty() {
-            section {
-                h2 { "Over time" }
-                @for chart in &charts { (figure(chart, timeline, axis)?) }
-            }
-        }
-    })
+    if charts.is_empty() {
+        return Ok(None);
+    }
+    let body = html! { @for chart in &charts { (figure(chart, timeline, axis)?) } };
+    Ok(Some(PageSection { title: "Charts", body }))
 }
 
 fn figure(chart: &Chart, timeline: &Timeline, axis: &TimeAxis) -> DrawResult<Markup> {

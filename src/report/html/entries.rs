@@ -3,8 +3,9 @@
 use maud::{Markup, html};
 
 use super::limits::{PageLimits, omitted_note};
-use crate::bytes::expert::Severity;
+use super::section::PageSection;
 use crate::findings::sentence::Certainty;
+use crate::report::Report;
 use crate::report::entry::EvidenceItem;
 use crate::report::filter::for_people;
 use crate::report::text::lines::TimeFormat;
@@ -15,24 +16,69 @@ const EXPANDED_ENTRIES: usize = 5;
 /// The number of entries whose sequence diagram is expanded at first.
 const EXPANDED_DIAGRAMS: usize = 3;
 
-/// The section for a list of entries. Empty if the list is.
-pub(super) fn section(list: EntryList, time_format: TimeFormat, limits: PageLimits) -> Markup {
-    let shown = list.entries.len().min(limits.entries);
-    html! {
-        @if !list.entries.is_empty() {
-            section {
-                h2 { (list.title) }
-                @for index in 0..shown.min(EXPANDED_ENTRIES) { (entry(list, index, time_format, limits)) }
-                @if shown > EXPANDED_ENTRIES {
-                    details {
-                        summary.cause { (shown - EXPANDED_ENTRIES) " more" }
-                        @for index in EXPANDED_ENTRIES..shown { (entry(list, index, time_format, limits)) }
-                    }
-                }
-                (omitted_note((list.entries.len() - shown) as u64, list.singular))
-            }
+/// The kind of the entries in a list, which determines how they look.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ListKind {
+    Problems,
+    Warnings,
+    Resolved,
+    Notes,
+}
+
+impl ListKind {
+    /// The CSS class with the color.
+    pub(super) const fn class(self) -> &'static str {
+        match self {
+            ListKind::Problems => "error",
+            ListKind::Warnings => "warning",
+            ListKind::Resolved => "resolved",
+            ListKind::Notes => "note",
         }
     }
+}
+
+/// A list of entries with its kind.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StyledList<'a> {
+    /// The list.
+    pub(super) list: EntryList<'a>,
+    /// The kind of its entries.
+    pub(super) kind: ListKind,
+}
+
+/// The problems, the warnings, the resolved problems and the notes.
+pub(super) fn lists(report: &Report) -> [StyledList<'_>; 4] {
+    let [problems, warnings, resolved, notes] = report.lists();
+    let styled = |list, kind| StyledList { list, kind };
+    [
+        styled(problems, ListKind::Problems),
+        styled(warnings, ListKind::Warnings),
+        styled(resolved, ListKind::Resolved),
+        styled(notes, ListKind::Notes),
+    ]
+}
+
+/// The section for a list of entries; `None` if the list is empty.
+pub(super) fn section(styled: StyledList, time_format: TimeFormat, limits: PageLimits) -> Option<PageSection> {
+    let list = styled.list;
+    if list.entries.is_empty() {
+        return None;
+    }
+    let shown = list.entries.len().min(limits.entries);
+    let body = html! {
+        @for index in 0..shown.min(EXPANDED_ENTRIES) { (entry(styled, index, time_format, limits)) }
+        @if shown > EXPANDED_ENTRIES {
+            details {
+                summary.cause { (shown - EXPANDED_ENTRIES) " more" }
+                @for index in EXPANDED_ENTRIES..shown { (entry(styled, index, time_format, limits)) }
+            }
+        }
+        (omitted_note((list.entries.len() - shown) as u64, list.singular))
+    };
+    Some(PageSection {
+        title: list.title,
+        body,
+    })
 }
 
 /// The id of an entry, for links to it: `problem-2`.
@@ -40,21 +86,23 @@ pub(super) fn anchor(list: EntryList, index: usize) -> String {
     list.name_of(index).to_lowercase().replace(' ', "-")
 }
 
-fn entry(list: EntryList, index: usize, time_format: TimeFormat, limits: PageLimits) -> Markup {
+fn entry(styled: StyledList, index: usize, time_format: TimeFormat, limits: PageLimits) -> Markup {
+    let StyledList { list, kind } = styled;
     let entry = &list.entries[index];
-    let class = match entry.severity {
-        Severity::Error => "error",
-        Severity::Warn => "warning",
-        Severity::Note | Severity::Chat => "note",
-    };
+    let is_unresolved = matches!(kind, ListKind::Problems | ListKind::Warnings);
     let certainty = match entry.certainty {
         Certainty::Proven => "proven",
         Certainty::Likely => "likely",
         Certainty::Symptom => "cause unknown",
     };
     html! {
-        article id=(anchor(list, index)) class=(class) {
-            h3 { (list.name_of(index)) " " span.tag { (certainty) } }
+        article id=(anchor(list, index)) class=(kind.class()) {
+            h3 {
+                (list.name_of(index)) " "
+                @if kind == ListKind::Resolved { span.tag.status { "resolved" } " " }
+                @if is_unresolved && entry.ongoing { span.tag.status { "open" } " " }
+                span.tag { (certainty) }
+            }
             @for (index, statement) in entry.statements().iter().enumerate() {
                 p.cause[index == 0] { (limits.truncate(statement)) }
             }
@@ -71,7 +119,7 @@ fn entry(list: EntryList, index: usize, time_format: TimeFormat, limits: PageLim
                 (omitted_note(entry.related.len().saturating_sub(limits.entries) as u64, "related problem"))
             }
             @if !entry.proof.is_empty() {
-                details open[index < EXPANDED_DIAGRAMS && class != "note"] {
+                details open[index < EXPANDED_DIAGRAMS && is_unresolved] {
                     summary { "Evidence" }
                     (sequence_diagram(&entry.proof, time_format, limits))
                 }

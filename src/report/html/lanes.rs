@@ -6,13 +6,16 @@ use std::fmt::Write;
 use maud::{Markup, html};
 
 use super::axis::TimeAxis;
-use super::entries::anchor;
+use super::entries::{StyledList, anchor, lists};
 use super::limits::{PageLimits, omitted_note};
+use super::section::PageSection;
 use crate::bytes::time::Timestamp;
 use crate::report::Report;
-use crate::report::text::report::EntryList;
+use crate::report::text::lines::pluralize;
 use crate::report::timeline::{Lane, LaneSegment, LaneState};
 
+/// The number of lanes of nodes and groups that are expanded at first.
+const EXPANDED_LANES: usize = 12;
 /// The number of problems in each list that get a lane of their own.
 const MAX_PROBLEM_LANES: usize = 5;
 /// The number of problems in each list that are marked in the lane of a node or group.
@@ -51,65 +54,61 @@ const fn style_of(state: LaneState) -> StateStyle {
     StateStyle { label, color }
 }
 
-/// A list of problems, and where their stripes end.
-#[derive(Clone, Copy)]
-struct StripedList<'a> {
-    list: EntryList<'a>,
-    /// `None` if each stripe ends at the last occurrence of its problem.
-    end: Option<Timestamp>,
-}
-
-/// The section with the lanes. Empty if there is nothing to draw.
-pub(super) fn section(report: &Report, axis: &TimeAxis, limits: PageLimits) -> Markup {
-    let [problems, warnings, resolved, _] = report.lists();
+/// The section with the lanes; `None` if there is nothing to draw.
+pub(super) fn section(report: &Report, axis: &TimeAxis, limits: PageLimits) -> Option<PageSection> {
+    let [problems, warnings, resolved, _] = lists(report);
+    let lists = [problems, warnings, resolved];
     let lanes = &report.timeline.lanes;
-    if lanes.is_empty()
-        && [problems, warnings, resolved]
-            .iter()
-            .all(|list| list.entries.is_empty())
-    {
-        return html! {};
+    if lanes.is_empty() && lists.iter().all(|styled| styled.list.entries.is_empty()) {
+        return None;
     }
 
-    // An unresolved problem lasts until the end of the capture, however long ago it last occurred.
-    let problems = StripedList {
-        list: problems,
-        end: report.capture.end,
-    };
-    let warnings = StripedList {
-        list: warnings,
-        end: None,
-    };
-    let resolved = StripedList {
-        list: resolved,
-        end: None,
-    };
     let shown = &lanes[..lanes.len().min(limits.lanes)];
     let omitted = (lanes.len() - shown.len()) as u64 + report.timeline.lanes_omitted;
-    html! {
-        section {
-            h2 { "State over time" }
-            (legend(shown))
-            (ruler(axis))
-            (problem_lanes(problems, axis, limits))
-            (problem_lanes(warnings, axis, limits))
-            (problem_lanes(resolved, axis, limits))
-            @for lane in shown { (state_lane(lane, [problems, warnings, resolved], axis, limits)) }
-            (ruler(axis))
-            (omitted_note(omitted, "lane"))
+    let (first, folded) = split_for_folding(shown);
+    let body = html! {
+        (legend(shown, lists))
+        (ruler(axis))
+        @for list in lists { (problem_lanes(list, axis, limits)) }
+        @for lane in first { (state_lane(lane, lists, axis, limits)) }
+        @if !folded.is_empty() {
+            details {
+                summary { (pluralize(folded.len() as u64, "more lane")) }
+                @for lane in folded { (state_lane(lane, lists, axis, limits)) }
+            }
         }
-    }
+        (ruler(axis))
+        (omitted_note(omitted, "lane"))
+    };
+    Some(PageSection {
+        title: "State over time",
+        body,
+    })
 }
 
-fn legend(lanes: &[Lane]) -> Markup {
+/// The lanes that are expanded at first, and the others. Lanes with a problem or a warning are preferred.
+fn split_for_folding(lanes: &[Lane]) -> (Vec<&Lane>, Vec<&Lane>) {
+    let mut expanded: Vec<&Lane> = lanes.iter().collect();
+    if expanded.len() <= EXPANDED_LANES {
+        return (expanded, Vec::new());
+    }
+    expanded.sort_by_key(|lane| lane.problems.is_empty() && lane.warnings.is_empty());
+    let folded = expanded.split_off(EXPANDED_LANES);
+    (expanded, folded)
+}
+
+fn legend(lanes: &[Lane], lists: [StyledList; 3]) -> Markup {
     let segments = lanes.iter().flat_map(|lane| &lane.phases);
     let states: BTreeSet<LaneState> = segments.map(|segment| segment.state).collect();
     html! {
         p.legend {
+            @for StyledList { list, kind } in lists {
+                @if !list.entries.is_empty() { span { i.key.(kind.class()) {} (list.singular) } }
+            }
             @for style in states.into_iter().map(style_of) {
                 span { i class=(style.color) {} (style.label) }
             }
-            span { i.blank {} "nothing captured" }
+            @if !lanes.is_empty() { span { i.blank {} "nothing captured" } }
         }
     }
 }
@@ -129,7 +128,7 @@ fn ruler(axis: &TimeAxis) -> Markup {
 }
 
 /// A lane for each of the first problems in a list.
-fn problem_lanes(problems: StripedList, axis: &TimeAxis, limits: PageLimits) -> Markup {
+fn problem_lanes(problems: StyledList, axis: &TimeAxis, limits: PageLimits) -> Markup {
     let list = problems.list;
     let count = MAX_PROBLEM_LANES.min(limits.entries);
     html! {
@@ -143,12 +142,14 @@ fn problem_lanes(problems: StripedList, axis: &TimeAxis, limits: PageLimits) -> 
 }
 
 /// A bar over the duration of a problem, which links to its entry.
-fn stripe(problems: StripedList, index: usize, axis: &TimeAxis, text: &str) -> Markup {
-    let StripedList { list, end } = problems;
+fn stripe(problems: StyledList, index: usize, axis: &TimeAxis, text: &str) -> Markup {
+    let StyledList { list, kind } = problems;
     html! {
         @if let Some(entry) = list.entries.get(index) {
-            a.stripe.over[end.is_none()] href={ "#" (anchor(list, index)) } title=(list.name_of(index))
-                style=(extent_css(entry.first_time, end.unwrap_or(entry.last_time), axis)) { (text) }
+            // An open problem lasts until the end of the capture, however long ago it last occurred.
+            @let end = if entry.ongoing { axis.capture_end() } else { entry.last_time };
+            a.stripe.(kind.class()) href={ "#" (anchor(list, index)) } title=(list.name_of(index))
+                style=(extent_css(entry.first_time, end, axis)) { (text) }
         }
     }
 }
@@ -163,7 +164,7 @@ fn extent_css(start: Timestamp, end: Timestamp, axis: &TimeAxis) -> String {
 /// The lane of a controller, broker or group, with the stripes of its problems below.
 fn state_lane(
     lane: &Lane,
-    [problems, warnings, resolved]: [StripedList; 3],
+    [problems, warnings, resolved]: [StyledList; 3],
     axis: &TimeAxis,
     limits: PageLimits,
 ) -> Markup {

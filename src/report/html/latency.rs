@@ -2,11 +2,15 @@
 
 use maud::{Markup, html};
 
-use super::limits::{PageLimits, omitted_note};
+use super::limits::PageLimits;
+use super::section::PageSection;
 use crate::report::Report;
 use crate::report::rows::{Cell, Cells, ColumnType};
+use crate::report::text::lines::pluralize;
 
 const MAX_BARS: usize = 12;
+/// The share of idle time and long polls from which a bar is folded. Its other phases would be too narrow to see.
+const MIN_IDLE_PERCENT: i64 = 95;
 
 /// How a phase of the latency breakdown is drawn.
 struct PhaseStyle {
@@ -75,31 +79,59 @@ const PHASES: [PhaseStyle; 11] = [
     },
 ];
 
-/// The section with a bar for each of the busiest clients. Brokers and controllers come last.
-pub(super) fn section(report: &Report, limits: PageLimits) -> Markup {
-    let table = report.tables.get("latency").map(Vec::as_slice).unwrap_or_default();
+/// The section with a bar for each of the busiest clients; `None` if there are no bars. Brokers and controllers come
+/// last, and idle clients are folded.
+pub(super) fn section(report: &Report, limits: PageLimits) -> Option<PageSection> {
+    let table = report.tables.get("latency")?;
     let has_any_phase = |row: &&Cells| PHASES.iter().any(|phase| percent(row, phase.name) > 0);
     let mut rows: Vec<&Cells> = table.iter().filter(has_any_phase).collect();
+    if rows.is_empty() {
+        return None;
+    }
     rows.sort_by(|left, right| busy_seconds(right).total_cmp(&busy_seconds(left)));
-    rows.sort_by_key(|row| row.get("role").is_some_and(|role| *role == "cluster"));
+    rows.sort_by_key(|row| (is_idle(row), row.get("role").is_some_and(|role| *role == "cluster")));
 
     let shown = &rows[..rows.len().min(MAX_BARS).min(limits.rows)];
-    let is_shown = |phase: &&PhaseStyle| shown.iter().any(|row| percent(row, phase.name) > 0);
-    html! {
-        @if !shown.is_empty() {
-            section {
-                h2 { "Latency breakdown" }
-                p { "The time of each connection, split into phases. A large share is not a problem in itself." }
-                ul.legend {
-                    @for phase in PHASES.iter().filter(is_shown) {
-                        li { i class=(phase.color) {} b { (phase.name) } ": " (phase.description) }
-                    }
+    let (busy, idle) = shown.split_at(shown.partition_point(|row| !is_idle(row)));
+    let body = html! {
+        p { "The time of each connection, split into phases. A large share is not a problem in itself." }
+        (bars(busy, limits))
+        @if !idle.is_empty() {
+            details {
+                summary {
+                    (pluralize(idle.len() as u64, "bar")) " with at least " (MIN_IDLE_PERCENT) " % idle time or long polls"
                 }
-                @for row in shown { (bar(row, limits)) }
-                (omitted_note((rows.len() - shown.len()) as u64, "bar"))
+                (bars(idle, limits))
             }
         }
+        @if shown.len() < rows.len() { p.faint { "The table Latency breakdown has more clients." } }
+    };
+    Some(PageSection {
+        title: "Where the time goes",
+        body,
+    })
+}
+
+/// The bars for `rows`, below a legend of their phases.
+fn bars(rows: &[&Cells], limits: PageLimits) -> Markup {
+    let is_shown = |phase: &&PhaseStyle| rows.iter().any(|row| percent(row, phase.name) > 0);
+    html! {
+        ul.legend {
+            @for phase in PHASES.iter().filter(is_shown) {
+                li { i class=(phase.color) {} b { (phase.name) } ": " (phase.description) }
+            }
+        }
+        @for row in rows { (bar(row, limits)) }
     }
+}
+
+/// The share of the time in which a client was idle or in a long poll.
+fn idle_percent(row: &Cells) -> i64 {
+    percent(row, "idle").saturating_add(percent(row, "long poll"))
+}
+
+fn is_idle(row: &Cells) -> bool {
+    idle_percent(row) >= MIN_IDLE_PERCENT
 }
 
 /// The share of a phase in a row of the latency table, or 0 if it is unknown.
@@ -116,7 +148,7 @@ fn busy_seconds(row: &Cells) -> f64 {
     let Some(Cell::Seconds(total)) = row.get("total_time") else {
         return 0.0;
     };
-    let busy_percent = 100.0 - percent(row, "idle") as f64 - percent(row, "long poll") as f64;
+    let busy_percent = 100.0 - idle_percent(row) as f64;
     total * busy_percent.max(0.0) / 100.0
 }
 

@@ -8,17 +8,22 @@ mod entries;
 mod lanes;
 mod latency;
 mod limits;
+mod section;
 mod tables;
 
 use std::io;
+use std::path::Path;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use self::axis::TimeAxis;
 use self::limits::{PageLimits, omitted_note};
+use self::section::{PageSection, links};
+use super::events::Event;
+use super::overview::MAX_OVERVIEW_ROWS;
 use super::text::lines::pluralize;
 use super::text::report::{MASKED, verdict_text, with_full_stop};
-use super::{Report, Verdict};
+use super::{EVENTS_TABLE, Report, Verdict};
 
 /// The maximum size of a page in bytes. Ticket systems and mail servers accept that much.
 const MAX_PAGE_BYTES: usize = 1_900_000;
@@ -32,9 +37,19 @@ impl Report {
     /// # Errors
     /// Fails if `out` fails, or if a chart cannot be drawn.
     pub fn write_html(&self, out: &mut impl io::Write) -> io::Result<()> {
+        self.write_html_with_files(&[], out)
+    }
+
+    /// Like [`write_html`](Report::write_html), but the page names the capture `files`, without their folders. A masked
+    /// report does not name them.
+    ///
+    /// # Errors
+    /// Fails if `out` fails, or if a chart cannot be drawn.
+    pub fn write_html_with_files(&self, files: &[&Path], out: &mut impl io::Write) -> io::Result<()> {
+        let source = if self.masked { None } else { file_names(files) };
         let mut limits = PageLimits::DEFAULT;
         loop {
-            let page = page(self, limits)?.into_string();
+            let page = page(self, source.as_deref(), limits)?.into_string();
             match limits.halved() {
                 Some(smaller) if page.len() > MAX_PAGE_BYTES => limits = smaller,
                 _ => return writeln!(out, "{page}"),
@@ -43,11 +58,21 @@ impl Report {
     }
 }
 
-fn page(report: &Report, limits: PageLimits) -> io::Result<Markup> {
-    let [problems, warnings, resolved, notes] = report
-        .lists()
-        .map(|list| entries::section(list, report.time_format(), limits));
-    let axis = TimeAxis::new(report);
+/// Returns `a.pcap`, or `a.pcap and 2 more files`; `None` if there are no files.
+fn file_names(files: &[&Path]) -> Option<String> {
+    let (first, others) = files.split_first()?;
+    let name = first.file_name()?.to_string_lossy();
+    if others.is_empty() {
+        return Some(name.into_owned());
+    }
+    Some(format!("{name} and {}", pluralize(others.len() as u64, "more file")))
+}
+
+/// The whole page. `source` names the capture files.
+fn page(report: &Report, source: Option<&str>, limits: PageLimits) -> io::Result<Markup> {
+    let source = source.map(|source| limits.truncate(source));
+    let diagnosis = diagnosis_sections(report, limits)?;
+    let tables = tables::sections(report, limits);
     Ok(html! {
         (DOCTYPE)
         html lang="en" {
@@ -56,20 +81,13 @@ fn page(report: &Report, limits: PageLimits) -> io::Result<Markup> {
                 meta http-equiv="Content-Security-Policy" content=(CONTENT_SECURITY_POLICY);
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 link rel="icon" href="data:,";
-                title { "Kafka: " (headline(report)) }
+                title { (source.as_deref().unwrap_or("Kafka")) ": " (headline(report)) }
                 style { (PreEscaped(include_str!("page.css"))) }
             }
             body {
-                (verdict(report))
-                (problems) (warnings) (not_read(report, limits)) (resolved)
-                @if let Some(axis) = &axis {
-                    (lanes::section(report, axis, limits))
-                    (charts::section(&report.timeline, axis, limits).map_err(io::Error::other)?)
-                }
-                (notes)
-                (latency::section(report, limits))
-                (events(report, limits))
-                @for part in tables::sections(report, limits) { (part.markup) }
+                (verdict(report, source.as_deref()))
+                nav aria-label="Contents" { (links("Report", &diagnosis)) (links("Tables", &tables)) }
+                @for section in diagnosis.iter().chain(&tables) { (section.render()) }
                 footer {
                     "Made by wireshark-kraft " (limits.truncate(&report.version))
                     ". All times are in UTC. A frame is a packet of the capture."
@@ -77,6 +95,26 @@ fn page(report: &Report, limits: PageLimits) -> io::Result<Markup> {
             }
         }
     })
+}
+
+/// The sections before the tables, in order. Empty ones are left out.
+fn diagnosis_sections(report: &Report, limits: PageLimits) -> io::Result<Vec<PageSection>> {
+    let [problems, warnings, resolved, notes] = entries::lists(report);
+    let entries = |list| entries::section(list, report.time_format(), limits);
+
+    let mut sections = Vec::new();
+    sections.extend(entries(problems));
+    sections.extend(entries(warnings));
+    sections.extend(not_read(report, limits));
+    sections.extend(entries(resolved));
+    if let Some(axis) = &TimeAxis::new(report) {
+        sections.extend(lanes::section(report, axis, limits));
+        sections.extend(charts::section(&report.timeline, axis, limits).map_err(io::Error::other)?);
+    }
+    sections.extend(entries(notes));
+    sections.extend(latency::section(report, limits));
+    sections.extend(events(report, limits));
+    Ok(sections)
 }
 
 /// The verdict in a few words.
@@ -88,7 +126,7 @@ fn headline(report: &Report) -> String {
     first_sentence.to_owned()
 }
 
-fn verdict(report: &Report) -> Markup {
+fn verdict(report: &Report, source: Option<&str>) -> Markup {
     let class = match report.verdict {
         Verdict::Problems => "error",
         Verdict::Ok => "healthy",
@@ -98,10 +136,12 @@ fn verdict(report: &Report) -> Markup {
     html! {
         header class=(class) {
             h1 { (headline(report)) }
+            @if let Some(source) = source { p { b { (source) } } }
             @if let Some((_, advice)) = text.and_then(|text| text.split_once(". ")) {
                 p { (with_full_stop(advice)) }
             }
             @if let Some(line) = report.capture_line() { p { (line) } }
+            @if report.verdict == Verdict::Ok { p { (report.seen_working()) } }
             p.faint {
                 @if report.masked { (MASKED) } @else {
                     "This page names hosts, users, clients, groups and topics. kraftshark --mask replaces them."
@@ -111,39 +151,55 @@ fn verdict(report: &Report) -> Markup {
     }
 }
 
-fn not_read(report: &Report, limits: PageLimits) -> Markup {
-    html! {
-        @if !report.not_read.is_empty() {
-            section {
-                h2 { "Not read" }
-                @for item in report.not_read.iter().take(limits.entries) {
-                    article.warning {
-                        p.cause { (with_full_stop(&limits.truncate(&item.text))) }
-                        @if !item.remedy.is_empty() { p { (with_full_stop(&limits.truncate(&item.remedy))) } }
-                    }
-                }
-                (omitted_note(report.not_read.len().saturating_sub(limits.entries) as u64, "reason"))
+fn not_read(report: &Report, limits: PageLimits) -> Option<PageSection> {
+    if report.not_read.is_empty() {
+        return None;
+    }
+    let body = html! {
+        @for item in report.not_read.iter().take(limits.entries) {
+            article.warning {
+                p.cause { (with_full_stop(&limits.truncate(&item.text))) }
+                @if !item.remedy.is_empty() { p { (with_full_stop(&limits.truncate(&item.remedy))) } }
             }
         }
-    }
+        (omitted_note(report.not_read.len().saturating_sub(limits.entries) as u64, "reason"))
+    };
+    Some(PageSection {
+        title: "Not read",
+        body,
+    })
 }
 
-/// The section with the latest events.
-fn events(report: &Report, limits: PageLimits) -> Markup {
+/// The section with the latest events. It shows as many as the text does, and the earlier ones on demand.
+fn events(report: &Report, limits: PageLimits) -> Option<PageSection> {
     let events = report.events_without_repeats();
     let (omitted, shown) = events.split_at(events.len().saturating_sub(limits.rows));
-    html! {
-        @if !shown.is_empty() {
-            section {
-                h2 { @if omitted.is_empty() { "Timeline" } @else { "Timeline (latest events)" } }
-                (omitted_note(omitted.len() as u64, "event"))
-                dl.events {
-                    @for (event, text) in shown {
-                        dt { (report.time_format().millis(event.time)) }
-                        dd { (limits.truncate(text)) " " span.faint { "(" (event.frames()) ")" } }
-                    }
+    let (folded, latest) = shown.split_at(shown.len().saturating_sub(MAX_OVERVIEW_ROWS));
+    if latest.is_empty() {
+        return None;
+    }
+    let list = |events: &[(&Event, &str)]| {
+        html! {
+            dl.events {
+                @for (event, text) in events {
+                    dt { (report.time_format().millis(event.time)) }
+                    dd { (limits.truncate(text)) " " span.faint { "(" (event.frames()) ")" } }
                 }
             }
         }
-    }
+    };
+    let body = html! {
+        (omitted_note(omitted.len() as u64 + report.omitted_rows_of(EVENTS_TABLE), "earlier event"))
+        @if !folded.is_empty() {
+            details {
+                summary { (pluralize(folded.len() as u64, "earlier event")) }
+                (list(folded))
+            }
+        }
+        (list(latest))
+    };
+    Some(PageSection {
+        title: "Timeline",
+        body,
+    })
 }

@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 
 use super::limits::{PageLimits, omitted_note};
+use super::section::PageSection;
 use crate::diagnosis::status::Status;
 use crate::report::Report;
 use crate::report::overview::{MAX_OVERVIEW_ROWS, ShownColumn, all_columns, status_of};
@@ -13,25 +14,17 @@ use crate::report::text::lines::pluralize;
 /// A cell with more bytes than this may wrap.
 const MAX_UNWRAPPED_BYTES: usize = 28;
 
-/// A section of the page with one table.
-pub(super) struct TablePart {
-    /// The id of the section, for links to it.
-    pub(super) id: &'static str,
-    /// The section.
-    pub(super) markup: Markup,
-}
-
 /// A section for each table that has rows.
-pub(super) fn sections(report: &Report, limits: PageLimits) -> Vec<TablePart> {
-    let mut parts: Vec<TablePart> = Vec::new();
+pub(super) fn sections(report: &Report, limits: PageLimits) -> Vec<PageSection> {
+    let mut parts: Vec<PageSection> = Vec::new();
     for layout in layouts() {
         let name = layout.section.name;
         let rows = report.tables.get(name).filter(|rows| !rows.is_empty());
         // Several tables share the section with failed connections.
-        if let (Some(rows), true) = (rows, parts.iter().all(|part| part.id != name)) {
-            parts.push(TablePart {
-                id: name,
-                markup: section(&layout, rows, report.omitted_rows_of(name), limits),
+        if let (Some(rows), true) = (rows, parts.iter().all(|part| part.title != layout.section.title)) {
+            parts.push(PageSection {
+                title: layout.section.title,
+                body: folded_table(&layout, rows, report.omitted_rows_of(name), limits),
             });
         }
     }
@@ -39,24 +32,21 @@ pub(super) fn sections(report: &Report, limits: PageLimits) -> Vec<TablePart> {
 }
 
 /// A table with the unhealthy rows first. A long one shows as many rows as the text does, and all of them on demand.
-fn section(layout: &Layout, rows: &[Cells], omitted_rows: u64, limits: PageLimits) -> Markup {
+fn folded_table(layout: &Layout, rows: &[Cells], omitted_rows: u64, limits: PageLimits) -> Markup {
     let mut shown: Vec<&Cells> = rows.iter().collect();
     shown.sort_by_cached_key(|row| status_of(row));
     shown.truncate(limits.rows);
     let columns = visible_columns(layout, &shown);
     let (first, folded) = shown.split_at(shown.len().min(MAX_OVERVIEW_ROWS));
     html! {
-        section id=(layout.section.name) {
-            h2 { (layout.section.title) }
-            (table(&columns, first, limits))
-            @if !folded.is_empty() {
-                details {
-                    summary { (pluralize(folded.len() as u64, "more row")) }
-                    (table(&columns, folded, limits))
-                }
+        (table(&columns, first, limits))
+        @if !folded.is_empty() {
+            details {
+                summary { (pluralize(folded.len() as u64, "more row")) }
+                (table(&columns, folded, limits))
             }
-            (omitted_note((rows.len() - shown.len()) as u64 + omitted_rows, "row"))
         }
+        (omitted_note((rows.len() - shown.len()) as u64 + omitted_rows, "row"))
     }
 }
 
