@@ -49,11 +49,12 @@ or run ./install.sh. (The decoder alone does not need them: cargo build --no-def
 or run ./install.sh. (The decoder alone does not need it: cargo build --no-default-features.)";
 
     /// The C files of the interface to epan.
-    const C_SOURCES: [&str; 10] = [
+    const C_SOURCES: [&str; 11] = [
         "src/epan/c/shim.c",
         "src/epan/c/connections.c",
         "src/epan/c/dns.c",
         "src/epan/c/guard.c",
+        "src/epan/c/menu.c",
         "src/epan/c/ports.c",
         "src/epan/c/protocol.c",
         "src/epan/c/tables.c",

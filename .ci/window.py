@@ -115,7 +115,19 @@ class Window(unittest.TestCase):
         self.click("Next problem", "Show packets")
         self.assertIn("Brokers 1, 2 advertise", self.copied("Problem 1 of 1"), "a display filter hides nothing of the report")
         self.press("address.pcap", "ctrl+slash", "ctrl+a", "ctrl+c")
-        self.assertEqual(self.tool("xclip", "-out", "-selection", "clipboard"), "kraft.expert.advertised_address or frame.number == 17")
+        self.assertRegex(self.tool("xclip", "-out", "-selection", "clipboard"), r"^frame\.number in \{17, 19, .*\}$")
+
+    def test_the_menu_opens_the_tables(self):
+        self.wireshark = self.start([*AS_USER, "wireshark", "-r", "duplicate.pcap"], env=self.env, cwd=self.home)
+        for title, keys in ("Kafka KRaft Clients", ["Down"]), ("Service Response Time", ["Up"]):
+            self.until(title, lambda: self.find(title) or self.press("duplicate.pcap", "alt+k", *keys, "Return"))
+            # Its title has the name of the file, too.
+            self.press(title, "Escape")
+
+    def test_the_window_shows_what_copy_gives(self):
+        self.open("duplicate.pcap", "-r", "duplicate.pcap")
+        copied = self.copied("\nBrokers\n")
+        self.assertEqual(self.shown().split(), ["Copied", "to", "the", "clipboard.", *copied.split()])
 
     def test_the_page_is_saved_with_masked_names_and_overwrites_nothing(self):
         self.open("duplicate.pcap", "-r", "duplicate.pcap")
@@ -128,6 +140,7 @@ class Window(unittest.TestCase):
             page = self.until(name, lambda: (self.home / name).exists() and (self.home / name).read_text())
             self.assertIn("change one: host-1:19092 and host-1:19094", page)
             self.assertNotIn("127.0.0.1", page)
+            self.assertNotIn("duplicate.pcap", page)
         # The name that the dialog offers is taken meanwhile.
         self.click("Save HTML")
         self.press("Save the report", "shift")
@@ -137,6 +150,11 @@ class Window(unittest.TestCase):
         self.press("Save the report", "Return")
         self.until("the error", lambda: f"Not saved: {taken} exists" in self.shown())
         self.assertEqual(taken.read_text(), "of somebody else")
+        # Without the mask, the page names the capture.
+        self.click("Mask", "Save HTML")
+        self.press("Save the report", "Return")
+        unmasked = self.home / "kafka-4.html"
+        self.until("the name of the capture", lambda: unmasked.exists() and "<title>duplicate.pcap: " in unmasked.read_text())
 
     def test_it_survives_a_reload_another_file_and_being_closed(self):
         self.open("duplicate.pcap", "-r", "duplicate.pcap")

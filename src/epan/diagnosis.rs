@@ -4,10 +4,11 @@ use std::borrow::Cow;
 use std::ffi::{CString, c_char};
 use std::fs::File;
 use std::io::{self, ErrorKind, Write};
+use std::path::Path;
 use std::ptr;
 
 use super::registry::INTERNAL_ERROR;
-use super::sys;
+use super::{rich_text, sys};
 use crate::report::Report;
 use crate::report::mask::NameMasker;
 use crate::report::text::Style;
@@ -15,6 +16,7 @@ use crate::report::text::Style;
 /// A view without text and entries.
 pub(super) const NO_VIEW: sys::kraft_view = sys::kraft_view {
     text: ptr::null(),
+    rich_text: ptr::null(),
     entries: 0,
     filter: ptr::null(),
     frame: 0,
@@ -29,6 +31,8 @@ pub(super) struct DiagnosisWindow {
     pub(super) report: Option<Result<Report, ()>>,
     /// The text that was last lent to C.
     text: CString,
+    /// The report that was last lent to C as HTML.
+    rich_text: CString,
     /// The display filter that was last lent to C.
     filter: CString,
 }
@@ -46,10 +50,9 @@ impl DiagnosisWindow {
     /// Renders the report with the entry at index `selected` on top. Returns `None` if there is no report.
     pub(super) fn view(&mut self, selected: usize, is_masked: bool) -> Option<sys::kraft_view> {
         let report = self.current_report(is_masked)?;
+        let lines = report.text_lines(Style::PLAIN, Some(selected));
         let mut text = Vec::new();
-        report
-            .write_text_with_selection(Style::PLAIN, Some(selected), &mut text)
-            .ok()?;
+        lines.write(&mut text).ok()?;
         let entries = report.numbered_entries().count() as u32;
         let entry = report
             .numbered_entries()
@@ -59,8 +62,10 @@ impl DiagnosisWindow {
 
         // Control characters were replaced, so there is no zero byte.
         let text = CString::new(text).ok()?;
+        let rich_text = CString::new(rich_text::render(&lines)).ok()?;
         let filter = CString::new(entry.map_or("", |entry| &entry.filter)).ok()?;
         self.text = text;
+        self.rich_text = rich_text;
         self.filter = filter;
 
         let filter = if self.filter.is_empty() {
@@ -70,6 +75,7 @@ impl DiagnosisWindow {
         };
         Some(sys::kraft_view {
             text: self.text.as_ptr(),
+            rich_text: self.rich_text.as_ptr(),
             entries,
             filter,
             frame,
@@ -96,12 +102,13 @@ impl DiagnosisWindow {
         self.text.as_ptr()
     }
 
-    /// Saves the report as HTML in a new file, and returns a status message for the user.
-    pub(super) fn save(&self, path: &str, is_masked: bool) -> String {
+    /// Saves the report as HTML in a new file, and returns a status message for the user. `capture` is the file
+    /// that Wireshark has open, if it has a name.
+    pub(super) fn save(&self, path: &str, capture: Option<&Path>, is_masked: bool) -> String {
         let Some(report) = self.current_report(is_masked) else {
             return "There is no report to save.".to_owned();
         };
-        match write_html_file(&report, path) {
+        match write_html_file(&report, path, capture) {
             Ok(()) if is_masked => format!("Saved {path}, with masked names."),
             Ok(()) => format!("Saved {path}. It has the real names: to replace them, click Mask first."),
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
@@ -112,8 +119,8 @@ impl DiagnosisWindow {
     }
 }
 
-fn write_html_file(report: &Report, path: &str) -> io::Result<()> {
+fn write_html_file(report: &Report, path: &str, capture: Option<&Path>) -> io::Result<()> {
     let mut html = Vec::new();
-    report.write_html(&mut html)?;
+    report.write_html_with_files(capture.as_slice(), &mut html)?;
     File::create_new(path)?.write_all(&html)
 }

@@ -3,8 +3,8 @@
 //!
 //! The C part consists of `shim.c` (passes PDUs to Rust), `guard.c` (catches epan's exceptions), `ports.c` (finds Kafka
 //! connections), `connections.c` (TCP headers), `tls.c` (failed TLS handshakes), `dns.c` (failed lookups), `topics.c`
-//! (passes keys and values to subdissectors), `tables.c` (statistics tables), and `window.c` (the menu *Kafka* and its
-//! window).
+//! (passes keys and values to subdissectors), `tables.c` (statistics tables), `menu.c` (the menu *Kafka*), and
+//! `window.c` (the Diagnosis window).
 //!
 //! Errors never cross the boundary between the languages. Each function that C calls catches panics, with
 //! `with_plugin` or `catch_panic`. Each function that Rust calls catches epan's exceptions, unless it has none.
@@ -25,11 +25,13 @@ mod convert;
 mod diagnosis;
 mod dissect;
 mod frames;
+mod narrow;
 mod paint;
 mod panics;
 mod plugin;
 mod register;
 mod registry;
+mod rich_text;
 mod stats_tree;
 mod sys;
 mod tables;

@@ -9,6 +9,7 @@
 use std::ffi::{CString, c_char, c_int};
 use std::io::{self, BufWriter, ErrorKind, Write};
 
+use super::narrow::fit_window;
 use super::panics::catch_panic;
 use super::plugin::with_plugin;
 use super::registry::INTERNAL_ERROR;
@@ -51,7 +52,7 @@ fn register() {
 /// Describes a table for the shim. All texts and arrays are leaked.
 fn describe_table(mut table: Tap) -> sys::kraft_table {
     let (name, title) = table.names();
-    let sections = table.sections(&Analysis::new());
+    let sections = shown_sections(&mut table, &Analysis::new());
     let columns: Vec<sys::kraft_column> = merge_columns(&sections)
         .into_iter()
         .map(|(name, column_type)| sys::kraft_column {
@@ -69,6 +70,17 @@ fn describe_table(mut table: Tap) -> sys::kraft_table {
         section_count: section_titles.len() as u32,
         sections: section_titles.leak().as_ptr(),
     }
+}
+
+/// The sections of a table as this program shows them. tshark prints all columns.
+fn shown_sections(table: &mut Tap, analysis: &Analysis) -> Vec<TableSection> {
+    let mut sections = table.sections(analysis);
+    // SAFETY: the function only reads the name of the program.
+    if unsafe { sys::kraft_is_tshark() } == 0 {
+        let (name, _) = table.names();
+        fit_window(name, &mut sections);
+    }
+    sections
 }
 
 fn leak_name(name: &str) -> *const c_char {
@@ -138,7 +150,7 @@ extern "C" fn kraft_table_packet(tap: u32, frame: u32) {
 extern "C" fn kraft_table_show(table: u32) {
     let result = with_plugin(|plugin| {
         if let Some(tap) = plugin.taps.get_mut(table as usize) {
-            show_sections(table, tap.sections(&plugin.analysis));
+            show_sections(table, shown_sections(tap, &plugin.analysis));
         }
     });
     // After a panic, the table says so, instead of showing outdated rows.
@@ -158,7 +170,7 @@ extern "C" fn kraft_table_reset(table: u32) {
 
 /// The content of a table for an empty capture.
 fn empty_sections(table: u32) -> Vec<TableSection> {
-    Tap::new(table as usize).sections(&Analysis::new())
+    shown_sections(&mut Tap::new(table as usize), &Analysis::new())
 }
 
 /// The content of a table on which the plugin has failed.

@@ -1,6 +1,7 @@
 //! The entry points for the Diagnosis window. `window.c` has the window itself. Nothing here calls Wireshark.
 
 use std::ffi::{CStr, c_char, c_int};
+use std::path::Path;
 use std::ptr;
 
 use super::diagnosis::NO_VIEW;
@@ -55,13 +56,21 @@ extern "C" fn kraft_window_view(selected: u32, is_masked: c_int) -> sys::kraft_v
     with_plugin(|plugin| plugin.window.fallback_view()).unwrap_or(NO_VIEW)
 }
 
-/// Saves the report as HTML in a new file, whose path is UTF-8. Returns a status message.
+/// Saves the report as HTML in a new file, and returns a status message. `capture` is the path of the capture file, or
+/// empty. Both paths are UTF-8.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_window_save(path: *const c_char, is_masked: c_int) -> *const c_char {
+extern "C" fn kraft_window_save(path: *const c_char, capture: *const c_char, is_masked: c_int) -> *const c_char {
     let status = with_plugin(|plugin| {
         // SAFETY: the path is a string of the dialog, which lives until this returns.
         let path = unsafe { CStr::from_ptr(path) }.to_string_lossy();
-        plugin.window.save(&path, is_masked != 0)
+        // SAFETY: Wireshark keeps the path while the file is open, and cannot close it before this returns.
+        let capture = unsafe { CStr::from_ptr(capture) }.to_string_lossy();
+        let capture = if capture.is_empty() {
+            None
+        } else {
+            Some(Path::new(&*capture))
+        };
+        plugin.window.save(&path, capture, is_masked != 0)
     });
     with_plugin(|plugin| plugin.window.lend_text(status)).unwrap_or(ptr::null())
 }

@@ -44,7 +44,8 @@ fn the_page_has_the_verdict_the_charts_and_the_tables_in_order() {
         "<polyline",
         "<h2>Where the time goes",
         "<h2>Groups",
-        "pill-0: 64",
+        "<h2>Group offsets",
+        ">pill-0<",
     ];
     let mut position = 0;
     for part in parts {

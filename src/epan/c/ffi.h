@@ -145,6 +145,7 @@ typedef struct {
 /* The content of the Diagnosis window. The texts are valid until the next call of a kraft_window_ function. */
 typedef struct {
     const char *text;       /* NULL if there is no report */
+    const char *rich_text;  /* the same in HTML; NULL if there is only plain text */
     guint32 entries;        /* the number of problems and notes */
     const char *filter;     /* the display filter of the selected entry; NULL if there is none */
     guint32 frame;          /* the first frame of the selected entry */
@@ -199,11 +200,12 @@ void kraft_window_reset(void);
 void kraft_window_packet(guint32 frame);
 gboolean kraft_window_update(guint32 frame);
 kraft_view kraft_window_view(guint32 selected, gboolean is_masked);
-const char *kraft_window_save(const char *path, gboolean is_masked);
+const char *kraft_window_save(const char *path, const char *capture, gboolean is_masked);
 
 /* C functions, called by Rust. They never throw. */
 extern int proto_kraft;
 void kraft_register_plugin(void);
+gboolean kraft_is_tshark(void);
 void kraft_set_generated(proto_item *item);
 void kraft_set_hidden(proto_item *item);
 void kraft_set_label(proto_item *item, const char *label, guint32 length, guint32 value_at);

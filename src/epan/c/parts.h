@@ -96,7 +96,11 @@ void kraft_register_topics(void);
 void kraft_register_formats(void);
 void kraft_check_subdissectors(void);
 
-/* window.c: the menu Kafka and its window */
+/* menu.c: the menu Kafka */
+void kraft_register_menu(const kraft_table *tables, guint32 count);
+
+/* window.c: the Diagnosis window */
+void kraft_open_window(void);
 void kraft_register_window(void);
 
 #endif

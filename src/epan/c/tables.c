@@ -397,8 +397,8 @@ print_option(void *data)
 }
 
 /* Each program has a fixed name, whatever its file is called. */
-static gboolean
-is_tshark(void)
+gboolean
+kraft_is_tshark(void)
 {
     return g_strcmp0(g_get_prgname(), "tshark") == 0;
 }
@@ -410,7 +410,7 @@ static gboolean has_printed_option;
 gboolean
 kraft_may_ask_for_report(void)
 {
-    return has_printed_option || !is_tshark();
+    return has_printed_option || !kraft_is_tshark();
 }
 
 static gboolean
@@ -470,7 +470,7 @@ kraft_register_option(const char *name, guint32 listener)
 {
     printed_option *option;
 
-    if (!is_tshark())
+    if (!kraft_is_tshark())
         return;
     option = wmem_new0(wmem_epan_scope(), printed_option);
     option->ui.group = REGISTER_PACKET_STAT_GROUP_UNSORTED;
@@ -488,4 +488,6 @@ kraft_register_tables(const kraft_table *descriptions, guint32 count)
     table_count = count;
     for (guint32 i = 0; i < count; i++)
         register_table(&tables[i], &descriptions[i]);
+    if (!kraft_is_tshark())
+        kraft_register_menu(descriptions, count);
 }

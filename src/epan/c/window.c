@@ -1,7 +1,6 @@
 /*
- * The menu Kafka, and its Diagnosis window. This is the text window that Wireshark lends to scripts (epan/funnel.h). It
- * wraps, but it cannot scroll on command, and a line cannot be clicked. So the selected problem is on top, and buttons
- * lead to its packets.
+ * The Diagnosis window. This is the text window that Wireshark lends to scripts (epan/funnel.h). It cannot scroll on
+ * command, and a line cannot be clicked. So the selected problem is on top, and buttons lead to its packets.
  *
  * While Wireshark applies a filter or reads a file, it handles clicks. So the window may be gone after each call that
  * makes it do that.
@@ -22,6 +21,7 @@ static struct {
     char *shown;                /* the current text; setting it again would scroll to the top */
     guint32 selected;           /* the index of the selected problem or note */
     gboolean is_masked;
+    gboolean is_rich;           /* whether it shows HTML */
     gboolean missed_start;      /* opened while Wireshark was reading; waits for the next pass */
     guint32 frame;              /* the last frame that the window has seen */
     guint32 reported_frame;     /* the last frame that the report covers */
@@ -54,42 +54,74 @@ current_view(void)
 }
 
 /*
- * The report, or NULL. If it does not cover the whole capture, it says so first: "No problems detected" may not be true
- * of the rest.
+ * A line that says that the report does not cover the whole capture, or NULL. "No problems detected" may not be true of
+ * the rest.
  */
 static char *
-report_text(void)
+coverage_line(void)
 {
-    const char *report = current_view().text;
     ws_info_t *file = NULL;
 
     plugin_if_get_ws_info(&file);
-    if (!report || !file || !file->ws_info_supported)
-        return g_strdup(report);
+    if (!file || !file->ws_info_supported)
+        return NULL;
     if (window.reported_frame < file->cf_count && file->cf_state != FILE_READ_IN_PROGRESS)
-        return g_strdup_printf("ONLY FRAMES 1 TO %u OF %u WERE READ.\n\n%s", window.reported_frame, file->cf_count,
-            report);
+        return g_strdup_printf("ONLY FRAMES 1 TO %u OF %u WERE READ.", window.reported_frame, file->cf_count);
     if (file->cf_state != FILE_READ_DONE)
-        return g_strdup_printf("So far, up to frame %u:\n\n%s", window.reported_frame, report);
-    return g_strdup(report);
+        return g_strdup_printf("So far, up to frame %u:", window.reported_frame);
+    return NULL;
 }
 
-/*
- * Shows the report, below a status line that says what a button has done. Qt takes a text for HTML if its first line
- * looks like that.
- */
+/* Appends a paragraph and an empty line. Does nothing if the paragraph is NULL. */
+static void
+append_paragraph(GString *text, const char *paragraph, gboolean is_rich)
+{
+    char *element;
+
+    if (!paragraph)
+        return;
+    if (!is_rich) {
+        g_string_append_printf(text, "%s\n\n", paragraph);
+        return;
+    }
+    element = g_markup_printf_escaped("<p style=\"margin:0;white-space:pre-wrap\">%s<br></p>", paragraph);
+    g_string_append(text, element);
+    g_free(element);
+}
+
+/* Appends the report, as plain text or as HTML. Returns FALSE if there is none. */
+static gboolean
+append_report(GString *text, gboolean is_rich)
+{
+    const kraft_view view = current_view();
+    char *coverage;
+
+    if (!view.text)
+        return FALSE;
+    coverage = coverage_line();
+    append_paragraph(text, coverage, is_rich);
+    g_free(coverage);
+
+    if (!is_rich)
+        g_string_append(text, view.text);
+    else if (view.rich_text)
+        g_string_append(text, view.rich_text);
+    else
+        append_paragraph(text, view.text, is_rich);
+    return TRUE;
+}
+
+/* Shows the report, below a status line that says what a button has done. */
 static void
 show_report(const char *status)
 {
-    char *line = status ? g_strdelimit(g_strconcat(status, "\n\n", NULL), "<&", '?') : g_strdup("");
-    char *report = report_text();
-    const char *placeholder = has_capture ? READING : NO_CAPTURE;
-    char *text = g_strconcat(line, report ? report : placeholder, NULL);
+    GString *text = g_string_new(NULL);
 
-    set_text(text);
-    g_free(text);
-    g_free(report);
-    g_free(line);
+    append_paragraph(text, status, window.is_rich);
+    if (!append_report(text, window.is_rich))
+        append_paragraph(text, has_capture ? READING : NO_CAPTURE, window.is_rich);
+    set_text(text->str);
+    g_string_free(text, TRUE);
 }
 
 /* --- Frames --- */
@@ -142,9 +174,13 @@ on_file_open(void)
 static void
 on_file_close(void)
 {
+    GString *text = g_string_new(NULL);
+
     has_capture = FALSE;
     window.selected = 0;
-    set_text(NO_CAPTURE);
+    append_paragraph(text, NO_CAPTURE, window.is_rich);
+    set_text(text->str);
+    g_string_free(text, TRUE);
 }
 
 /* --- Buttons --- */
@@ -194,22 +230,27 @@ on_mask(funnel_text_window_t *text _U_, void *data _U_)
 static kraft_bool
 on_copy(funnel_text_window_t *clicked _U_, void *data _U_)
 {
-    char *text = report_text();
-    GString *report = g_string_new(text);
+    GString *report = g_string_new(NULL);
 
-    if (report->len > 0)
+    if (append_report(report, FALSE))
         funnel_get_funnel_ops()->copy_to_clipboard(report);
     show_report(report->len > 0 ? "Copied to the clipboard." : "There is no report to copy.");
     g_string_free(report, TRUE);
-    g_free(text);
     return TRUE;
+}
+
+static void *
+saved_path_of(capture_file *file, void *data _U_)
+{
+    return file->is_tempfile ? NULL : file->filename;
 }
 
 /* The dialog may outlast the window. */
 static void
 on_save_confirmed(gchar **fields, void *data _U_)
 {
-    char *status = g_strdup(kraft_window_save(fields[0], window.is_masked));
+    const char *capture = plugin_if_get_capture_file(saved_path_of, NULL);
+    char *status = g_strdup(kraft_window_save(fields[0], capture ? capture : "", window.is_masked));
 
     if (window.text)
         show_report(status);
@@ -285,8 +326,16 @@ read_frames(const funnel_ops_t *ops)
         draw(NULL);
 }
 
-static void
-open_window(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U_)
+/* Whether the window shows HTML. Qt does that with a text that begins with a tag, but epan does not promise it. */
+static gboolean
+shows_html(const funnel_ops_t *ops)
+{
+    ops->set_text(window.text, "<p>x</p>");
+    return g_strcmp0(ops->get_text(window.text), "x") == 0;
+}
+
+void
+kraft_open_window(void)
 {
     static const struct { const char *label; funnel_bt_cb_t click; } buttons[] = {
         { "Next problem", on_next_problem },
@@ -302,6 +351,7 @@ open_window(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U
         ops->destroy_text_window(window.text);
     window.text = ops->new_text_window(ops->ops_id, TITLE);
     window.selected = 0;
+    window.is_rich = shows_html(ops);
     ops->set_close_cb(window.text, on_window_closed, NULL);
     for (size_t i = 0; i < array_length(buttons); i++) {
         funnel_bt_t *button = g_new0(funnel_bt_t, 1);
@@ -320,10 +370,8 @@ open_window(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U
 void
 kraft_register_window(void)
 {
-    if (g_strcmp0(g_get_prgname(), "tshark") == 0)
+    if (kraft_is_tshark())
         return;
-    ext_menubar_add_entry(ext_menubar_register_menu(proto_kraft, "&Kafka", TRUE), "&" TITLE,
-        "Diagnose the Kafka traffic in this capture", open_window, NULL);
     register_init_routine(on_file_open);
     register_cleanup_routine(on_file_close);
 }

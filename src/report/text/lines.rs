@@ -1,5 +1,6 @@
 //! Wrapping and coloring of text output, and the formats of times and counts.
 
+use std::borrow::Cow;
 use std::io::{self, IsTerminal};
 
 use terminal_size::{Height, Width, terminal_size_of};
@@ -54,46 +55,27 @@ pub(crate) const BOLD: TextStyle = TextStyle::new().bold();
 /// Details that few readers need.
 pub(crate) const FAINT: TextStyle = TextStyle::new().dimmed();
 
-/// Lines that are ready to be printed.
+/// A line or a paragraph.
 #[derive(Debug)]
-pub(crate) struct Lines {
-    style: Style,
-    lines: Vec<String>,
+pub(crate) struct TextBlock {
+    /// The color and weight.
+    pub(crate) text_style: TextStyle,
+    /// For a paragraph, the text before its first line. `None` for a line that must not be wrapped.
+    pub(crate) margin: Option<String>,
+    /// The sanitized text.
+    pub(crate) text: String,
+    /// The number of columns at which a paragraph wraps in plain text.
+    width: Option<usize>,
 }
 
-impl Lines {
-    /// Creates an empty list of lines.
-    pub(crate) fn new(style: Style) -> Lines {
-        Lines {
-            style,
-            lines: Vec::new(),
-        }
-    }
-
-    /// The number of lines.
-    pub(crate) fn count(&self) -> usize {
-        self.lines.len()
-    }
-
-    /// Whether a text fits into one line.
-    pub(crate) fn fits(&self, text: &str) -> bool {
-        self.style.width.is_none_or(|width| width_of(text) <= width)
-    }
-
-    /// Adds a line without wrapping it. All text passes through here and is sanitized, because a report that was read
-    /// from JSON may come from anywhere.
-    pub(crate) fn line(&mut self, text_style: TextStyle, text: &str) {
-        let text_style = if self.style.color { text_style } else { NORMAL };
-        let text = sanitize(text);
-        self.lines
-            .push(format!("{text_style}{}{text_style:#}", text.trim_end()));
-    }
-
-    /// Adds a wrapped text after `margin`. Further lines are indented by the width of the margin.
-    pub(crate) fn paragraph(&mut self, text_style: TextStyle, margin: &str, text: &str) {
-        let Some(width) = self.style.width else {
-            self.line(text_style, &format!("{margin}{text}"));
-            return;
+impl TextBlock {
+    /// The lines in plain text. Those after the first are indented by the width of the margin.
+    fn wrapped(&self) -> Vec<Cow<'_, str>> {
+        let Some(margin) = &self.margin else {
+            return vec![Cow::from(&self.text)];
+        };
+        let Some(width) = self.width else {
+            return vec![Cow::from(format!("{margin}{}", self.text))];
         };
         let indent = " ".repeat(width_of(margin));
         // People copy names and addresses, so words are never split.
@@ -102,21 +84,72 @@ impl Lines {
             .word_splitter(WordSplitter::NoHyphenation)
             .initial_indent(margin)
             .subsequent_indent(&indent);
-        for line in textwrap::wrap(&sanitize(text), options) {
-            self.line(text_style, &line);
+        textwrap::wrap(&self.text, options)
+    }
+}
+
+/// Lines that are ready to be printed. All text is sanitized, because a report that was read from JSON may come from
+/// anywhere.
+#[derive(Debug)]
+pub(crate) struct Lines {
+    style: Style,
+    blocks: Vec<TextBlock>,
+}
+
+impl Lines {
+    /// Creates an empty list of lines.
+    pub(crate) fn new(style: Style) -> Lines {
+        Lines {
+            style,
+            blocks: Vec::new(),
         }
+    }
+
+    /// The number of lines.
+    pub(crate) fn count(&self) -> usize {
+        self.blocks.iter().map(|block| block.wrapped().len()).sum()
+    }
+
+    /// Whether a text fits into one line.
+    pub(crate) fn fits(&self, text: &str) -> bool {
+        self.style.width.is_none_or(|width| width_of(text) <= width)
+    }
+
+    /// Adds a line without wrapping it.
+    pub(crate) fn line(&mut self, text_style: TextStyle, text: &str) {
+        self.push(text_style, None, text);
+    }
+
+    /// Adds a wrapped text after `margin`. Further lines are indented by the width of the margin.
+    pub(crate) fn paragraph(&mut self, text_style: TextStyle, margin: &str, text: &str) {
+        self.push(text_style, Some(margin), text);
+    }
+
+    fn push(&mut self, text_style: TextStyle, margin: Option<&str>, text: &str) {
+        self.blocks.push(TextBlock {
+            text_style,
+            margin: margin.map(sanitize),
+            text: sanitize(text),
+            width: self.style.width,
+        });
     }
 
     /// Adds an empty line, unless it would be the first.
     pub(crate) fn blank_line(&mut self) {
-        if !self.lines.is_empty() {
-            self.lines.push(String::new());
+        if !self.blocks.is_empty() {
+            self.line(NORMAL, "");
         }
     }
 
     /// Adds all lines of `other`.
     pub(crate) fn append(&mut self, other: Lines) {
-        self.lines.extend(other.lines);
+        self.blocks.extend(other.blocks);
+    }
+
+    /// The lines and paragraphs, for a viewer that wraps them itself.
+    #[cfg(feature = "plugin")]
+    pub(crate) fn blocks(&self) -> &[TextBlock] {
+        &self.blocks
     }
 
     /// Writes all lines.
@@ -124,8 +157,11 @@ impl Lines {
     /// # Errors
     /// Fails if `out` fails.
     pub(crate) fn write(&self, out: &mut impl io::Write) -> io::Result<()> {
-        for line in &self.lines {
-            writeln!(out, "{line}")?;
+        for block in &self.blocks {
+            let text_style = if self.style.color { block.text_style } else { NORMAL };
+            for line in block.wrapped() {
+                writeln!(out, "{text_style}{}{text_style:#}", line.trim_end())?;
+            }
         }
         Ok(())
     }

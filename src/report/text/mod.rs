@@ -1,7 +1,7 @@
 //! The report as text. Only data that is also in the JSON is printed, so a report that was read back gives the same
 //! text.
 
-pub(super) mod lines;
+pub(crate) mod lines;
 mod overview;
 pub(super) mod report;
 pub(super) mod table;

@@ -58,24 +58,16 @@ impl Report {
     /// # Errors
     /// Fails if `out` fails.
     pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
-        self.write_text_with_selection(style, None, out)
+        self.text_lines(style, None).write(out)
     }
 
-    /// Like [`write_text`](Report::write_text), but shows one entry before all others. `selected` is an index into
-    /// [`numbered_entries`](Report::numbered_entries).
-    ///
-    /// # Errors
-    /// Fails if `out` fails.
-    pub(crate) fn write_text_with_selection(
-        &self,
-        style: Style,
-        selected: Option<usize>,
-        out: &mut impl io::Write,
-    ) -> io::Result<()> {
+    /// The lines of the text report. `selected` is an index into [`numbered_entries`](Report::numbered_entries): that
+    /// entry is shown before all others.
+    pub(crate) fn text_lines(&self, style: Style, selected: Option<usize>) -> Lines {
         let mut writer = ReportWriter::new(self, style);
         writer.add_verdict(selected);
         writer.add_overview();
-        writer.finish(out)
+        writer.finish()
     }
 
     /// Like [`write_text`](Report::write_text), but without the overview.
@@ -85,7 +77,7 @@ impl Report {
     pub fn write_verdict(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
         let mut writer = ReportWriter::new(self, style);
         writer.add_verdict(None);
-        writer.finish(out)
+        writer.finish().write(out)
     }
 
     /// The problems, the warnings, the resolved problems and the notes.
@@ -272,9 +264,9 @@ impl Entry {
         }
         add_remedy(&self.remedy, &mut lines);
         let when = self.occurrence_text(time_format);
-        let one_line = format!("{INDENT}{when} {}", self.labeled_filter());
-        if lines.fits(&one_line) {
-            lines.line(FAINT, &one_line);
+        let one_line = format!("{when} {}", self.labeled_filter());
+        if lines.fits(&format!("{INDENT}{one_line}")) {
+            lines.paragraph(FAINT, INDENT, &one_line);
         } else {
             lines.paragraph(FAINT, INDENT, &when);
             // A filter with line breaks could not be pasted.
@@ -454,8 +446,8 @@ impl<'a> ReportWriter<'a> {
         }
     }
 
-    /// Writes the lines. If they push the verdict off the screen, it is repeated after them.
-    fn finish(mut self, out: &mut impl io::Write) -> io::Result<()> {
+    /// Returns the lines. If they push the verdict off the screen, it is repeated after them.
+    fn finish(mut self) -> Lines {
         if self
             .style
             .height
@@ -464,7 +456,7 @@ impl<'a> ReportWriter<'a> {
             self.lines.blank_line();
             self.add_closing_verdict();
         }
-        self.lines.write(out)
+        self.lines
     }
 
     /// Adds `2 problems and 1 warning, see above: ` with the first of them, or the verdict if there are none.

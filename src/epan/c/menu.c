@@ -1,0 +1,42 @@
+/*
+ * The menu Kafka. epan has no function that opens a statistics window, so an entry does what the option -z does. That
+ * option does not reach the tree "Kafka KRaft", which is therefore only in the menu Statistics.
+ */
+#include "parts.h"
+
+#include <string.h>
+
+#include <epan/plugin_if.h>
+#include <epan/stat_tap_ui.h>
+
+/* The start of the title of each table. In this menu, it goes without saying. */
+#define TITLE_PREFIX "Kafka KRaft "
+
+static void
+on_diagnosis(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U_)
+{
+    kraft_open_window();
+}
+
+static void
+on_statistics(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer argument)
+{
+    if (process_stat_cmd_arg(argument))
+        start_requested_stats();
+}
+
+void
+kraft_register_menu(const kraft_table *tables, guint32 count)
+{
+    ext_menu_t *menu = ext_menubar_register_menu(proto_kraft, "&Kafka", TRUE);
+
+    ext_menubar_add_entry(menu, "&Diagnosis", "Diagnose the Kafka traffic in this capture", on_diagnosis, NULL);
+    ext_menubar_add_separator(menu);
+    for (guint32 i = 0; i < count; i++) {
+        const char *title = tables[i].title;
+        const char *label = g_str_has_prefix(title, TITLE_PREFIX) ? title + strlen(TITLE_PREFIX) : title;
+
+        ext_menubar_add_entry(menu, label, title, on_statistics, (gpointer)tables[i].argument);
+    }
+    ext_menubar_add_entry(menu, "Service Response Time", "KRaft Service Response Time", on_statistics, "kraft,srt");
+}
