@@ -197,8 +197,9 @@ fn message_row(section: &TableSection, message: String) -> Vec<Cell> {
 extern "C" fn kraft_print_report(tap: u32, is_masked: c_int) -> c_int {
     let number = tap as usize;
     let result = with_plugin(|plugin| {
-        let tap = plugin.taps.close(number).unwrap_or_else(|| Tap::new(number));
-        let mut report = tap.into_report(&plugin.analysis);
+        let mut tap = plugin.taps.close(number).unwrap_or_else(|| Tap::new(number));
+        let mut report = tap.report(&plugin.analysis);
+        drop(tap);
         if is_masked != 0 {
             NameMasker::default().mask_report(&mut report);
         }

@@ -156,11 +156,10 @@ pub(crate) struct DetailCollectors {
 }
 
 impl Report {
-    /// Builds the report for the packets in `selection`, from what a tap has collected.
+    /// Builds the report for the packets in `selection`, from what a tap has collected. It has no events yet.
     pub(crate) fn new(
         analysis: &Analysis,
         selection: &Selection,
-        events: EventList,
         tables: &mut [Box<dyn Table>],
         details: Option<&DetailCollectors>,
     ) -> Report {
@@ -179,14 +178,7 @@ impl Report {
             Verdict::Ok
         };
 
-        let context = TableContext {
-            analysis,
-            selection,
-            entries: RowEntries::new(&diagnosed, &analysis.state),
-        };
-        let (tables, mut rows_omitted) = render_tables(tables, &context);
-        rows_omitted.insert(EVENTS_TABLE.to_owned(), events.evicted);
-        rows_omitted.retain(|_, count| *count > 0);
+        let (tables, rows_omitted) = render_tables(tables, &diagnosed, analysis, selection);
 
         let mut report = Report {
             format: FORMAT,
@@ -200,7 +192,7 @@ impl Report {
             notes,
             components,
             not_read: Vec::new(),
-            events: events.events,
+            events: Vec::new(),
             tables,
             rows_omitted,
             timeline,
@@ -209,6 +201,15 @@ impl Report {
             report.add_not_read(entry);
         }
         report
+    }
+
+    /// Adds the events. They are rendered last, so that they can reuse the memory of the diagnosis.
+    pub(crate) fn with_events(mut self, list: EventList) -> Report {
+        self.events = list.events;
+        if list.evicted > 0 {
+            self.rows_omitted.insert(EVENTS_TABLE.to_owned(), list.evicted);
+        }
+        self
     }
 
     /// Adds a part that could not be read. Unless there are problems or warnings, the verdict becomes [`Verdict::Incomplete`].
@@ -249,13 +250,22 @@ impl Report {
 /// The rows of each section by its name, and the number of rows that it omits.
 fn render_tables(
     tables: &mut [Box<dyn Table>],
-    context: &TableContext,
+    problems: &[Diagnosed],
+    analysis: &Analysis,
+    selection: &Selection,
 ) -> (BTreeMap<String, Vec<Cells>>, BTreeMap<String, u64>) {
+    let context = TableContext {
+        analysis,
+        selection,
+        entries: RowEntries::new(problems, &analysis.state),
+    };
     let mut rows = BTreeMap::new();
     let mut omitted = BTreeMap::new();
     for table in tables {
-        for section in table.sections(context) {
-            omitted.insert(section.name.to_owned(), section.omitted_rows);
+        for section in table.sections(&context) {
+            if section.omitted_rows > 0 {
+                omitted.insert(section.name.to_owned(), section.omitted_rows);
+            }
             rows.insert(section.name.to_owned(), section.into_rows());
         }
     }

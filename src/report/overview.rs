@@ -18,7 +18,7 @@ struct Excerpt {
     /// The columns, from left to right. Those that are empty in all shown rows are left out, and so are the last ones on a
     /// narrow screen.
     columns: &'static [&'static str],
-    /// Those of the columns that are also left out if they are 0 in all shown rows.
+    /// The columns that are also left out if they are 0 in all shown rows.
     unless_zero: &'static [&'static str],
     /// Among rows with the same status, those with the highest number in this column are shown.
     rank: &'static str,

@@ -122,28 +122,8 @@ impl Tap {
     /// Builds the report for the PDUs so far.
     pub fn report(&mut self, analysis: &Analysis) -> Report {
         self.count_suspects(analysis);
-        let events = self.events.get_or_insert_default().events(analysis, &self.selection);
-        Report::new(
-            analysis,
-            &self.selection,
-            events,
-            &mut self.tables,
-            self.details.as_ref(),
-        )
-    }
-
-    /// Like [`report`](Tap::report), but frees the event log first, so that the report can reuse its memory.
-    #[cfg(feature = "plugin")]
-    pub(crate) fn into_report(mut self, analysis: &Analysis) -> Report {
-        self.count_suspects(analysis);
-        let events = self.events.unwrap_or_default().events(analysis, &self.selection);
-        Report::new(
-            analysis,
-            &self.selection,
-            events,
-            &mut self.tables,
-            self.details.as_ref(),
-        )
+        let report = Report::new(analysis, &self.selection, &mut self.tables, self.details.as_ref());
+        report.with_events(self.events.get_or_insert_default().events(analysis, &self.selection))
     }
 
     /// Renders the tap for Wireshark's statistics window. Only meaningful for a table and for [`REPORT_TAP`].
@@ -151,8 +131,9 @@ impl Tap {
         self.count_suspects(analysis);
         let [table] = &mut self.tables[..] else {
             // The window for the report has no overview, because each table has a window of its own.
+            let report = Report::new(analysis, &self.selection, &mut [], None);
             let events = self.events.get_or_insert_default().events(analysis, &self.selection);
-            return diagnosis_table::sections(Report::new(analysis, &self.selection, events, &mut [], None));
+            return diagnosis_table::sections(report.with_events(events));
         };
         let observations = self.selection.observations(analysis);
         let problems = observations.problems();

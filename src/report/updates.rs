@@ -84,7 +84,9 @@ impl ProblemTracker {
         let is_news = |problem: &&Diagnosed| {
             let end = problem.recovery.unwrap_or(problem.headline.problem.occurrences.last);
             let has_recovered = problem.recovery.is_some() && !problem.is_ongoing;
-            has_recovered && problem.status != Status::Unsure && end.frame > self.last_frame
+            // Episodes that add up to a failure are announced as a problem, even though each has ended.
+            let is_episode = !matches!(problem.status, Status::Unsure | Status::Failing);
+            has_recovered && is_episode && end.frame > self.last_frame
         };
         let recovered = group_by_cause(problems.iter().filter(is_news));
 

@@ -27,6 +27,7 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
                 .frames;
         });
         let peak = allocations.bytes_max;
+        println!("{peak:9} bytes: {}", worst.description);
         assert!(frames > 0 && peak < MAX_MEMORY, "{}: {peak} bytes", worst.description);
     }
 }

@@ -124,6 +124,18 @@ fn a_group_that_never_commits_has_no_lag() {
 }
 
 #[test]
+fn lag_needs_a_recent_log_end() {
+    for (capture, partition, expected) in [
+        ("cases/slow-lag.pcap", "busy-0", "problem | 66 | 399 | 333"),
+        ("cases/report-poison-pill.pcap", "pill-0", "problem | 3 | 67 | "),
+    ] {
+        let report = report(capture);
+        let partition = row(&report, "offsets", "partition", partition);
+        assert_eq!(cells(partition, &["status", "committed", "log_end", "lag"]), expected);
+    }
+}
+
+#[test]
 fn a_consumer_that_processes_its_records_is_not_idle() {
     let report = report(LATE_POLL);
     let consumers: Vec<&Cells> = report.tables["latency"]
@@ -154,7 +166,7 @@ fn an_error_is_shown_even_if_it_is_no_problem() {
     let error = row(&report, "errors", "error", "UNKNOWN_TOPIC_OR_PARTITION");
     assert_eq!(
         cells(error, &["api", "resource", "responses", "status"]),
-        "Metadata | jobs | 1 | "
+        "Metadata | jobs | 1 | note"
     );
     assert!(
         section(&report.to_string(), "Errors")[1].contains(" UNKNOWN_TOPIC_OR_PARTITION "),

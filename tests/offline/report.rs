@@ -107,7 +107,7 @@ fn the_report_names_a_bootstrap_server_that_refuses_connections() {
 fn all_clients_of_a_host_are_named_if_their_connections_fail() {
     let report = report("client-without-sasl.pcap");
     assert_eq!(
-        report.warnings[0].who,
+        report.problems[0].who,
         ["orders-app (127.0.0.1)", "rdk-plain (127.0.0.1)"]
     );
     let rows: Vec<Value> = report.tables["clients"]

@@ -98,7 +98,7 @@ fn updates_agree_with_the_report_however_rarely_they_are_polled() {
             .collect();
         assert!(
             open.len() >= failing.len() && open.is_empty() == report.problems.is_empty(),
-            "{}",
+            "{}: {updates:#?}",
             name(path)
         );
     }

@@ -447,13 +447,15 @@ fn the_report_says_how_many_changes_are_missing() {
             break;
         }
     }
-    let report = Tap::new(REPORT_TAP).report(&analysis);
-    assert_eq!(report.rows_omitted["events"], 3);
-    assert_eq!(report.not_read, [], "omitted rows hide no problem");
+    let not_read = Tap::new(REPORT_TAP).report(&analysis).not_read;
+    assert!(
+        matches!(&not_read[..], [only] if only.count == 3 && only.text.text.contains("events")),
+        "{not_read:?}"
+    );
 }
 
 #[test]
-fn a_group_has_its_members_and_its_lag() {
+fn a_group_has_its_members_but_no_lag_without_a_commit() {
     let mut scenario = Scenario::new();
     consume_with_lag(&mut scenario, 10, [183, 399]);
     let columns = [
@@ -465,11 +467,13 @@ fn a_group_has_its_members_and_its_lag() {
         "Lag",
         "Lag by partition",
     ];
-    let expected = ["billing | rebalancing | 1 | worker-2 | 0 | 363 | orders-0: 363"];
+    let expected = ["billing | rebalancing | 1 | worker-2 | 1 |  | "];
     assert_eq!(cells(&rows(&scenario, "groups", |_| true), &columns), expected);
+    let consumers = rows(&scenario, "consumers", |_| true);
+    assert_eq!(cells(&consumers, &["Topic", "Unfetched"]), ["orders | 363"]);
     assert_eq!(
-        cells(&rows(&scenario, "groups", |frame| frame == 6), &columns),
-        expected,
+        cells(&rows(&scenario, "groups", |frame| frame == 6), &columns[..4]),
+        ["billing | rebalancing | 1 | worker-2"],
         "a filter does not change the state"
     );
     assert!(rows(&scenario, "groups", |_| false).is_empty());

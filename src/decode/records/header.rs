@@ -169,11 +169,13 @@ impl CompressedBatch {
         self.records.len()
     }
 
-    /// The size of the records in bytes after decompression. Returns `None` if they are corrupt or exceed its limits.
-    pub(crate) fn uncompressed_size(&self) -> Option<usize> {
-        let mut limits = DecompressLimits::proportional_to(self.records.len());
+    /// The size of the records in bytes after decompression. Returns `None` if they are corrupt or exceed the `budget`.
+    /// The work is deducted from it, so that one budget can limit many batches.
+    pub(crate) fn uncompressed_size(&self, budget: &mut DecompressLimits) -> Option<usize> {
         let mut buffer = Vec::new();
-        match decompress(self.codec, &self.records, false, &mut limits, &mut buffer) {
+        let outcome = decompress(self.codec, &self.records, false, budget, &mut buffer);
+        budget.size = budget.size.saturating_sub(buffer.len());
+        match outcome {
             DecompressOutcome::Complete => Some(buffer.len()),
             _ => None,
         }

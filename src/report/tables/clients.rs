@@ -8,7 +8,7 @@ use crate::analysis::Analysis;
 use crate::bytes::name::{Name, RedactableText};
 use crate::bytes::pdu::{ConnectionId, Direction};
 use crate::bytes::time::{TimeDelta, Timestamp};
-use crate::decode::compression::Codec;
+use crate::decode::compression::{Codec, DecompressLimits};
 use crate::facts::client::ClientKey;
 use crate::facts::client::is_node_client_id;
 use crate::facts::produce::ProducerSettings;
@@ -26,8 +26,13 @@ use crate::state::connection::{Connection, is_regular_api};
 
 /// The number of batches of each producer that are decompressed for its compression ratio.
 const SAMPLED_BATCHES: u32 = 8;
-/// The number of bytes after which no further batch of any producer is decompressed.
-const MAX_SAMPLED_BYTES: usize = 32 << 20;
+/// The total work for the compression ratios of all producers. A limit on the ratio would bias them.
+const SAMPLING_BUDGET: DecompressLimits = DecompressLimits {
+    size: 16 << 20,
+    ratio: usize::MAX,
+    ratio_exempt: 0,
+    parts: 4096,
+};
 
 /// The requests of a client with one API.
 #[derive(Clone, Copy, Debug)]
@@ -96,8 +101,8 @@ struct ProducerProfile {
 }
 
 impl ProducerProfile {
-    /// Adds a Produce request. `sampled_bytes` counts the decompressed bytes of all producers.
-    fn add(&mut self, settings: &ProducerSettings, request: &TappedPdu, sampled_bytes: &mut usize) {
+    /// Adds a Produce request. `budget` is what remains of [`SAMPLING_BUDGET`].
+    fn add(&mut self, settings: &ProducerSettings, request: &TappedPdu, budget: &mut DecompressLimits) {
         self.acks = settings.acks;
         self.is_transactional |= settings.is_transactional;
         for traffic in &request.traffic.topics {
@@ -112,14 +117,13 @@ impl ProducerProfile {
         self.is_idempotent = Some(batch.is_idempotent);
         let Some(compressed) = &batch.compressed else { return };
         self.codec = Some(compressed.codec);
-        if self.sampled_batches == SAMPLED_BATCHES || *sampled_bytes >= MAX_SAMPLED_BYTES {
+        if self.sampled_batches == SAMPLED_BATCHES || budget.size == 0 || budget.parts == 0 {
             return;
         }
         self.sampled_batches += 1;
-        if let Some(size) = compressed.uncompressed_size() {
+        if let Some(size) = compressed.uncompressed_size(budget) {
             self.compressed_bytes += compressed.size();
             self.uncompressed_bytes += size;
-            *sampled_bytes += size;
         }
     }
 
@@ -355,11 +359,20 @@ impl ClientRow {
 }
 
 /// The table `-z kraft,clients`.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct ClientTable {
     clients: CountedRows<ClientKey, ClientRow>,
-    /// The number of bytes that were decompressed for compression ratios.
-    sampled_bytes: usize,
+    /// The rest of [`SAMPLING_BUDGET`].
+    budget: DecompressLimits,
+}
+
+impl Default for ClientTable {
+    fn default() -> Self {
+        ClientTable {
+            clients: CountedRows::default(),
+            budget: SAMPLING_BUDGET,
+        }
+    }
 }
 
 impl Table for ClientTable {
@@ -383,7 +396,7 @@ impl Table for ClientTable {
         if let MessageDetail::Produce(settings) = &pdu.traffic.detail {
             row.producer
                 .get_or_insert_default()
-                .add(settings, pdu, &mut self.sampled_bytes);
+                .add(settings, pdu, &mut self.budget);
         }
     }
 

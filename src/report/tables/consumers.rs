@@ -37,7 +37,7 @@ struct Consumer {
     times: ClientTimes,
 }
 
-/// What has happened to the delivered records, apart from their delivery. A count is `None` if it is unknown.
+/// The records that were not simply delivered once. A count is `None` if it is unknown.
 #[derive(Clone, Copy, Debug, Default)]
 struct Deliveries {
     again: Option<i64>,
@@ -108,7 +108,7 @@ impl Row for ConsumerRow {
 }
 
 /// A consumer or a share group in a partition.
-struct PartitionRow {
+struct ConsumedPartitionRow {
     reader: ReaderId,
     target: TopicPartition,
     delivered: Option<u64>,
@@ -116,10 +116,10 @@ struct PartitionRow {
     position: Option<ReaderPosition>,
 }
 
-impl Row for PartitionRow {
+impl Row for ConsumedPartitionRow {
     const NAME: &'static str = "consumed";
     const TITLE: &'static str = "Consumed records by partition";
-    const COLUMNS: &'static [Column<PartitionRow>] = &[
+    const COLUMNS: &'static [Column<ConsumedPartitionRow>] = &[
         text("Client", |row, analysis, out| {
             row.reader.name().write(&analysis.state.names, out);
         }),
@@ -137,11 +137,11 @@ impl Row for PartitionRow {
         total("Aborted", |row, _| row.deliveries.aborted),
         total("Position", |row, _| row.position?.next_offset),
         total("Log end", |row, _| row.position?.end_offset),
-        total("Committed offset", PartitionRow::committed_offset),
+        total("Committed offset", ConsumedPartitionRow::committed_offset),
     ];
 }
 
-impl PartitionRow {
+impl ConsumedPartitionRow {
     /// The last offset that the consumer's group has committed in the partition.
     fn committed_offset(&self, analysis: &Analysis) -> Option<i64> {
         let state = &analysis.state;
@@ -255,7 +255,7 @@ impl Table for ConsumerTable {
             if let ReaderId::Consumer(client) = reader {
                 received.entry((client, topic)).or_default();
             }
-            by_partition.extend(of_topic.iter().map(|&(target, account)| PartitionRow {
+            by_partition.extend(of_topic.iter().map(|&(target, account)| ConsumedPartitionRow {
                 reader,
                 target,
                 delivered: account.delivered,
@@ -272,7 +272,7 @@ impl Table for ConsumerTable {
         });
         vec![
             context.section::<ConsumerRow>(by_topic, self.topics.omitted()),
-            context.section::<PartitionRow>(by_partition, 0),
+            context.section::<ConsumedPartitionRow>(by_partition, 0),
         ]
     }
 }

@@ -25,7 +25,7 @@ const MAX_ERROR_ROWS: usize = 2000;
 
 /// Identifies the responses that one row counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct ErrorKey {
+struct ErrorRowKey {
     client: ClientKey,
     server: Endpoint,
     api: i16,
@@ -37,7 +37,7 @@ struct ErrorKey {
 /// The responses with one error.
 #[derive(Debug)]
 struct ErrorRow {
-    key: ErrorKey,
+    key: ErrorRowKey,
     /// The partition index, if it is always the same one.
     partition: Option<i32>,
     /// The error message in the last response that had one.
@@ -90,7 +90,7 @@ impl ErrorRow {
 
     /// Writes a display filter for the client's responses with this error, from any server and about any resource.
     fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let ErrorKey { client, api, code, .. } = self.key;
+        let ErrorRowKey { client, api, code, .. } = self.key;
         write_client_filter(client, analysis, out);
         if !out.text.is_empty() {
             out.text.push_str(" and ");
@@ -112,7 +112,7 @@ impl ErrorRow {
 /// The table `-z kraft,errors`. Errors that are a normal step of the protocol, such as `MEMBER_ID_REQUIRED`, are left out.
 #[derive(Debug, Default)]
 pub(crate) struct ErrorTable {
-    errors: CountedRows<ErrorKey, ErrorRow, MAX_ERROR_ROWS>,
+    errors: CountedRows<ErrorRowKey, ErrorRow, MAX_ERROR_ROWS>,
 }
 
 impl Table for ErrorTable {
@@ -128,7 +128,7 @@ impl Table for ErrorTable {
         let Some(api) = pdu.api_key() else { return };
         let now = pdu.frame_ref.time;
         for error in &pdu.traffic.errors {
-            let key = ErrorKey {
+            let key = ErrorRowKey {
                 client: pdu.client,
                 server: pdu.server,
                 api,

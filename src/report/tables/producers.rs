@@ -32,7 +32,7 @@ struct Producer {
     times: ClientTimes,
 }
 
-/// What has become of some records. A count is `None` if it is unknown.
+/// The outcomes of some records. A count is `None` if it is unknown.
 #[derive(Clone, Copy, Debug, Default)]
 struct Outcomes {
     acknowledged: Option<i64>,
@@ -99,17 +99,17 @@ impl Row for ProducerRow {
 }
 
 /// A producer in a partition.
-struct PartitionRow {
+struct ProducedPartitionRow {
     client: ClientKey,
     target: TopicPartition,
     sent: u64,
     outcomes: Outcomes,
 }
 
-impl Row for PartitionRow {
+impl Row for ProducedPartitionRow {
     const NAME: &'static str = "produced";
     const TITLE: &'static str = "Produced records by partition";
-    const COLUMNS: &'static [Column<PartitionRow>] = &[
+    const COLUMNS: &'static [Column<ProducedPartitionRow>] = &[
         text("Client", |row, analysis, out| write_client(row.client, analysis, out)),
         text("Client address", |row, analysis, out| {
             write_name(Some(row.client.host), analysis, out);
@@ -154,7 +154,7 @@ impl ProducerTable {
         (client, topic): (ClientKey, Name),
         sent: TopicCounters,
         accounts: &[(TopicPartition, &ProducerAccount)],
-    ) -> (ProducerRow, Vec<PartitionRow>) {
+    ) -> (ProducerRow, Vec<ProducedPartitionRow>) {
         // The accounts lack records if some were evicted, and have more if a filter has excluded requests.
         let accounted: u64 = accounts.iter().map(|(_, account)| account.sent).sum();
         let accounts = if accounted == sent.records { accounts } else { &[] };
@@ -162,7 +162,7 @@ impl ProducerTable {
         let mut partitions = Vec::new();
         for same_partition in accounts.chunk_by(|(one, _), (other, _)| one == other) {
             let of_partition: Vec<_> = same_partition.iter().map(|(_, account)| *account).collect();
-            partitions.push(PartitionRow {
+            partitions.push(ProducedPartitionRow {
                 client,
                 target: same_partition[0].0,
                 sent: of_partition.iter().map(|account| account.sent).sum(),
@@ -224,7 +224,7 @@ impl Table for ProducerTable {
         }
         vec![
             context.section::<ProducerRow>(by_topic, self.topics.omitted()),
-            context.section::<PartitionRow>(by_partition, 0),
+            context.section::<ProducedPartitionRow>(by_partition, 0),
         ]
     }
 }
