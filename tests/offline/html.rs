@@ -323,7 +323,8 @@ fn in_a_browser_no_request_leaves_and_no_script_from_a_name_runs() {
 fn in_a_browser_no_page_is_wider_than_a_phone() {
     let pages = [
         page(&report_of("cases/report-poison-pill")),
-        page(&report_of("ok/log-kafka-4.4")),
+        // The last mark of its time axis is near the right edge.
+        page(&report_of("cases/slow-broker")),
         page(&report_of("ok/problem-no-commit-3.3")),
         page_with(&"x".repeat(200)),
     ];

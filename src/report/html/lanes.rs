@@ -24,6 +24,10 @@ const MAX_PROBLEMS_PER_LANE: usize = 3;
 const MIN_LABELED_WIDTH: f64 = 9.0;
 /// The width in percent from which a segment has a label on a narrow page, too.
 const MIN_LABELED_WIDTH_NARROW: f64 = 28.0;
+/// The position in percent up to which a label of the ruler has room to its right on a wide page.
+const MAX_LABEL_START: f64 = 90.0;
+/// The position in percent up to which a label of the ruler has room on a narrow page.
+const MAX_LABEL_START_NARROW: f64 = 78.0;
 
 /// How a state is drawn.
 struct StateStyle {
@@ -114,16 +118,16 @@ fn legend(lanes: &[Lane], lists: [StyledList; 3]) -> Markup {
 }
 
 fn ruler(axis: &TimeAxis) -> Markup {
-    let labels = |max_ticks| {
+    let labels = |max_ticks, max_percent| {
         html! {
-            @for tick in axis.ticks(max_ticks) {
+            @for tick in axis.ticks(max_ticks).iter().filter(|tick| tick.percent <= max_percent) {
                 span style=(format!("left:{:.2}%", tick.percent)) { (tick.label) }
             }
         }
     };
     html! {
-        .ruler.wide { (labels(10)) }
-        .ruler.narrow { (labels(4)) }
+        .ruler.wide { (labels(10, MAX_LABEL_START)) }
+        .ruler.narrow { (labels(4, MAX_LABEL_START_NARROW)) }
     }
 }
 
