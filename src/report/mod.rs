@@ -29,7 +29,6 @@ use std::io;
 use self::entry::{Entry, EntryBuilder, MAX_ENTRIES_SHOWN};
 use self::events::{Event, EventList};
 use self::evidence::EvidenceLog;
-use self::row_entries::RowEntries;
 use self::rows::{Cells, TableContext};
 use self::selection::Selection;
 use self::tables::table::Table;
@@ -38,7 +37,7 @@ use self::timeline::{Timeline, TimelineBuilder};
 use crate::analysis::Analysis;
 use crate::bytes::name::RedactableText;
 use crate::bytes::time::Timestamp;
-use crate::diagnosis::correlate::{ComponentCounts, Diagnosed};
+use crate::diagnosis::correlate::ComponentCounts;
 use crate::diagnosis::fold::Diagnosis;
 use crate::state::State;
 use crate::state::coverage::Coverage;
@@ -165,8 +164,10 @@ impl Report {
     ) -> Report {
         let observations = selection.observations(analysis);
         let diagnosed = observations.problems();
-        let (lists, timeline) = entries_and_timeline(&diagnosed, analysis, details);
         let components = observations.count_components(&diagnosed);
+        let diagnosis = Diagnosis::new(&diagnosed, &analysis.state);
+        drop(diagnosed);
+        let (lists, timeline) = entries_and_timeline(&diagnosis, analysis, details);
         let [problems, warnings, resolved, notes] = lists;
         let verdict = if !problems.is_empty() {
             Verdict::Problems
@@ -178,7 +179,7 @@ impl Report {
             Verdict::Ok
         };
 
-        let (tables, rows_omitted) = render_tables(tables, &diagnosed, analysis, selection);
+        let (tables, rows_omitted) = render_tables(tables, &TableContext::new(analysis, selection, &diagnosis));
 
         let mut report = Report {
             format: FORMAT,
@@ -250,19 +251,12 @@ impl Report {
 /// The rows of each section by its name, and the number of rows that it omits.
 fn render_tables(
     tables: &mut [Box<dyn Table>],
-    problems: &[Diagnosed],
-    analysis: &Analysis,
-    selection: &Selection,
+    context: &TableContext,
 ) -> (BTreeMap<String, Vec<Cells>>, BTreeMap<String, u64>) {
-    let context = TableContext {
-        analysis,
-        selection,
-        entries: RowEntries::new(problems, &analysis.state),
-    };
     let mut rows = BTreeMap::new();
     let mut omitted = BTreeMap::new();
     for table in tables {
-        for section in table.sections(&context) {
+        for section in table.sections(context) {
             if section.omitted_rows > 0 {
                 omitted.insert(section.name.to_owned(), section.omitted_rows);
             }
@@ -275,12 +269,11 @@ fn render_tables(
 /// The problems, the warnings, the resolved problems and the notes, and the data for charts. Without `details`, the
 /// entries have no evidence, and the charts no data.
 fn entries_and_timeline(
-    problems: &[Diagnosed],
+    diagnosis: &Diagnosis,
     analysis: &Analysis,
     details: Option<&DetailCollectors>,
 ) -> ([Vec<Entry>; 4], Timeline) {
     let state = &analysis.state;
-    let diagnosis = Diagnosis::new(problems, state);
     let builder = EntryBuilder::new(state);
 
     let lists = diagnosis.sections().map(|groups| {
@@ -292,7 +285,7 @@ fn entries_and_timeline(
         }
         entries
     });
-    let timeline = details.map(|details| details.timeline.build(&diagnosis, state));
+    let timeline = details.map(|details| details.timeline.build(diagnosis, state));
     (lists, timeline.unwrap_or_default())
 }
 

@@ -11,6 +11,9 @@ use crate::diagnosis::status::Status;
 /// The maximum number of rows that the overview shows of one section.
 pub(super) const MAX_OVERVIEW_ROWS: usize = 8;
 
+/// A property that a row may have.
+type RowTest = fn(&Cells) -> bool;
+
 /// The part of a section that the overview shows.
 struct Excerpt {
     /// The name of the section.
@@ -18,12 +21,16 @@ struct Excerpt {
     /// The columns, from left to right. Those that are empty in all shown rows are left out, and so are the last ones on a
     /// narrow screen.
     columns: &'static [&'static str],
+    /// The columns that are also left out, unless a row meets their condition.
+    conditions: &'static [(&'static str, RowTest)],
     /// The columns that are also left out if they are 0 in all shown rows.
     unless_zero: &'static [&'static str],
     /// Among rows with the same status, those with the highest number in this column are shown.
     rank: &'static str,
     /// Whether a row tells nothing unless it has a status.
-    is_routine: fn(&Cells) -> bool,
+    is_routine: RowTest,
+    /// Whether a row without a status is only shown if no other row is.
+    is_filler: RowTest,
 }
 
 impl Excerpt {
@@ -31,9 +38,11 @@ impl Excerpt {
         Excerpt {
             section,
             columns,
+            conditions: &[],
             unless_zero: &[],
             rank,
             is_routine: |_| false,
+            is_filler: |_| false,
         }
     }
 
@@ -42,7 +51,17 @@ impl Excerpt {
         self
     }
 
-    const fn without(mut self, is_routine: fn(&Cells) -> bool) -> Excerpt {
+    const fn only_if(mut self, conditions: &'static [(&'static str, RowTest)]) -> Excerpt {
+        self.conditions = conditions;
+        self
+    }
+
+    const fn filled_with(mut self, is_filler: RowTest) -> Excerpt {
+        self.is_filler = is_filler;
+        self
+    }
+
+    const fn without(mut self, is_routine: RowTest) -> Excerpt {
         self.is_routine = is_routine;
         self
     }
@@ -61,11 +80,12 @@ const EXCERPTS: [Excerpt; 14] = [
         "Pause", "Records/request",
     ])
     .unless_zero(&["Failed", "Sent again"]),
-    Excerpt::new("consumers", "Records", &[
-        "Client", "Status", "Topic", "Records", "Delivered again", "Skipped", "Aborted", "Unfetched", "Fetches", "Pause",
-        "Last record", "Last fetch", "Isolation",
+    Excerpt::new("consumers", "Received", &[
+        "Client", "Status", "Topic", "Received", "Delivered", "Delivered again", "Skipped", "Aborted", "Unfetched", "Fetches",
+        "Last record", "Last fetch", "Pause", "Isolation",
     ])
-    .unless_zero(&["Delivered again", "Skipped", "Aborted"]),
+    .unless_zero(&["Delivered again", "Skipped", "Aborted"])
+    .only_if(&[("Received", |row| row.get("delivered").is_none_or(|cell| *cell == Cell::Unknown))]),
     Excerpt::new("groups", "Lag", &[
         "Group", "Status", "State", "Protocol", "Assignor", "Generation", "Members", "Rebalances", "Lag",
     ]),
@@ -77,11 +97,13 @@ const EXCERPTS: [Excerpt; 14] = [
     ]),
     Excerpt::new("rebalances", "Start", &["Group", "Generation", "Start", "Duration", "Trigger", "Assignment"]),
     Excerpt::new("topics", "Records produced", &[
-        "Topic", "Status", "Partitions", "Replicas", "Leaders", "Under-replicated", "Offline", "Producers", "Records produced",
-        "Consumers", "Records consumed",
+        "Topic", "Status", "Partitions", "Replicas", "Under-replicated", "Offline", "Last metadata", "Records produced",
+        "Records consumed", "Bytes produced", "Leaders", "Producers", "Consumers",
     ])
-    .unless_zero(&["Under-replicated", "Offline"])
-    .without(is_unused_internal_topic),
+    .unless_zero(&["Under-replicated", "Offline", "Bytes produced"])
+    .only_if(&[("Last metadata", lacks_replicas)])
+    .without(|topic| is_internal(topic) && is_unused(topic))
+    .filled_with(is_unused),
     Excerpt::new("brokers", "Last seen", &[
         "Broker", "Status", "Address", "Source", "State", "Last seen", "Heartbeats", "Longest gap", "Metadata offset", "Attempts",
         "Cluster",
@@ -104,11 +126,25 @@ fn is_node(client: &Cells) -> bool {
     client.get("role").is_some_and(|role| *role == "cluster")
 }
 
-/// Whether a topic is one of Kafka's own that is only listed in Metadata responses, and has all its replicas.
-fn is_unused_internal_topic(topic: &Cells) -> bool {
-    let is_internal = matches!(topic.get("topic"), Some(Cell::Text(name)) if name.starts_with("__"));
-    let counts = ["records_produced", "records_consumed", "under_replicated", "offline"];
-    is_internal && counts.iter().all(|key| number_in(topic, key) == 0)
+/// Whether a topic is one of Kafka's own.
+fn is_internal(topic: &Cells) -> bool {
+    matches!(topic.get("topic"), Some(Cell::Text(name)) if name.starts_with("__"))
+}
+
+/// Whether a topic is only listed in Metadata responses, and has all its replicas.
+fn is_unused(topic: &Cells) -> bool {
+    let has_no_clients = ["producers", "consumers"]
+        .iter()
+        .all(|key| topic.get(key).is_none_or(|cell| *cell == Cell::Unknown));
+    let has_no_records = ["records_produced", "records_consumed"]
+        .iter()
+        .all(|key| number_in(topic, key) == 0);
+    has_no_clients && has_no_records && !lacks_replicas(topic)
+}
+
+/// Whether a topic had under-replicated or offline partitions in the last Metadata response.
+fn lacks_replicas(topic: &Cells) -> bool {
+    number_in(topic, "under_replicated") > 0 || number_in(topic, "offline") > 0
 }
 
 /// A column of a section, with its key in the rows.
@@ -170,6 +206,10 @@ impl Excerpt {
         let rank = json_key(self.rank);
         let is_telling = |row: &Cells| status_of(row) != Status::Ok || !(self.is_routine)(row);
         let mut rows: Vec<(usize, &Cells)> = all.iter().enumerate().filter(|(_, row)| is_telling(row)).collect();
+        let is_filler = |row: &Cells| status_of(row) == Status::Ok && (self.is_filler)(row);
+        if !rows.iter().all(|(_, row)| is_filler(row)) {
+            rows.retain(|(_, row)| !is_filler(row));
+        }
         rows.sort_by_cached_key(|(_, row)| (status_of(row), Reverse(number_in(row, &rank))));
         rows.truncate(MAX_OVERVIEW_ROWS);
         rows.sort_by_key(|(index, row)| (status_of(row), *index));
@@ -185,7 +225,9 @@ impl Excerpt {
             };
             let column = all.swap_remove(index);
             let is_zero = rows.iter().all(|row| number_in(row, &column.key) == 0);
-            if column.has_value_in(rows) && !(is_zero && self.unless_zero.contains(name)) {
+            let condition = self.conditions.iter().find(|(conditional, _)| conditional == name);
+            let is_wanted = condition.is_none_or(|(_, test)| rows.iter().any(|row| test(row)));
+            if is_wanted && column.has_value_in(rows) && !(is_zero && self.unless_zero.contains(name)) {
                 columns.push(column);
             }
         }

@@ -4,9 +4,9 @@ use foldhash::HashMap;
 use smallvec::SmallVec;
 
 use crate::bytes::name::{Endpoint, Name};
-use crate::diagnosis::component::{Component, ReaderId};
+use crate::diagnosis::component::{Component, ComponentKind, ReaderId};
 use crate::diagnosis::correlate::Diagnosed;
-use crate::diagnosis::fold::order;
+use crate::diagnosis::fold::Diagnosis;
 use crate::diagnosis::status::Status;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
@@ -38,12 +38,14 @@ pub(crate) fn status_of_word(word: &str) -> Option<Status> {
 /// The thing that a row of a table stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum RowOwner {
-    /// A broker or a controller by its `node.id`, with its cluster id if that is known.
+    /// A broker by its `node.id`, with its cluster id if that is known.
+    Broker(Option<Name>, i32),
+    /// A broker or a controller as a replica of the metadata log, with its cluster id if that is known.
     Node(Option<Name>, i32),
     /// The address of a server.
     Server(Endpoint),
-    /// A broker as the follower of other brokers.
-    Follower(i32),
+    /// A broker as the follower in a partition.
+    Follower(i32, TopicPartition),
     /// A client.
     Client(ClientKey),
     /// An error code that a client gets.
@@ -62,32 +64,46 @@ pub(crate) enum RowOwner {
     Topic(Name),
 }
 
-/// The worst entry that each row has.
+/// An entry of the report, as a row shows it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RowEntry<'a> {
+    /// The section that has the entry. A related entry is in the section of the one that it follows from.
+    pub(crate) status: Status,
+    /// The problem that gives the entry its words.
+    pub(crate) problem: &'a Diagnosed<'a>,
+}
+
+/// The first entry in the report that each row has.
 #[derive(Debug, Default)]
 pub(crate) struct RowEntries<'a> {
-    by_owner: HashMap<RowOwner, &'a Diagnosed<'a>>,
+    by_owner: HashMap<RowOwner, RowEntry<'a>>,
     has_several_clusters: bool,
 }
 
 impl<'a> RowEntries<'a> {
-    /// Assigns the problems from which the entries of the report are made.
-    pub(crate) fn new(problems: &'a [Diagnosed<'a>], state: &State) -> RowEntries<'a> {
+    /// Assigns the entries of a report.
+    pub(crate) fn new(diagnosis: &'a Diagnosis<'a>, state: &State) -> RowEntries<'a> {
         let mut entries = RowEntries {
             by_owner: HashMap::default(),
             has_several_clusters: state.has_several_clusters(),
         };
-        let mut worst_first: Vec<&Diagnosed> = problems.iter().collect();
-        worst_first.sort_by_key(|problem| order(problem));
-        for problem in worst_first {
-            for owner in owners(problem, state) {
-                entries.by_owner.entry(entries.key(owner)).or_insert(problem);
+        for group in diagnosis.sections().into_iter().flatten() {
+            let status = group.main().status;
+            let related = group.related.iter().flat_map(|related| &related.members);
+            for problem in group.members.iter().chain(related) {
+                for owner in owners(problem, state) {
+                    entries
+                        .by_owner
+                        .entry(entries.key(owner))
+                        .or_insert(RowEntry { status, problem });
+                }
             }
         }
         entries
     }
 
-    /// The worst entry of a row, or `None` if it has none.
-    pub(crate) fn of(&self, owner: RowOwner) -> Option<&'a Diagnosed<'a>> {
+    /// The first entry of a row, or `None` if it has none.
+    pub(crate) fn of(&self, owner: RowOwner) -> Option<RowEntry<'a>> {
         self.by_owner.get(&self.key(owner)).copied()
     }
 
@@ -95,6 +111,7 @@ impl<'a> RowEntries<'a> {
     const fn key(&self, owner: RowOwner) -> RowOwner {
         match owner {
             RowOwner::Node(_, id) if !self.has_several_clusters => RowOwner::Node(None, id),
+            RowOwner::Broker(_, id) if !self.has_several_clusters => RowOwner::Broker(None, id),
             owner => owner,
         }
     }
@@ -104,18 +121,20 @@ impl<'a> RowEntries<'a> {
 fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
     let subject = problem.headline.problem.subject;
     let latest_name = |target| state.inferred_topics.latest_name(target, &state.names);
-    let topic = problem
-        .component
-        .target()
-        .or(subject.target)
-        .map(|target| latest_name(target).topic);
+    let target = problem.component.target().or(subject.target).map(latest_name);
+    let topic = target.map(|target| target.topic);
 
     let mut owners = SmallVec::new();
-    owners.extend(subject.who.id().map(|id| RowOwner::Node(subject.scope, id)));
+    for (cluster, id) in nodes_of(problem) {
+        owners.push(RowOwner::Broker(cluster, id));
+        owners.extend(target.map(|target| RowOwner::Follower(id, target)));
+        // A controller has no other row.
+        if problem.component.kind() == ComponentKind::Quorum || !state.may_be_broker(cluster, id) {
+            owners.push(RowOwner::Node(cluster, id));
+        }
+    }
     match problem.component {
-        Component::Broker { cluster, id } => owners.push(RowOwner::Node(cluster, id)),
         Component::Endpoint { server, .. } => owners.push(RowOwner::Server(server)),
-        Component::Reader(ReaderId::Replica(id), _) => owners.push(RowOwner::Follower(id)),
         Component::Partition(target) => owners.push(RowOwner::Topic(latest_name(target).topic)),
         Component::Group(group) | Component::Reader(ReaderId::ShareGroup(group), _) => {
             owners.push(RowOwner::Group(group));
@@ -133,6 +152,18 @@ fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
         owners.extend(role_of(client, problem.component, topic));
     }
     owners
+}
+
+/// The brokers and controllers that have a problem, each with its cluster id.
+fn nodes_of(problem: &Diagnosed) -> impl Iterator<Item = (Option<Name>, i32)> {
+    let scope = problem.headline.problem.subject.scope;
+    let component = match problem.component {
+        Component::Broker { cluster, id } => Some((cluster, id)),
+        Component::Node(id) | Component::Reader(ReaderId::Replica(id), _) => Some((scope, id)),
+        _ => None,
+    };
+    let affected = problem.headline.problem.who().filter_map(Who::id);
+    affected.map(move |id| (scope, id)).chain(component)
 }
 
 /// The row of a client in the role in which a component involves it. `topic` is the one that its problem is about.

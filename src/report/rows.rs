@@ -12,14 +12,15 @@ use hashlink::LinkedHashMap;
 use hashlink::linked_hash_map::RawEntryMut;
 use serde::ser::{Serialize, Serializer};
 
-use super::row_entries::{RowEntries, RowOwner, status_word};
+use super::not_read;
+use super::row_entries::{RowEntries, RowEntry, RowOwner, status_word};
 use super::selection::Selection;
 use crate::analysis::Analysis;
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::{Name, RedactableText, TextSink};
 use crate::bytes::pdu::FrameRef;
 use crate::bytes::time::{TimeDelta, Timestamp};
-use crate::diagnosis::correlate::Diagnosed;
+use crate::diagnosis::fold::Diagnosis;
 use crate::diagnosis::status::Status;
 use crate::facts::client::ClientKey;
 
@@ -141,6 +142,8 @@ enum CellSource<R> {
     Number(fn(&R, &Analysis) -> Option<i32>),
     Count(fn(&R) -> u32),
     Total(fn(&R, &Analysis) -> Option<i64>),
+    /// A total that is unknown if it is 0 and the capture has gaps.
+    Observed(fn(&R) -> Option<i64>),
     Seconds(fn(&R) -> TimeDelta),
     OptionalSeconds(fn(&R) -> Option<TimeDelta>),
     Timestamp(fn(&R) -> Timestamp),
@@ -180,6 +183,14 @@ pub(crate) const fn total<R>(name: &'static str, value_of: fn(&R, &Analysis) -> 
     Column {
         name,
         source: CellSource::Total(value_of),
+    }
+}
+
+/// A column with counts of records or bytes in messages. If the capture has gaps, a 0 proves nothing and is left out.
+pub(crate) const fn observed<R>(name: &'static str, value_of: fn(&R) -> Option<i64>) -> Column<R> {
+    Column {
+        name,
+        source: CellSource::Observed(value_of),
     }
 }
 
@@ -237,13 +248,14 @@ impl<R> Column<R> {
             CellSource::Text(_) | CellSource::Status | CellSource::Problem => ColumnType::Text,
             CellSource::Number(_) => ColumnType::Number,
             CellSource::Count(_) => ColumnType::Count,
-            CellSource::Total(_) => ColumnType::Total,
+            CellSource::Total(_) | CellSource::Observed(_) => ColumnType::Total,
             CellSource::Seconds(_) | CellSource::OptionalSeconds(_) => ColumnType::Duration,
             CellSource::Timestamp(_) | CellSource::OptionalTimestamp(_) => ColumnType::Time,
         }
     }
 
-    fn cell(&self, row: &R, entry: Option<&Diagnosed>, analysis: &Analysis) -> Cell {
+    fn cell(&self, row: &R, entry: Option<RowEntry>, context: &TableContext) -> Cell {
+        let analysis = context.analysis;
         let since_start = |time: Timestamp| Cell::Seconds((time - analysis.state.coverage.start).as_secs_f64());
         match self.source {
             CellSource::Text(write) => {
@@ -256,6 +268,10 @@ impl<R> Column<R> {
             }
             CellSource::Count(value_of) => Cell::Number(value_of(row).into()),
             CellSource::Total(value_of) => value_of(row, analysis).map_or(Cell::Unknown, Cell::Number),
+            CellSource::Observed(value_of) => match value_of(row) {
+                Some(0) if context.has_gaps => Cell::Unknown,
+                value => value.map_or(Cell::Unknown, Cell::Number),
+            },
             CellSource::Seconds(value_of) => Cell::Seconds(value_of(row).as_secs_f64()),
             CellSource::OptionalSeconds(value_of) => {
                 value_of(row).map_or(Cell::Unknown, |duration| Cell::Seconds(duration.as_secs_f64()))
@@ -269,7 +285,7 @@ impl<R> Column<R> {
             CellSource::Problem => {
                 let mut text = RedactableText::default();
                 if let Some(entry) = entry {
-                    let explanation = entry.headline.explanation;
+                    let explanation = entry.problem.headline.explanation;
                     explanation.write(&analysis.state.names, &mut text);
                     let _ = write!(text.text, " (frame {})", explanation.at.frame);
                 }
@@ -372,9 +388,21 @@ pub(crate) struct TableContext<'a> {
     pub(crate) selection: &'a Selection,
     /// The entries that a report on these PDUs has.
     pub(crate) entries: RowEntries<'a>,
+    /// Whether the capture lacks packets, parts of them, or one direction.
+    has_gaps: bool,
 }
 
-impl TableContext<'_> {
+impl<'a> TableContext<'a> {
+    /// Creates the context for the PDUs in `selection`, whose report has this `diagnosis`.
+    pub(crate) fn new(analysis: &'a Analysis, selection: &'a Selection, diagnosis: &'a Diagnosis<'a>) -> Self {
+        TableContext {
+            analysis,
+            selection,
+            entries: RowEntries::new(diagnosis, &analysis.state),
+            has_gaps: not_read::has_gaps(&analysis.state),
+        }
+    }
+
     /// Renders up to [`MAX_ROWS`] rows, and prefers those with an entry in the report. `omitted_rows` is the number of
     /// further rows.
     pub(crate) fn section<R: Row>(
@@ -392,10 +420,7 @@ impl TableContext<'_> {
 
         let cells = |row: &R| {
             let entry = entry_of(row);
-            R::COLUMNS
-                .iter()
-                .map(|column| column.cell(row, entry, self.analysis))
-                .collect()
+            R::COLUMNS.iter().map(|column| column.cell(row, entry, self)).collect()
         };
         TableSection {
             name: R::NAME,
@@ -600,9 +625,10 @@ pub(crate) fn write_cluster(cluster: Option<Name>, analysis: &Analysis, out: &mu
     }
 }
 
-/// Writes the id of a client, or its host if it has sent no id.
+/// Writes the id of a client, or its host if its id is null or empty.
 pub(crate) fn write_client(client: ClientKey, analysis: &Analysis, out: &mut RedactableText) {
-    write_name(client.id.or(Some(client.host)), analysis, out);
+    let id = client.id.filter(|id| !analysis.state.names.bytes(*id).is_empty());
+    write_name(id.or(Some(client.host)), analysis, out);
 }
 
 /// Writes a name, if it is known.

@@ -2,13 +2,13 @@
 //! tap has its own display filter, and is identified by an index.
 
 use super::events::EventLog;
-use super::row_entries::RowEntries;
 use super::rows::{TableContext, TableSection};
 use super::selection::{Selection, TappedPdu};
 use super::tables::TABLES;
 use super::tables::table::Table;
 use super::{DetailCollectors, Report, diagnosis_table};
 use crate::analysis::Analysis;
+use crate::diagnosis::fold::Diagnosis;
 use crate::state::copies::OriginalsOnly;
 
 /// The index of the text report. The indexes before it are those of the tables.
@@ -136,12 +136,8 @@ impl Tap {
             return diagnosis_table::sections(report.with_events(events));
         };
         let observations = self.selection.observations(analysis);
-        let problems = observations.problems();
-        table.sections(&TableContext {
-            analysis,
-            selection: &self.selection,
-            entries: RowEntries::new(&problems, &analysis.state),
-        })
+        let diagnosis = Diagnosis::new(&observations.problems(), &analysis.state);
+        table.sections(&TableContext::new(analysis, &self.selection, &diagnosis))
     }
 }
 

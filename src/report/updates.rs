@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 
 use super::entry::{Entry, EntryBuilder};
 use super::selection::Selection;
@@ -81,11 +81,14 @@ impl ProblemTracker {
         let observations = Selection::all().observations(analysis);
         let problems = observations.problems();
         let builder = EntryBuilder::new(state);
+        let failing_problems = || problems.iter().filter(|problem| problem.status == Status::Failing);
+        let finding = |problem: &Diagnosed| std::ptr::from_ref(problem.headline.problem);
+        let open_findings: HashSet<_> = failing_problems().map(finding).collect();
         let is_news = |problem: &&Diagnosed| {
             let end = problem.recovery.unwrap_or(problem.headline.problem.occurrences.last);
             let has_recovered = problem.recovery.is_some() && !problem.is_ongoing;
-            // Episodes that add up to a failure are announced as a problem, even though each has ended.
-            let is_episode = !matches!(problem.status, Status::Unsure | Status::Failing);
+            // A finding may explain an episode that has ended and one that goes on. As in the report, it is told once.
+            let is_episode = problem.status != Status::Unsure && !open_findings.contains(&finding(problem));
             has_recovered && is_episode && end.frame > self.last_frame
         };
         let recovered = group_by_cause(problems.iter().filter(is_news));
@@ -93,7 +96,7 @@ impl ProblemTracker {
         let mut updates = Vec::new();
         let last_frame = state.coverage.frames;
         let recoveries = self.confirm_ongoing(&problems, last_frame);
-        let failing = group_by_cause(problems.iter().filter(|problem| problem.status == Status::Failing));
+        let failing = group_by_cause(failing_problems());
         for group in recovered.iter().filter(|group| self.number_of(group).is_none()) {
             let entry = builder.entry(group);
             let ends = group

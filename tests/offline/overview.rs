@@ -79,7 +79,7 @@ fn every_overview_fits_120_columns_and_agrees_with_its_report() {
     });
 }
 
-/// Asserts that no row has a status that is worse than any entry of the report.
+/// Asserts that no row refers to a section that the report does not have.
 fn assert_statuses_have_entries(report: &Report, capture: &str) {
     let rows = report.tables.values().flatten();
     let statuses: BTreeSet<String> = rows.filter_map(|row| Some(row.get("status")?.to_string())).collect();
@@ -89,8 +89,7 @@ fn assert_statuses_have_entries(report: &Report, capture: &str) {
         ("note", &report.notes),
         ("resolved", &report.resolved),
     ];
-    // A milder entry may be folded under a worse one.
-    for (status, _) in lists.iter().take_while(|(_, entries)| entries.is_empty()) {
+    for (status, _) in lists.iter().filter(|(_, entries)| entries.is_empty()) {
         assert!(!statuses.contains(*status), "{capture}: a row is a {status}\n{report}");
     }
 }
@@ -133,6 +132,21 @@ fn lag_needs_a_recent_log_end() {
         let partition = row(&report, "offsets", "partition", partition);
         assert_eq!(cells(partition, &["status", "committed", "log_end", "lag"]), expected);
     }
+}
+
+#[test]
+fn records_behind_an_open_transaction_are_unfetched() {
+    let report = report("cases/report-open-transaction.pcap");
+    let consumer = row(&report, "consumers", "topic", "payments");
+    assert_eq!(cells(consumer, &["isolation", "unfetched"]), "read_committed | 66");
+}
+
+#[test]
+fn partitions_that_nobody_fetches_are_listed_and_make_the_lag_of_the_group_unknown() {
+    let report = report("cases/symptom-added-partitions.pcap");
+    let unassigned = row(&report, "offsets", "partition", "tasks-2");
+    assert_eq!(cells(unassigned, &["owner", "committed", "lag"]), " |  | ");
+    assert_eq!(row(&report, "groups", "group", "runners")["lag"], Cell::Unknown);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests that the verdict does not depend on how a capture was made: started late, stopped early, with packet loss,
 //! truncated, duplicated, or in one direction only.
 
-use kraft::{NotReadReason, Report, Verdict, report_from};
+use kraft::{Cell, NotReadReason, Report, Verdict, report_from};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
 use crate::support::capture_writer::{CaptureWriter, End};
@@ -145,4 +145,15 @@ fn topics_that_are_only_known_by_their_ids_count() {
         counted,
         [report.capture.records_produced, report.capture.records_consumed].map(|count| count as i64)
     );
+}
+
+#[test]
+fn without_responses_the_outcome_of_records_is_unknown_and_not_zero() {
+    let requests = frames("captures/ok/clients-late-poll.pcap")
+        .into_iter()
+        .filter(goes_to_server);
+    let report = report_of(requests, usize::MAX);
+    let producer = &report.tables["producers"][0];
+    assert_eq!(producer["sent"], 60);
+    assert_eq!([&producer["acknowledged"], &producer["failed"]], [&Cell::Unknown; 2]);
 }

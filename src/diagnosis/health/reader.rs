@@ -36,11 +36,11 @@ pub(crate) struct Cursor {
     /// The key of the partition on that connection.
     pub(crate) key: PartitionKey,
     /// The fetch offset, or `None` if it was sent before the capture began.
-    position: Option<i64>,
+    pub(crate) position: Option<i64>,
     /// The offset after the delivered records, or `None` if it is unknown.
     pub(crate) next_offset: Option<i64>,
-    /// The offset up to which the reader may read. `None` if the partition had an error, after which the reader may go on at
-    /// a broker outside the capture.
+    /// The high watermark. `None` if the partition had an error, after which the reader may go on at a broker outside the
+    /// capture.
     pub(crate) end_offset: Option<i64>,
 }
 
@@ -241,7 +241,7 @@ impl ReaderAccount {
             key: partition.key(),
             position,
             next_offset: position.and(fetched).map(|fetched| fetched.next_offset),
-            end_offset: fetched.map(|fetched| fetched.end_offset),
+            end_offset: fetched.map(|_| partition.offset),
         });
         let Some(mut fetched) = fetched else { return };
         fetched.target = target;

@@ -80,7 +80,7 @@ impl Row for BrokerRow {
 
     fn owner(&self, analysis: &Analysis) -> Option<RowOwner> {
         let process = self.process(analysis)?;
-        Some(RowOwner::Node(process.cluster, process.broker))
+        Some(RowOwner::Broker(process.cluster, process.broker))
     }
 }
 

@@ -25,7 +25,9 @@ use crate::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUES
 use crate::state::connection::{Connection, is_regular_api};
 
 /// The number of batches of each producer that are decompressed for its compression ratio.
-const SAMPLED_BATCHES: u32 = 8;
+const SAMPLED_BATCHES: u32 = 64;
+/// The number of decompressed bytes after which the sample of a producer is complete, even with fewer batches.
+const SAMPLED_BYTES: usize = 256 << 10;
 /// The total work for the compression ratios of all producers. A limit on the ratio would bias them.
 const SAMPLING_BUDGET: DecompressLimits = DecompressLimits {
     size: 16 << 20,
@@ -117,7 +119,8 @@ impl ProducerProfile {
         self.is_idempotent = Some(batch.is_idempotent);
         let Some(compressed) = &batch.compressed else { return };
         self.codec = Some(compressed.codec);
-        if self.sampled_batches == SAMPLED_BATCHES || budget.size == 0 || budget.parts == 0 {
+        let is_complete = self.sampled_batches == SAMPLED_BATCHES || self.uncompressed_bytes >= SAMPLED_BYTES;
+        if is_complete || budget.size == 0 || budget.parts == 0 {
             return;
         }
         self.sampled_batches += 1;

@@ -19,8 +19,8 @@ use crate::facts::traffic::MessageDetail;
 use crate::findings::sentence::Argument;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, count, optional_seconds, optional_timestamp, status, text,
-    to_total, total, write_client, write_client_filter, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, count, observed, optional_seconds, optional_timestamp,
+    status, text, to_total, total, write_client, write_client_filter, write_name,
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
@@ -37,9 +37,10 @@ struct Consumer {
     times: ClientTimes,
 }
 
-/// The records that were not simply delivered once. A count is `None` if it is unknown.
+/// The counts of delivered records. A count is `None` if it is unknown.
 #[derive(Clone, Copy, Debug, Default)]
 struct Deliveries {
+    delivered: Option<i64>,
     again: Option<i64>,
     skipped: Option<i64>,
     aborted: Option<i64>,
@@ -48,6 +49,7 @@ struct Deliveries {
 impl Deliveries {
     fn of(accounts: &[&ReaderAccount]) -> Deliveries {
         Deliveries {
+            delivered: sum_of(accounts.iter().map(|account| account.delivered)),
             again: sum_of(accounts.iter().map(|account| account.delivered_again)),
             skipped: sum_of(accounts.iter().map(|account| Some(account.skipped))),
             aborted: sum_of(accounts.iter().map(|account| account.aborted)),
@@ -78,14 +80,15 @@ impl Row for ConsumerRow {
         }),
         text("Topic", |row, analysis, out| write_name(Some(row.topic), analysis, out)),
         total("Partitions", |row, _| to_total(row.partitions?)),
-        total("Records", |row, _| to_total(row.received.records)),
+        observed("Received", |row| to_total(row.received.records)),
+        total("Delivered", |row, _| row.deliveries.delivered),
         total("Delivered again", |row, _| row.deliveries.again),
-        total("Skipped", |row, _| row.deliveries.skipped),
+        observed("Skipped", |row| row.deliveries.skipped),
         total("Aborted", |row, _| row.deliveries.aborted),
         total("Unfetched", |row, _| row.unfetched),
-        total("Bytes", |row, _| to_total(row.received.bytes)),
+        observed("Bytes", |row| to_total(row.received.bytes)),
         count("Fetches", |row| row.consumer.fetches),
-        total("With records", |row, _| to_total(row.received.messages)),
+        observed("With records", |row| to_total(row.received.messages)),
         optional_seconds("Latency", |row| row.consumer.times.latency.mean()),
         optional_seconds("Pause", |row| row.consumer.times.pause.mean()),
         optional_timestamp("Last record", |row| Some(row.received.period?.last)),
@@ -111,7 +114,6 @@ impl Row for ConsumerRow {
 struct ConsumedPartitionRow {
     reader: ReaderId,
     target: TopicPartition,
-    delivered: Option<u64>,
     deliveries: Deliveries,
     position: Option<ReaderPosition>,
 }
@@ -131,9 +133,9 @@ impl Row for ConsumedPartitionRow {
         text("Partition", |row, analysis, out| {
             Argument::Target(row.target).write(&analysis.state.names, out);
         }),
-        total("Delivered", |row, _| to_total(row.delivered?)),
+        total("Delivered", |row, _| row.deliveries.delivered),
         total("Delivered again", |row, _| row.deliveries.again),
-        total("Skipped", |row, _| row.deliveries.skipped),
+        observed("Skipped", |row| row.deliveries.skipped),
         total("Aborted", |row, _| row.deliveries.aborted),
         total("Position", |row, _| row.position?.next_offset),
         total("Log end", |row, _| row.position?.end_offset),
@@ -179,7 +181,7 @@ impl ConsumerTable {
     ) -> ConsumerRow {
         let lags = accounts
             .iter()
-            .map(|account| ReaderPosition::of(account, analysis)?.lag);
+            .map(|account| ReaderPosition::of(ReaderId::Consumer(client), account, analysis)?.lag);
         ConsumerRow {
             client,
             topic,
@@ -258,9 +260,8 @@ impl Table for ConsumerTable {
             by_partition.extend(of_topic.iter().map(|&(target, account)| ConsumedPartitionRow {
                 reader,
                 target,
-                delivered: account.delivered,
                 deliveries: Deliveries::of(&[account]),
-                position: ReaderPosition::of(account, analysis),
+                position: ReaderPosition::of(reader, account, analysis),
             }));
         }
         by_partition.sort_by_key(|row| (row.reader, row.target));

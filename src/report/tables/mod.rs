@@ -21,10 +21,10 @@ mod servers;
 pub(crate) mod table;
 mod topics;
 
-use super::row_entries::RowEntries;
 use super::rows::{TableContext, TableSection};
 use super::selection::Selection;
 use crate::analysis::Analysis;
+use crate::diagnosis::fold::Diagnosis;
 
 /// A constructor for each table, in the order of the overview.
 pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 14] = [
@@ -54,11 +54,10 @@ pub(crate) struct Layout {
 
 /// The sections of all tables, in order. Several tables have the section with failed connections.
 pub(crate) fn layouts() -> Vec<Layout> {
-    let context = TableContext {
-        analysis: &Analysis::new(),
-        selection: &Selection::default(),
-        entries: RowEntries::default(),
-    };
+    let analysis = Analysis::new();
+    let selection = Selection::default();
+    let diagnosis = Diagnosis::new(&[], &analysis.state);
+    let context = TableContext::new(&analysis, &selection, &diagnosis);
     let mut layouts = Vec::new();
     for new_table in TABLES {
         let mut table = new_table();

@@ -105,7 +105,7 @@ impl OffsetRow {
     }
 }
 
-/// The partitions that a group has fetched or committed, that its members own, or whose topic they subscribe to, in order.
+/// All partitions of the topics that a group has fetched, committed, or subscribed to, in order.
 pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analysis) -> Vec<OffsetRow> {
     let mut rows = BTreeMap::new();
     for (stored, progress) in group.partitions.all().iter() {
@@ -115,7 +115,7 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analys
             .add(stored, progress, analysis);
     }
 
-    let mut subscribed = BTreeSet::new();
+    let mut subscribed: BTreeSet<Name> = rows.keys().map(|target| target.topic).collect();
     for member in group.live_members(analysis.state.now) {
         subscribed.extend(member.subscription.iter().flat_map(|topics| topics.iter().copied()));
         for &assigned in member.partitions.iter().flat_map(|partitions| partitions.iter()) {

@@ -16,8 +16,8 @@ use crate::facts::traffic::MessageDetail;
 use crate::findings::sentence::Argument;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, optional_seconds, optional_timestamp, status, text, to_total,
-    total, write_client, write_client_filter, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, observed, optional_seconds, optional_timestamp, status, text,
+    to_total, total, write_client, write_client_filter, write_name,
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::PRODUCE_REQUEST;
@@ -71,10 +71,10 @@ impl Row for ProducerRow {
         }),
         text("Topic", |row, analysis, out| write_name(Some(row.topic), analysis, out)),
         total("Partitions", |row, _| to_total(row.partitions?)),
-        total("Sent", |row, _| to_total(row.sent.records)),
-        total("Acknowledged", |row, _| row.outcomes.acknowledged),
-        total("Failed", |row, _| row.outcomes.failed),
-        total("Sent again", |row, _| row.outcomes.sent_again),
+        observed("Sent", |row| to_total(row.sent.records)),
+        observed("Acknowledged", |row| row.outcomes.acknowledged),
+        observed("Failed", |row| row.outcomes.failed),
+        observed("Sent again", |row| row.outcomes.sent_again),
         total("Bytes", |row, _| to_total(row.sent.bytes)),
         total("Records/request", |row, _| row.sent.records_per_message()),
         text("Acks", |row, _, out| {
@@ -117,10 +117,10 @@ impl Row for ProducedPartitionRow {
         text("Partition", |row, analysis, out| {
             Argument::Target(row.target).write(&analysis.state.names, out);
         }),
-        total("Sent", |row, _| to_total(row.sent)),
-        total("Acknowledged", |row, _| row.outcomes.acknowledged),
-        total("Failed", |row, _| row.outcomes.failed),
-        total("Sent again", |row, _| row.outcomes.sent_again),
+        observed("Sent", |row| to_total(row.sent)),
+        observed("Acknowledged", |row| row.outcomes.acknowledged),
+        observed("Failed", |row| row.outcomes.failed),
+        observed("Sent again", |row| row.outcomes.sent_again),
     ];
 }
 

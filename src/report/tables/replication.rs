@@ -1,5 +1,6 @@
 //! The replication table: how far each follower is behind each leader from which it fetches.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
@@ -22,9 +23,10 @@ use crate::report::selection::TappedPdu;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReaderPosition {
     server: Endpoint,
-    /// The offset after the records that the reader has received. `None` if it was only sent before the capture began.
+    /// For a consumer, the offset after the records that it has received. A follower may fail to append them, so for it this
+    /// is the fetch offset. `None` if it was only sent before the capture began.
     pub(super) next_offset: Option<i64>,
-    /// The offset up to which the reader could read at its last response. `None` if that had an error.
+    /// The high watermark in the last response. `None` if that had an error.
     pub(super) end_offset: Option<i64>,
     /// The number of records between the two. `None` if either is unknown or out of date.
     pub(super) lag: Option<u64>,
@@ -33,11 +35,15 @@ pub(super) struct ReaderPosition {
 
 impl ReaderPosition {
     /// The position in an account. Returns `None` if the capture lacks a part of the last response.
-    pub(super) fn of(account: &ReaderAccount, analysis: &Analysis) -> Option<ReaderPosition> {
+    pub(super) fn of(reader: ReaderId, account: &ReaderAccount, analysis: &Analysis) -> Option<ReaderPosition> {
         let cursor = account.cursor?;
         let connection = analysis.state.connection(cursor.connection);
         let fetched_at = connection.last_fetch_of(cursor.key, account.last_response.time);
-        let lag = match (cursor.next_offset, cursor.end_offset) {
+        let next_offset = match reader {
+            ReaderId::Replica(_) => cursor.position,
+            _ => cursor.next_offset,
+        };
+        let lag = match (next_offset, cursor.end_offset) {
             // A follower gets records before the high watermark reaches them.
             (Some(next), Some(end)) if is_recent(fetched_at, cursor.connection, analysis) => {
                 Some(end.max(next).abs_diff(next))
@@ -46,20 +52,16 @@ impl ReaderPosition {
         };
         Some(ReaderPosition {
             server: cursor.server,
-            next_offset: cursor.next_offset,
+            next_offset,
             end_offset: cursor.end_offset,
             lag,
             fetched_at,
         })
     }
-
-    /// Orders positions from the least to the most telling. An unknown lag may be a large one.
-    fn rank(&self) -> (u64, bool) {
-        (self.lag.unwrap_or(0), self.lag.is_none())
-    }
 }
 
-/// A follower and a leader, with the partition in which the follower is furthest behind.
+/// A follower and a leader, with the partition that has an entry in the report, or else the largest lag.
+#[derive(Clone, Copy)]
 struct FollowerRow {
     follower: i32,
     partitions: u32,
@@ -95,7 +97,21 @@ impl Row for FollowerRow {
     ];
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
-        Some(RowOwner::Follower(self.follower))
+        Some(RowOwner::Follower(self.follower, self.target))
+    }
+}
+
+impl FollowerRow {
+    /// Orders the partitions of one follower and leader from the least to the most telling. A lag is mostly unknown because the
+    /// partition has moved.
+    fn rank(&self, context: &TableContext) -> impl Ord + use<> {
+        let entry = context.entries.of(RowOwner::Follower(self.follower, self.target));
+        let open_entry = entry.filter(|entry| entry.problem.is_ongoing);
+        (
+            open_entry.map(|entry| Reverse(entry.status)),
+            self.position.lag,
+            self.position.fetched_at,
+        )
     }
 }
 
@@ -120,24 +136,24 @@ impl Table for ReplicationTable {
         let mut rows = BTreeMap::new();
         for ((reader, target), account) in analysis.health.readers.accounts.iter() {
             let ReaderId::Replica(follower) = reader else { continue };
-            let Some(position) = ReaderPosition::of(account, analysis) else {
+            let Some(position) = ReaderPosition::of(reader, account, analysis) else {
                 continue;
             };
             if !context.selection.contains(account.last_response.pdu) {
                 continue;
             }
-            let target = latest_name(target, analysis);
-            let row = rows.entry((follower, position.server)).or_insert(FollowerRow {
+            let candidate = FollowerRow {
                 follower,
                 partitions: 0,
-                target,
+                target: latest_name(target, analysis),
                 position,
-            });
-            row.partitions += 1;
-            if position.rank() >= row.position.rank() {
-                row.target = target;
-                row.position = position;
+            };
+            let row = rows.entry((follower, position.server)).or_insert(candidate);
+            let partitions = row.partitions + 1;
+            if candidate.rank(context) > row.rank(context) {
+                *row = candidate;
             }
+            row.partitions = partitions;
         }
         vec![context.section::<FollowerRow>(rows.into_values(), 0)]
     }

@@ -17,8 +17,8 @@ use crate::facts::metadata::TopicLayout;
 use crate::facts::traffic::{MessageDetail, TopicTraffic, TopicUse};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, DisplayDuration, Row, TableContext, TableSection, count, optional_timestamp, problem, status,
-    text, total, write_filter, write_list,
+    Column, CountedRows, DisplayDuration, Row, TableContext, TableSection, count, observed, optional_timestamp,
+    problem, status, text, total, write_filter, write_list,
 };
 use crate::report::selection::{RecentProduces, TappedPdu};
 
@@ -110,13 +110,13 @@ impl Row for TopicRow {
         text("Producers", |row, analysis, out| {
             row.produced.write_clients(analysis, out);
         }),
-        total("Records produced", |row, _| Some(row.produced.records)),
-        total("Bytes produced", |row, _| Some(row.produced.bytes)),
+        observed("Records produced", |row| Some(row.produced.records)),
+        observed("Bytes produced", |row| Some(row.produced.bytes)),
         text("Consumers", |row, analysis, out| {
             row.consumed.write_clients(analysis, out);
         }),
-        total("Records consumed", |row, _| Some(row.consumed.records)),
-        total("Bytes consumed", |row, _| Some(row.consumed.bytes)),
+        observed("Records consumed", |row| Some(row.consumed.records)),
+        observed("Bytes consumed", |row| Some(row.consumed.bytes)),
         count("Errors", |row| row.errors),
         text("Produced/s", |row, _, out| row.produced.write_rate(out)),
         text("Consumed/s", |row, _, out| row.consumed.write_rate(out)),

@@ -46,7 +46,11 @@ pub(super) fn add_section(section: &OverviewSection, width: usize, lines: &mut L
     let headings: Vec<&str> = columns.iter().map(|column| column.name).collect();
     add_row(&columns, &headings, FAINT, lines);
     for (index, row) in section.rows.iter().enumerate() {
-        let cells: Vec<&str> = columns.iter().map(|column| &*column.cells[index]).collect();
+        let mut cells: Vec<&str> = columns.iter().map(|column| &*column.cells[index]).collect();
+        // A row that began with a blank would look like the rest of the previous one.
+        if let Some(first @ &mut "") = cells.first_mut() {
+            *first = "-";
+        }
         add_row(&columns, &cells, style_of(status_of(row)), lines);
     }
     if section.omitted > 0 {
