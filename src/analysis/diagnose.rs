@@ -27,7 +27,7 @@ use crate::findings::reporter::{Reporter, Trigger};
 use crate::findings::subject::{Subject, Who};
 use crate::net::correlation::Exchange;
 use crate::net::framing::detect_foreign_protocol;
-use crate::net::pdus::PduKind;
+use crate::net::pdus::{ForwardedHeader, PduKind};
 use crate::net::recognize::{Side, expects_no_response};
 use crate::rules;
 use crate::schema::messages::*;
@@ -71,8 +71,8 @@ pub(crate) fn diagnose(
         forwarded: None,
     });
     let expects_response = message.is_none_or(|message| !expects_no_response(message.kind, || message.view));
-    if let (true, Some(inner)) = (is_request, summary.inner) {
-        state.pdus.set_forwarded_api(new_pdu.id, inner.api);
+    if let (true, Some(envelope)) = (is_request, &message) {
+        envelope.record_forwarded_header(state);
     }
 
     let counts = copies::classify(summary, new_pdu, pdu, expects_response, &mut pending, state);
@@ -289,6 +289,16 @@ impl<'a> MessageContext<'a> {
             client: self.client(state),
             server: state.connection(self.pdu.connection).endpoints[self.client_side.other() as usize],
         }
+    }
+
+    /// Records the header inside an Envelope request, which its response does not repeat. Does nothing for other requests.
+    fn record_forwarded_header(&self, state: &mut State) {
+        let Some(inner) = self.summary.inner else { return };
+        let header = ForwardedHeader {
+            api: inner.api,
+            client_id: ForwardedClient::read(&self.view, &state.names).client_id,
+        };
+        state.pdus.set_forwarded_header(self.new_pdu.id, header);
     }
 
     /// The original sender of the request in an Envelope exchange.

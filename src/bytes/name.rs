@@ -63,8 +63,6 @@ const MAX_BYTES: usize = MAX_NAMES * MAX_LENGTH;
 /// The length in bytes at which names are truncated. Client ids are kept whole, because responses repeat them for
 /// display filters. So are server messages, whose end may be the important part.
 const MAX_LENGTH: usize = 256;
-/// The number of bytes of a client id that are shown in a text.
-const MAX_CLIENT_ID_SHOWN: usize = 64;
 
 /// A handle to a name in a [`NameTable`]. The top byte is the kind, and the rest is its number within that kind, plus
 /// 1.
@@ -282,26 +280,29 @@ impl NameTable {
         self.topic_aliases.get(&topic).copied()
     }
 
+    /// The name that was learned for the placeholder of a topic id. Any other name is returned as it is.
+    pub(crate) fn resolve_placeholder(&self, name: Name) -> Name {
+        if name.kind() != NameKind::Id {
+            return name;
+        }
+        self.topic_alias(name).unwrap_or(name)
+    }
+
     /// How often a name did not fit or a topic id was evicted.
     pub(crate) fn evictions(&self) -> u64 {
         let overflows: u64 = self.interners.borrow().iter().map(|interner| interner.overflows).sum();
         overflows + self.topics.evictions()
     }
 
-    /// Writes a name for display: escaped, and shortened if it is long.
+    /// Writes a name for display: escaped, and shortened if it is very long. A topic id gives way to its name, if that
+    /// is known by now.
     pub(crate) fn write(&self, name: Name, out: &mut impl TextSink) {
-        let max_len = match name.kind() {
-            NameKind::Client => MAX_CLIENT_ID_SHOWN,
-            NameKind::ServerMessage => usize::MAX,
-            _ => MAX_LENGTH,
-        };
+        let name = self.resolve_placeholder(name);
         self.with_bytes(name, |bytes| match bytes {
-            Some(bytes) => out.write_name(name.kind(), |text| {
-                write_text(truncate_utf8(bytes, max_len), text);
-                if bytes.len() > max_len {
-                    text.push_str("...");
-                }
-            }),
+            Some(bytes) if name.kind() == NameKind::Client && bytes.len() > MAX_LENGTH => {
+                out.write_name(name.kind(), |text| write_both_ends(bytes, text));
+            }
+            Some(bytes) => out.write_name(name.kind(), |text| write_text(bytes, text)),
             None => out.text().push_str("(unknown)"),
         });
     }
@@ -328,6 +329,17 @@ impl NameTable {
         }
         let _ = write!(out.text(), ":{port}");
     }
+}
+
+/// Writes a name that exceeds [`MAX_LENGTH`] without its middle. The ids of one application's clients differ at the end.
+fn write_both_ends(name: &[u8], out: &mut String) {
+    const KEPT: usize = MAX_LENGTH / 2;
+    let end_starts_at = truncate_utf8(name, name.len() - KEPT).len();
+    // Invalid UTF-8 may have no character boundary nearby.
+    let end_starts_at = end_starts_at.max(name.len() - KEPT - size_of::<char>());
+    write_text(truncate_utf8(name, KEPT), out);
+    out.push_str("...");
+    write_text(&name[end_starts_at..], out);
 }
 
 /// A destination for text that may contain names: a plain `String`, or a [`RedactableText`].
@@ -462,6 +474,22 @@ mod tests {
         let client = names.intern(NameKind::Client, b"shop");
         assert_eq!(client.kind(), NameKind::Client);
         assert_eq!(&*names.bytes(client), b"shop");
+    }
+
+    #[test]
+    fn a_client_id_is_shown_whole_or_without_its_middle() {
+        let names = NameTable::default();
+        let shown = |id: &str| {
+            let mut text = String::new();
+            names.write(names.intern(NameKind::Client, id.as_bytes()), &mut text);
+            text
+        };
+        let whole = "x".repeat(MAX_LENGTH);
+        assert_eq!(shown(&whole), whole);
+        assert_eq!(
+            shown(&format!("{}-12", "ü".repeat(1000))),
+            format!("{}...{}-12", "ü".repeat(64), "ü".repeat(63))
+        );
     }
 
     #[test]

@@ -6,6 +6,7 @@ use smallvec::SmallVec;
 use crate::bytes::name::{Name, NameKind, NameTable, truncate_name};
 use crate::bytes::tape::{ByteRange, FieldId, FieldValue, StructView, TapeEvent};
 use crate::bytes::text::kafka_uuid;
+use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::schema::errors::is_routine;
 use crate::schema::messages::CREATE_TOPICS_RESPONSE;
 use crate::schema::subject::{FieldSubject, subject_of};
@@ -14,6 +15,9 @@ use crate::schema::{self, MessageSpec};
 
 /// An error code that fails nothing: the topic was created, but its creator is not authorized to see its configs.
 const TOPIC_CONFIG_ERROR_CODE: FieldId = CREATE_TOPICS_RESPONSE.id_of("Topics.Topic.TopicConfigErrorCode");
+
+/// The id that stands for no topic (Kafka's `Uuid.ZERO_UUID`).
+const NO_TOPIC_ID: [u8; 16] = [0; 16];
 
 /// A topic, or one of its partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -324,9 +328,11 @@ impl<'a> LeafValue<'a> {
     fn topic_name(&self, names: &NameTable) -> Option<Name> {
         match self.value {
             FieldValue::Text { .. } => Some(names.intern(NameKind::Topic, self.bytes)),
-            FieldValue::Uuid => match names.topic_name(self.bytes.try_into().ok()?) {
-                Some((name, _)) => Some(name),
-                None => self.topic_id(names),
+            FieldValue::Uuid => match self.bytes.try_into().ok()? {
+                NO_TOPIC_ID => None,
+                // No message gives this name together with its id.
+                METADATA_TOPIC_ID => Some(names.intern(NameKind::Topic, METADATA_TOPIC)),
+                id => Some(names.topic_name_or_id(id)),
             },
             _ => None,
         }
@@ -335,7 +341,7 @@ impl<'a> LeafValue<'a> {
     /// The name that stands in for a topic while only its id is known. Returns `None` unless the value is a nonzero id.
     fn topic_id(&self, names: &NameTable) -> Option<Name> {
         let id: [u8; 16] = self.bytes.try_into().ok()?;
-        if self.value != FieldValue::Uuid || id == [0; 16] {
+        if self.value != FieldValue::Uuid || id == NO_TOPIC_ID {
             return None;
         }
         Some(names.intern(NameKind::Id, kafka_uuid(id).as_bytes()))

@@ -155,6 +155,7 @@ impl<'a> FetchPartition<'a> {
             next_offset,
             data_end,
             log_start_offset: self.view.int(LOG_START).filter(|offset| *offset >= 0),
+            high_watermark,
             end_offset,
             open_transaction_offset,
             batches,
@@ -298,6 +299,8 @@ pub(crate) struct FetchedPartition<'a> {
     pub(crate) data_end: Option<i64>,
     /// The log start offset, if the response has it.
     pub(crate) log_start_offset: Option<i64>,
+    /// The high watermark.
+    pub(crate) high_watermark: i64,
     /// The offset up to which this consumer may read: the high watermark, or with `read_committed` the last stable
     /// offset.
     pub(crate) end_offset: i64,

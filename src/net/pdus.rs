@@ -4,10 +4,20 @@ use foldhash::{HashMap, HashSet};
 
 use super::correlation::CorrelationIdPrefix;
 use crate::bytes::cursor::SearchCursor;
+use crate::bytes::name::Name;
 use crate::bytes::numbered::NumberedList;
 use crate::bytes::pdu::{FrameRef, PduId};
 use crate::bytes::time::Timestamp;
 use crate::schema::Direction;
+
+/// The header of a request that a broker forwards to the controller in an Envelope (KIP-590).
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ForwardedHeader {
+    /// The API key and version.
+    pub(crate) api: (i16, i16),
+    /// The client id of the original sender.
+    pub(crate) client_id: Option<Name>,
+}
 
 /// The kind of data in a PDU.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,8 +89,8 @@ pub struct PduIndex {
     broker_ids: Vec<i32>,
     /// The index of each id in `broker_ids`.
     broker_indexes: HashMap<i32, u16>,
-    /// The API key and version inside each Envelope request.
-    forwarded: HashMap<PduId, (i16, i16)>,
+    /// The header inside each Envelope request.
+    forwarded: HashMap<PduId, ForwardedHeader>,
     /// The length of each stray PDU that is followed by another PDU in its segment. Only recorded for later passes.
     strays: HashMap<PduId, u32>,
 }
@@ -164,14 +174,19 @@ impl PduIndex {
         self.forwarded.retain(|id, _| needed.contains(id));
     }
 
-    /// Records the API key and version inside an Envelope request.
-    pub(crate) fn set_forwarded_api(&mut self, envelope: PduId, api: (i16, i16)) {
-        self.forwarded.insert(envelope, api);
+    /// Records the header inside an Envelope request.
+    pub(crate) fn set_forwarded_header(&mut self, envelope: PduId, header: ForwardedHeader) {
+        self.forwarded.insert(envelope, header);
+    }
+
+    /// The header inside an Envelope request. Returns `None` for other PDUs.
+    pub(crate) fn forwarded_header(&self, envelope: PduId) -> Option<ForwardedHeader> {
+        self.forwarded.get(&envelope).copied()
     }
 
     /// The API key and version inside an Envelope request. Returns `None` for other PDUs.
     pub(crate) fn forwarded_api(&self, envelope: PduId) -> Option<(i16, i16)> {
-        self.forwarded.get(&envelope).copied()
+        Some(self.forwarded_header(envelope)?.api)
     }
 
     /// Records that the next PDU consists of `length` stray bytes, and that its segment continues after them.

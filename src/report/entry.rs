@@ -276,9 +276,10 @@ impl<'a> EntryBuilder<'a> {
     fn remedy(&self, problem: &ExplainedProblem) -> RedactableText {
         let names = &self.state.names;
         let mut remedy = build_text(|out| problem.explanation.remedy.write(names, out));
-        let topic = problem.explanation.cause.target().map(|target| target.topic);
+        let topic = problem.explanation.cause.target();
+        let topic = topic.map(|target| names.resolve_placeholder(target.topic));
         let note = match topic.map(|topic| (topic, self.inferred_ids.get(&topic))) {
-            Some((topic, Some(&id))) => say!(
+            Some((topic, Some(&id))) if names.topic_alias(id).is_none() => say!(
                 "The name {topic} of topic id {id} is inferred from the committed offsets",
                 topic,
                 id
@@ -399,7 +400,7 @@ fn write_other_targets(problems: &[ExplainedProblem], names: &NameTable, out: &m
         .iter()
         .filter_map(|explained| explained.explanation.cause.target())
     {
-        if known.insert(target) {
+        if known.insert((names.resolve_placeholder(target.topic), target.partition)) {
             targets.push(target);
         }
     }

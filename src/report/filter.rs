@@ -6,7 +6,7 @@
 use std::fmt::Write;
 use std::net::IpAddr;
 
-use crate::bytes::name::{Name, NameKind, NameTable};
+use crate::bytes::name::{Endpoint, Name, NameKind, NameTable};
 use crate::diagnosis::component::{Component, ReaderId};
 use crate::facts::client::ClientKey;
 
@@ -41,18 +41,27 @@ pub(super) fn of_component(component: Component, evidence: [u32; 2], names: &Nam
         | Component::Producer(client, _)
         | Component::Reader(ReaderId::Consumer(client), _) => of_client(client, names),
         Component::Endpoint { client_host, server } => of_host(client_host, names)
-            .zip(of_host(server.host, names))
-            .map(|(client, host)| format!("{client} and {host} and tcp.port == {}", server.port)),
+            .zip(of_server(server, names))
+            .map(|(client, server)| format!("{client} and {server}")),
         Component::Broker { id, .. } => Some(or_evidence(format!("kraft.broker_id == {id}"))),
-        Component::Node(id) | Component::Reader(ReaderId::Replica(id), _) => Some(or_evidence(format!(
-            "kraft.replica_id == {id} or kraft.replica_state.replica_id == {id}"
-        ))),
+        Component::Node(id) | Component::Reader(ReaderId::Replica(id), _) => Some(or_evidence(of_replica(id))),
         // Vote, BeginQuorumEpoch and EndQuorumEpoch.
         Component::Quorum(_) => Some(or_evidence("kraft.api_key in {52..54}".to_owned())),
         Component::Partition(target) if target.topic.kind() == NameKind::Id => None,
         Component::Partition(target) => of_name("kraft.topic.name", target.topic, names).map(or_evidence),
     };
     filter.unwrap_or(frames)
+}
+
+/// The filter for the Fetch requests of a node, in any version.
+pub(super) fn of_replica(id: i32) -> String {
+    format!("kraft.replica_id == {id} or kraft.replica_state.replica_id == {id}")
+}
+
+/// The filter for the packets of a server. Returns `None` unless its host is an IP address.
+pub(super) fn of_server(server: Endpoint, names: &NameTable) -> Option<String> {
+    let host = of_host(server.host, names)?;
+    Some(format!("{host} and tcp.port == {}", server.port))
 }
 
 fn of_client(client: ClientKey, names: &NameTable) -> Option<String> {

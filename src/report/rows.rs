@@ -17,7 +17,7 @@ use super::row_entries::{RowEntries, RowEntry, RowOwner, status_word};
 use super::selection::Selection;
 use crate::analysis::Analysis;
 use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Name, RedactableText, TextSink};
+use crate::bytes::name::{Endpoint, Name, RedactableText, TextSink};
 use crate::bytes::pdu::FrameRef;
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::diagnosis::fold::Diagnosis;
@@ -387,6 +387,8 @@ pub(crate) struct TableContext<'a> {
     /// The PDUs that have passed the filter.
     pub(crate) selection: &'a Selection,
     /// The entries that a report on these PDUs has.
+    pub(crate) diagnosis: &'a Diagnosis<'a>,
+    /// The entry of each row.
     pub(crate) entries: RowEntries<'a>,
     /// Whether the capture lacks packets, parts of them, or one direction.
     has_gaps: bool,
@@ -398,6 +400,7 @@ impl<'a> TableContext<'a> {
         TableContext {
             analysis,
             selection,
+            diagnosis,
             entries: RowEntries::new(diagnosis, &analysis.state),
             has_gaps: not_read::has_gaps(&analysis.state),
         }
@@ -643,6 +646,11 @@ pub(crate) fn write_client_filter(client: ClientKey, analysis: &Analysis, out: &
     if let Some(id) = client.id {
         write_filter("kraft.client_id", id, analysis, out);
     }
+}
+
+/// Writes a display filter for the packets of a server, if its IP address is known.
+pub(crate) fn write_server_filter(server: Endpoint, analysis: &Analysis, out: &mut RedactableText) {
+    out.text.extend(super::filter::of_server(server, &analysis.state.names));
 }
 
 /// A count as the value of a [`total`] column.

@@ -18,7 +18,7 @@ use crate::facts::group::is_member_api;
 use crate::facts::traffic::{MessageTraffic, TopicTraffic, TopicUse};
 use crate::findings::journal::Journal;
 use crate::findings::problem::{Finding, Problem, ProblemId, Site};
-use crate::net::pdus::PduKind;
+use crate::net::pdus::{ForwardedHeader, PduKind};
 use crate::schema::Direction;
 use crate::schema::messages::FETCH_REQUEST;
 use crate::state::State;
@@ -43,6 +43,9 @@ pub struct TappedPdu {
     pub(crate) connection: ConnectionId,
     /// The sender of the request.
     pub(crate) client: ClientKey,
+    /// For an Envelope response with a response inside: the header of the forwarded request. Then `traffic` is that of
+    /// the inner response.
+    pub(crate) forwarded: Option<ForwardedHeader>,
     /// The sender of the response.
     pub(crate) server: Endpoint,
     /// Whether the client is a broker or controller that replicates partitions.
@@ -76,12 +79,9 @@ impl TappedPdu {
         let id = summary.id?;
         let connection = state.connection(pdu.connection);
         let client_side = summary.client_side(pdu.sender);
-        let traffic = match summary.body {
-            Some(message) => {
-                let body = StructView::new(tape.body(), pdu.captured, message.id);
-                MessageTraffic::read(message, &body, tape.stop().is_none(), &state.names)
-            }
-            None => MessageTraffic::default(),
+        let forwarded = match (summary.inner, summary.request) {
+            (Some(_), Some(request)) => state.pdus.forwarded_header(request),
+            _ => None,
         };
         let timing = summary.response_time.and_then(|response_time| {
             let timing = state.latency.timings.get(id)?;
@@ -95,12 +95,13 @@ impl TappedPdu {
             direction: summary.direction,
             connection: pdu.connection,
             client: connection.client_key(client_side, summary.request.unwrap_or(id)),
+            forwarded,
             server: connection.endpoints[client_side.other() as usize],
             is_replica: connection.fetch_config.replica_id.is_some() || connection.requesters.at(id).is_some(),
             frame_ref: pdu.frame,
             timing,
             bytes: pdu.length,
-            traffic,
+            traffic: read_traffic(summary, pdu, tape, state).unwrap_or_default(),
             is_stray: summary.kind == PduKind::Stray,
             is_decrypted: connection.inside_tls,
         })
@@ -197,6 +198,18 @@ impl TappedPdu {
     pub(crate) fn is_request_of(&self, key: i16) -> bool {
         self.direction == Direction::Request && self.api_key() == Some(key)
     }
+}
+
+/// Reads the body of a PDU, or the response inside it if it is an Envelope. Returns `None` if that was not decoded.
+fn read_traffic(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<MessageTraffic> {
+    let is_complete = tape.stop().is_none();
+    if let (Direction::Response, Some(inner)) = (summary.direction, summary.inner) {
+        let body = StructView::nested(tape.events(), pdu.captured, inner.message.id)?;
+        return Some(MessageTraffic::read(inner.message, &body, is_complete, &state.names));
+    }
+    let message = summary.body?;
+    let body = StructView::new(tape.body(), pdu.captured, message.id);
+    Some(MessageTraffic::read(message, &body, is_complete, &state.names))
 }
 
 /// The records for one partition in a Produce request.

@@ -13,7 +13,7 @@ use crate::bytes::series::{Mergeable, StateSummary, TimeSeries};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::facts::fetch::FetchedPartition;
+use crate::facts::fetch::{FetchedPartition, PartitionKey};
 use crate::facts::group::{MemberId, MemberTimeouts};
 use crate::thresholds::{ADDED_LAG, LARGE_LAG, SHORTEST_BREAKDOWN, STALE};
 
@@ -286,13 +286,27 @@ pub(crate) struct Restarts {
     pub(crate) client: ClientKey,
 }
 
+/// The last Fetch response with a partition to a member of a group. A later group may use the same client id, so the
+/// state of the client does not tell this.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GroupFetch {
+    /// The consumer.
+    pub(crate) client: ClientKey,
+    /// The connection of the response.
+    pub(crate) connection: ConnectionId,
+    /// The key of the partition on that connection.
+    pub(crate) key: PartitionKey,
+    /// The high watermark, which includes the records of open transactions.
+    pub(crate) high_watermark: i64,
+}
+
 /// The progress of a group in one partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupProgress {
     /// The lag behind the fetch position.
     pub(crate) fetch_trend: Option<LagTrend>,
-    /// The consumer that has fetched last.
-    pub(crate) fetched_by: Option<ClientKey>,
+    /// The response that has given `fetch_trend` its last sample.
+    pub(crate) last_fetch: Option<GroupFetch>,
     /// The time of the first commit, or of the last one that advanced the offset.
     pub(crate) advanced_at: Option<Timestamp>,
     /// The last committed offset.
@@ -392,8 +406,9 @@ impl GroupProgress {
     }
 
     /// Records a Fetch response that contains the partition. `data_end` is the offset after its records, if it has any.
-    pub(crate) fn record_fetch_response(&mut self, data_end: Option<i64>, client: ClientKey, response: PduRef) {
-        self.fetched_by = Some(client);
+    pub(crate) fn record_fetch_response(&mut self, data_end: Option<i64>, fetch: GroupFetch, response: PduRef) {
+        let client = fetch.client;
+        self.last_fetch = Some(fetch);
         if let Some(backlog) = &mut self.uncommitted_backlog {
             backlog.occurrences.record(response);
             backlog.client = client;
@@ -406,7 +421,7 @@ impl GroupProgress {
     }
 
     /// The offset up to which the group may read, according to its last Fetch response. `None` if none was captured.
-    pub(crate) fn log_end(&self) -> Option<i64> {
+    fn log_end(&self) -> Option<i64> {
         let fetched = self.fetch_trend?.last;
         Some(fetched.offset.saturating_add(fetched.lag))
     }

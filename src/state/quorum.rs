@@ -427,8 +427,10 @@ pub struct Quorum {
     leaders: VecDeque<Leader>,
     /// The number of times that the leadership has moved to another node.
     leader_changes: u32,
-    /// The highest known high watermark.
+    /// The highest high watermark since `high_watermark_epoch` began.
     high_watermark: Option<i64>,
+    /// The latest epoch in which a response has had a high watermark.
+    high_watermark_epoch: Option<i32>,
     /// The ids of the voters; empty while they are unknown.
     voters: SmallVec<[i32; 8]>,
     /// The message that lists the voters.
@@ -499,14 +501,21 @@ impl Quorum {
         self.leader_changes
     }
 
-    /// Records a high watermark. A negative one means "unknown", and is ignored.
-    pub(crate) fn record_high_watermark(&mut self, offset: i64) {
-        if offset >= 0 {
-            self.high_watermark = self.high_watermark.max(Some(offset));
+    /// Records a high watermark. A negative one means "unknown", and is ignored. `epoch` is that of the leader, if the
+    /// response has it.
+    pub(crate) fn record_high_watermark(&mut self, offset: i64, epoch: Option<i32>) {
+        if offset < 0 {
+            return;
         }
+        // A new leader has a shorter log if the quorum has lost records.
+        if epoch > self.high_watermark_epoch {
+            self.high_watermark_epoch = epoch;
+            self.high_watermark = None;
+        }
+        self.high_watermark = self.high_watermark.max(Some(offset));
     }
 
-    /// The highest known high watermark, or `None` if no response has had one.
+    /// The high watermark of the latest epoch, or `None` if no response has had one.
     pub(crate) fn high_watermark(&self) -> Option<i64> {
         self.high_watermark
     }
@@ -921,7 +930,7 @@ mod tests {
     }
 
     fn set_high_watermark(quorums: &mut Quorums, offset: i64) {
-        quorums.get_or_insert(CLUSTER).record_high_watermark(offset);
+        quorums.get_or_insert(CLUSTER).record_high_watermark(offset, None);
     }
 
     #[test]

@@ -73,10 +73,8 @@ impl InferredTopics {
 
     /// The partition under the best name that is known by now: from a later message, or else inferred.
     pub(crate) fn latest_name(&self, target: TopicPartition, names: &NameTable) -> TopicPartition {
-        match names.topic_alias(target.topic) {
-            Some(topic) if target.topic.kind() == NameKind::Id => TopicPartition { topic, ..target },
-            _ => self.resolve(target),
-        }
+        let topic = names.resolve_placeholder(target.topic);
+        self.resolve(TopicPartition { topic, ..target })
     }
 
     /// The inferred names, each with the placeholder of its id.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kraft::{Cell, Cells, Entry, Report, Style};
+use kraft::{Cell, Cells, ComponentKind, Entry, Report, Style};
 
 use crate::support::corpus::{all_captures, in_parallel, name, regression_captures};
 
@@ -76,7 +76,23 @@ fn every_overview_fits_120_columns_and_agrees_with_its_report() {
             name(capture)
         );
         assert_statuses_have_entries(&report, name(capture));
+        assert_blamed_servers_have_rows(&report, name(capture));
     });
+}
+
+/// Asserts that the server of each entry about connections is among the servers or the failed connections.
+fn assert_blamed_servers_have_rows(report: &Report, capture: &str) {
+    let entries = report.problems.iter().chain(&report.warnings).chain(&report.notes);
+    for entry in entries.filter(|entry| entry.component.kind == ComponentKind::Endpoint) {
+        let (_, server) = entry.component.name.split_once(" to ").expect("the name has both ends");
+        let mut rows = report.tables["servers"]
+            .iter()
+            .chain(&report.tables["failed_connections"]);
+        assert!(
+            rows.any(|row| row["address"] == server),
+            "{capture}: {server}\n{report}"
+        );
+    }
 }
 
 /// Asserts that no row refers to a section that the report does not have.
@@ -186,6 +202,42 @@ fn an_error_is_shown_even_if_it_is_no_problem() {
         section(&report.to_string(), "Errors")[1].contains(" UNKNOWN_TOPIC_OR_PARTITION "),
         "{report}"
     );
+}
+
+#[test]
+fn an_error_inside_an_envelope_belongs_to_the_forwarded_request() {
+    let report = report("cases/report-old-broker-blocks-upgrade.pcap");
+    let error = row(&report, "errors", "error", "INVALID_UPDATE_VERSION");
+    assert_eq!(
+        cells(error, &["client", "status", "api", "responses"]),
+        "adminclient-1 | problem | UpdateFeatures | 2"
+    );
+    assert_eq!(
+        error["filter"],
+        "kraft.client_id == \"1\" and kraft.api_key == 58 and kraft.error == 95"
+    );
+}
+
+#[test]
+fn the_metadata_topic_has_its_name_in_an_error() {
+    let report = report("cases/report-old-broker-blocks-upgrade.pcap");
+    let error = row(&report, "errors", "error", "FENCED_LEADER_EPOCH");
+    assert_eq!(error["resource"], "__cluster_metadata-0");
+}
+
+#[test]
+fn the_filter_of_a_server_has_its_address() {
+    let report = report("cases/report-old-broker-blocks-upgrade.pcap");
+    let server = row(&report, "servers", "address", "10.9.0.11:9093");
+    assert_eq!(server["filter"], "ip.addr == 10.9.0.11 and tcp.port == 9093");
+}
+
+#[test]
+fn lag_includes_the_records_of_an_open_transaction() {
+    let report = report("cases/report-open-transaction.pcap");
+    let partition = row(&report, "offsets", "partition", "payments-0");
+    assert_eq!(cells(partition, &["committed", "log_end", "lag"]), "20 | 86 | 66");
+    assert_eq!(row(&report, "groups", "group", "billing")["lag"], 66);
 }
 
 #[test]

@@ -2,8 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
+use kafka_protocol::messages::offset_fetch_response::{OffsetFetchResponsePartition, OffsetFetchResponseTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{FetchRequest, ProduceRequest, TopicName};
+use kafka_protocol::messages::{
+    FetchRequest, FetchResponse, GroupId, MetadataRequest, MetadataResponse, OffsetFetchRequest, OffsetFetchResponse,
+    ProduceRequest, TopicName,
+};
 use kafka_protocol::protocol::StrBytes;
 use kraft::internals::analysis::Analysis;
 use kraft::internals::bytes::pdu::PduId;
@@ -12,11 +18,13 @@ use kraft::internals::report::Report;
 use kraft::internals::report::rows::Cell;
 use kraft::internals::report::taps::{REPORT_TAP, Tap, Taps};
 use kraft::internals::state::changes::Change;
+use uuid::Uuid;
 
 use crate::rules::group::consume_with_lag;
 use crate::rules::messages::{accepted, heartbeat, incarnation, registration, rejected, unfenced};
 use crate::rules::quorum::{log_fetch_request, log_fetch_response, vote_request, vote_response};
 use crate::support::batches::{METADATA_TOPIC, batch, fetch_response, record, register};
+use crate::support::consumer::{Consumer, orders};
 use crate::support::scenario::{HOST_1, HOST_2, Scenario};
 
 /// The cells of a table row, by column name.
@@ -322,6 +330,97 @@ fn a_node_that_has_stopped_fetching_has_no_lag() {
 }
 
 #[test]
+fn the_lag_of_a_node_refers_to_the_log_of_the_current_leader() {
+    let mut scenario = Scenario::new();
+    for (host, node, leader, end) in [(HOST_1, 8, (2, 7), 63), (HOST_2, 9, (2, 8), 15)] {
+        let connection = scenario.connect(host);
+        scenario.request(connection, 12, &log_fetch_request(node, 10));
+        scenario.respond(connection, &log_fetch_response(0, leader, end, Vec::new()));
+        scenario.request(connection, 12, &log_fetch_request(node, end));
+    }
+    let nodes = cells(&rows(&scenario, "quorum", |_| true), &["Node", "Log end", "Lag"]);
+    assert_eq!(nodes[2], "9 | 15 | 0");
+}
+
+#[test]
+fn a_broker_that_only_fetches_has_a_filter_for_its_fetches() {
+    const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
+    let mut scenario = Scenario::new();
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 12, &log_fetch_request(9, 0));
+    scenario.respond(
+        connection,
+        &FetchResponse::default().with_error_code(CLUSTER_AUTHORIZATION_FAILED),
+    );
+    assert_eq!(
+        first_cell(&scenario, "brokers", "Filter"),
+        "kraft.replica_id == 9 or kraft.replica_state.replica_id == 9"
+    );
+}
+
+#[test]
+fn a_group_does_not_get_the_position_of_a_later_group_with_its_client_id() {
+    let mut scenario = Scenario::new();
+    Consumer::join(&mut scenario, 1)
+        .fetch_committed_offset(Some(5))
+        .fetch(5, Vec::new(), 5);
+    scenario.pause(30_000);
+
+    let connection = scenario.connect(HOST_1);
+    let partition = OffsetFetchResponsePartition::default().with_committed_offset(9);
+    let topic = OffsetFetchResponseTopic::default()
+        .with_name(orders())
+        .with_partitions(vec![partition]);
+    scenario.request(
+        connection,
+        7,
+        &OffsetFetchRequest::default().with_group_id(GroupId("audit".into())),
+    );
+    scenario.respond(connection, &OffsetFetchResponse::default().with_topics(vec![topic]));
+    let partition = FetchPartition::default().with_fetch_offset(9);
+    let topic = FetchTopic::default()
+        .with_topic(orders())
+        .with_partitions(vec![partition]);
+    scenario.request(connection, 12, &FetchRequest::default().with_topics(vec![topic]));
+    let mut response = fetch_response("orders", Vec::new());
+    response.responses[0].partitions[0].high_watermark = 9;
+    scenario.respond(connection, &response);
+
+    let offsets = cells(
+        &rows(&scenario, "offsets", |_| true),
+        &["Group", "Position", "Log end", "Lag"],
+    );
+    assert_eq!(offsets[0], "billing | 5 | 5 | ");
+}
+
+#[test]
+fn a_topic_id_gives_way_to_the_name_in_a_later_response() {
+    const KAFKA_STORAGE_ERROR: i16 = 56;
+    let id = Uuid::from_u128(77);
+    let mut scenario = Scenario::new();
+    scenario.client_id = "worker";
+    let connection = scenario.connect(HOST_1);
+    let mut response = fetch_response("", Vec::new());
+    response.responses[0].topic_id = id;
+    response.responses[0].partitions[0].error_code = KAFKA_STORAGE_ERROR;
+    for _ in 0..10 {
+        scenario.request(connection, 13, &FetchRequest::default());
+        scenario.respond(connection, &response);
+        scenario.pause(5000);
+    }
+    assert!(report(&scenario).to_string().contains(" is a topic id"));
+
+    let topic = MetadataResponseTopic::default()
+        .with_name(Some(orders()))
+        .with_topic_id(id);
+    scenario.request(connection, 12, &MetadataRequest::default());
+    scenario.respond(connection, &MetadataResponse::default().with_topics(vec![topic]));
+    let report = report(&scenario);
+    assert!(report.problems[0].text.contains("orders-0"), "{report}");
+    assert!(!report.to_string().contains("AAAAAAAA"), "{report}");
+}
+
+#[test]
 fn a_filter_does_not_change_the_state_of_a_broker() {
     let mut scenario = Scenario::new();
     let connection = scenario.connect(HOST_1);
@@ -528,6 +627,6 @@ fn topics_and_clients_count_produced_and_consumed_records() {
     let throughput = cells(&topics, &["Produced/s", "Consumed/s", "End-to-end latency"]);
     assert_eq!(throughput, ["2.0 records, 0.1 kB |  | mean 2.250 s, max 2.250 s"]);
     let clients = rows(&scenario, "clients", |_| true);
-    let expected = ["shop | ::1 | 2 | 0", "worker-2 | ::2 | 1 | 1"];
+    let expected = ["shop | ::1 | 2 | ", "worker-2 | ::2 | 1 | 1"];
     assert_eq!(cells(&clients, &["Client", "Address", "Requests", "Errors"]), expected);
 }

@@ -10,6 +10,7 @@ use crate::bytes::pdu::{Direction, FrameRef};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::traffic::MessageDetail;
 use crate::findings::sentence::Argument;
+use crate::report::filter;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, number, optional_seconds, optional_timestamp, problem,
@@ -69,10 +70,7 @@ impl Row for BrokerRow {
                 Argument::Process(id).write(&analysis.state.names, out);
             }
         }),
-        text("Filter", |row, analysis, out| {
-            let id = row.process(analysis).map_or(-1, |process| process.broker);
-            let _ = write!(out.text, "kraft.broker_id == {id}");
-        }),
+        text("Filter", BrokerRow::write_filter),
         text("Cluster", |row, analysis, out| {
             write_cluster(row.process(analysis).and_then(|process| process.cluster), analysis, out);
         }),
@@ -139,6 +137,15 @@ impl BrokerRow {
         if let (Some(at), Some(epoch)) = (registered, process.epoch) {
             write_time_and_frame(at, analysis, out);
             let _ = write!(out.text, ", epoch {epoch}");
+        }
+    }
+
+    fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
+        let Some(process) = self.process(analysis) else { return };
+        if process.is_only_known_by_fetch() {
+            out.text.push_str(&filter::of_replica(process.broker));
+        } else {
+            let _ = write!(out.text, "kraft.broker_id == {}", process.broker);
         }
     }
 

@@ -180,7 +180,8 @@ struct ClientRow {
     apis: Vec<ApiUsage>,
     producer: Option<Box<ProducerProfile>>,
     requests: u32,
-    errors: u32,
+    /// The number of responses with an error. `None` if no response was captured.
+    errors: Option<u32>,
     bytes: i64,
     throttled: TimeDelta,
 }
@@ -205,7 +206,7 @@ impl Row for ClientRow {
             write_name(row.identity(analysis).user, analysis, out);
         }),
         count("Requests", |row| row.requests),
-        count("Errors", |row| row.errors),
+        total("Errors", |row, _| to_total(row.errors?)),
         total("Bytes", |row, _| Some(row.bytes)),
         optional_seconds("Throttled", |row| {
             Some(row.throttled).filter(|time| *time > TimeDelta::ZERO)
@@ -249,7 +250,7 @@ impl ClientRow {
             apis: Vec::new(),
             producer: None,
             requests: 0,
-            errors: 0,
+            errors: None,
             bytes: 0,
             throttled: TimeDelta::ZERO,
         }
@@ -268,9 +269,8 @@ impl ClientRow {
         if pdu.direction == Direction::Request {
             self.requests += 1;
             self.count_api(pdu);
-        }
-        if pdu.traffic.error.is_some() {
-            self.errors += 1;
+        } else {
+            *self.errors.get_or_insert(0) += u32::from(pdu.traffic.error.is_some());
         }
         self.bytes += i64::from(pdu.bytes);
         self.throttled = self.throttled + pdu.traffic.throttle;

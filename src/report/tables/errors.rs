@@ -19,6 +19,7 @@ use crate::report::rows::{
 use crate::report::selection::TappedPdu;
 use crate::schema;
 use crate::schema::error_codes::ErrorCode;
+use crate::schema::messages::ENVELOPE_REQUEST;
 
 /// The maximum number of rows. One response can have an error for each of thousands of topics.
 const MAX_ERROR_ROWS: usize = 2000;
@@ -26,12 +27,35 @@ const MAX_ERROR_ROWS: usize = 2000;
 /// Identifies the responses that one row counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct ErrorRowKey {
+    /// For a forwarded request: the client id of the original sender, and the host of the broker.
     client: ClientKey,
+    /// The broker that has forwarded the request in an Envelope.
+    forwarded_by: Option<ClientKey>,
     server: Endpoint,
     api: i16,
     code: i16,
     /// The topic or the group.
     resource: Option<Name>,
+}
+
+impl ErrorRowKey {
+    /// The key for an error in a response. Returns `None` if the API is unknown.
+    fn new(response: &TappedPdu, error: &CountedError) -> Option<ErrorRowKey> {
+        let mut key = ErrorRowKey {
+            client: response.client,
+            forwarded_by: None,
+            server: response.server,
+            api: response.api_key()?,
+            code: error.code,
+            resource: error.resource,
+        };
+        if let Some(header) = response.forwarded {
+            key.forwarded_by = Some(response.client);
+            key.client.id = header.client_id;
+            (key.api, _) = header.api;
+        }
+        Some(key)
+    }
 }
 
 /// The responses with one error.
@@ -90,7 +114,12 @@ impl ErrorRow {
 
     /// Writes a display filter for the client's responses with this error, from any server and about any resource.
     fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let ErrorRowKey { client, api, code, .. } = self.key;
+        // The fields of an Envelope response name the broker and the Envelope.
+        let (client, api) = match self.key.forwarded_by {
+            Some(broker) => (broker, ENVELOPE_REQUEST.key),
+            None => (self.key.client, self.key.api),
+        };
+        let code = self.key.code;
         write_client_filter(client, analysis, out);
         if !out.text.is_empty() {
             out.text.push_str(" and ");
@@ -125,15 +154,10 @@ impl Table for ErrorTable {
     }
 
     fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
-        let Some(api) = pdu.api_key() else { return };
         let now = pdu.frame_ref.time;
         for error in &pdu.traffic.errors {
-            let key = ErrorRowKey {
-                client: pdu.client,
-                server: pdu.server,
-                api,
-                code: error.code,
-                resource: error.resource,
+            let Some(key) = ErrorRowKey::new(pdu, error) else {
+                return;
             };
             let new_row = || ErrorRow {
                 key,

@@ -4,13 +4,17 @@
 
 use std::fmt::Write;
 
+use foldhash::HashSet;
+
 use super::counters::Period;
 use crate::analysis::Analysis;
 use crate::bytes::expert::ExpertGroup;
 use crate::bytes::name::Endpoint;
-use crate::findings::problem::Explanation;
+use crate::findings::problem::{Explanation, Problem};
 use crate::report::row_entries::RowOwner;
-use crate::report::rows::{Column, CountedRows, Row, TableContext, TableSection, count, status, text, timestamp};
+use crate::report::rows::{
+    Column, CountedRows, Row, TableContext, TableSection, count, status, text, timestamp, write_server_filter,
+};
 
 /// A server, and why connections to it fail.
 #[derive(Clone, Debug)]
@@ -37,8 +41,8 @@ impl Row for FailureRow {
         count("Attempts", |row| row.attempts),
         timestamp("First seen", |row| row.period.first),
         timestamp("Last seen", |row| row.period.last),
-        text("Filter", |row, _, out| {
-            let _ = write!(out.text, "tcp.port == {}", row.server.port);
+        text("Filter", |row, analysis, out| {
+            write_server_filter(row.server, analysis, out);
         }),
     ];
 
@@ -47,16 +51,22 @@ impl Row for FailureRow {
     }
 }
 
+/// The problems that are failed connections, each with its explanation.
+fn failures<'a>(context: &TableContext<'a>) -> impl Iterator<Item = (&'a Problem, &'a Explanation)> + use<'a> {
+    let problems = context.selection.problems(&context.analysis.journal).into_iter();
+    let explained = problems.filter_map(|problem| Some((problem, problem.explanation()?)));
+    explained.filter(|(_, explanation)| explanation.rule.outcome.is_some())
+}
+
+/// The servers that the section has.
+pub(super) fn servers(context: &TableContext) -> HashSet<Endpoint> {
+    failures(context).map(|(problem, _)| problem.subject.server).collect()
+}
+
 /// Builds the section. Each row shows its most severe failure, and of those the last one.
 pub(crate) fn section(context: &TableContext) -> TableSection {
     let mut rows: CountedRows<_, FailureRow> = CountedRows::default();
-    for problem in context.selection.problems(&context.analysis.journal) {
-        let Some(explanation) = problem
-            .explanation()
-            .filter(|explanation| explanation.rule.outcome.is_some())
-        else {
-            continue;
-        };
+    for (problem, explanation) in failures(context) {
         let failure = FailureRow {
             server: problem.subject.server,
             explanation: explanation.clone(),

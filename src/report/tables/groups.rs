@@ -54,7 +54,7 @@ impl Row for GroupRow {
         total("Rebalances", |row, _| row.rebalances),
         total("Lag", |row, analysis| {
             let partitions = partitions_of(row.group, row.group(analysis)?, analysis);
-            sum_of(partitions.iter().map(|partition| partition.lag?.try_into().ok()))
+            sum_of(partitions.iter().map(|partition| partition.lag()?.try_into().ok()))
         }),
         text("Lag by partition", GroupRow::write_lags),
         text("Filter", |row, analysis, out| {
@@ -92,7 +92,7 @@ impl GroupRow {
         };
         let mut lags: Vec<_> = partitions_of(self.group, group, analysis)
             .iter()
-            .filter_map(|row| Some((row.lag?, row.target.topic, row.target.partition?)))
+            .filter_map(|row| Some((row.lag()?, row.target.topic, row.target.partition?)))
             .collect();
         lags.sort_by_key(|(lag, topic, partition)| (std::cmp::Reverse(*lag), *topic, *partition));
         write_list(lags.into_iter(), out, |(lag, topic, partition), out| {

@@ -29,10 +29,10 @@ pub(super) struct OffsetRow {
     committed: Option<i64>,
     advanced_at: Option<Timestamp>,
     position: Option<i64>,
+    /// The high watermark, as in `kafka-consumer-groups.sh`, whatever the isolation level is.
     log_end: Option<i64>,
+    is_log_end_recent: bool,
     fetched_at: Option<Timestamp>,
-    /// The consumer lag. `None` without a commit or a recent log end.
-    pub(super) lag: Option<i64>,
 }
 
 impl Row for OffsetRow {
@@ -53,7 +53,7 @@ impl Row for OffsetRow {
         optional_timestamp("Last advance", |row| row.advanced_at),
         total("Position", |row, _| row.position),
         total("Log end", |row, _| row.log_end),
-        total("Lag", |row, _| row.lag),
+        total("Lag", |row, _| row.lag()),
         optional_timestamp("Last fetch", |row| row.fetched_at),
         text("Filter", |row, analysis, out| {
             write_filter("kraft.group_id", row.group, analysis, out);
@@ -75,33 +75,39 @@ impl OffsetRow {
             advanced_at: None,
             position: None,
             log_end: None,
+            is_log_end_recent: false,
             fetched_at: None,
-            lag: None,
         }
     }
 
-    /// Adds the progress that is stored under `target`. That is the topic id if its name has only become known later.
-    fn add(&mut self, target: TopicPartition, progress: &GroupProgress, analysis: &Analysis) {
-        let state = &analysis.state;
+    /// Adds the progress in the partition. It may be stored twice: under the topic id, and under the name.
+    fn add(&mut self, progress: &GroupProgress, analysis: &Analysis) {
         if let Some(committed) = progress.committed {
             self.committed = Some(committed.offset);
             self.advanced_at = progress.advanced_at;
         }
-        let mut is_current = self.lag.is_some();
-        let last_fetch = progress
-            .fetched_by
-            .and_then(|client| state.consumed.get(&(client, target))?.last);
-        if let Some(last) = last_fetch {
-            let fetched_at = state
-                .connection(last.connection)
-                .last_fetch_of(last.key, last.response.time);
-            self.owner = progress.fetched_by;
-            self.position = Some(last.next_offset);
-            self.log_end = progress.log_end();
-            self.fetched_at = Some(fetched_at);
-            is_current = is_recent(fetched_at, last.connection, analysis);
+        let (Some(fetch), Some(trend)) = (progress.last_fetch, progress.fetch_trend) else {
+            return;
+        };
+        let connection = analysis.state.connection(fetch.connection);
+        let fetched_at = connection.last_fetch_of(fetch.key, trend.last.time);
+        self.owner = Some(fetch.client);
+        self.position = Some(trend.last.offset);
+        self.log_end = Some(fetch.high_watermark);
+        self.is_log_end_recent = is_recent(fetched_at, fetch.connection, analysis);
+        self.fetched_at = Some(fetched_at);
+    }
+
+    /// The consumer lag. `None` without a recent log end, or without a commit although the partition has had records.
+    pub(super) fn lag(&self) -> Option<i64> {
+        if !self.is_log_end_recent {
+            return None;
         }
-        self.lag = if is_current { progress.lag() } else { None };
+        match (self.log_end?, self.committed) {
+            (log_end, Some(committed)) => Some(log_end.saturating_sub(committed).max(0)),
+            (0, None) => Some(0),
+            (_, None) => None,
+        }
     }
 }
 
@@ -112,7 +118,7 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analys
         let target = latest_name(stored, analysis);
         rows.entry(target)
             .or_insert(OffsetRow::new(name, target))
-            .add(stored, progress, analysis);
+            .add(progress, analysis);
     }
 
     let mut subscribed: BTreeSet<Name> = rows.keys().map(|target| target.topic).collect();

@@ -14,7 +14,7 @@ use crate::bytes::time::Timestamp;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, total,
-    write_cluster, write_time_and_frame,
+    write_cluster, write_server_filter, write_time_and_frame,
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{
@@ -188,7 +188,7 @@ impl NodeRow {
         }
         if let Some(address) = self.address {
             if fields.is_empty() && address.port > 0 {
-                let _ = write!(out.text, "tcp.port == {}", address.port);
+                write_server_filter(address, analysis, out);
             }
         }
     }

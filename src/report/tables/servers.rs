@@ -1,6 +1,5 @@
-//! The servers table: the addresses to which clients send requests, and those that brokers advertise to them.
-
-use std::fmt::Write;
+//! The servers table: the addresses to which clients send requests, those that brokers advertise to them, and those that
+//! the report blames.
 
 use foldhash::{HashMap, HashSet};
 
@@ -11,10 +10,11 @@ use crate::analysis::Analysis;
 use crate::bytes::name::Endpoint;
 use crate::bytes::pdu::Direction;
 use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::diagnosis::component::Component;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, number, optional_seconds, optional_timestamp, problem,
-    status, text, to_total, total,
+    status, text, to_total, total, write_server_filter,
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
@@ -59,8 +59,8 @@ impl Row for ServerRow {
         optional_seconds("Max latency", |row| row.latency.max),
         optional_timestamp("Last response", |row| row.last_response_at),
         problem(),
-        text("Filter", |row, _, out| {
-            let _ = write!(out.text, "tcp.port == {}", row.address.port);
+        text("Filter", |row, analysis, out| {
+            write_server_filter(row.address, analysis, out);
         }),
     ];
 
@@ -88,6 +88,26 @@ impl ServerRow {
 #[derive(Debug, Default)]
 pub(crate) struct ServerTable {
     servers: CountedRows<Endpoint, ServerRow, MAX_SERVERS>,
+}
+
+impl ServerTable {
+    /// Empty rows for the servers that an entry blames, but that have neither a message nor a row among the failed
+    /// connections.
+    fn blamed_without_row(&self, context: &TableContext) -> Vec<ServerRow> {
+        let mut listed = failures::servers(context);
+        let mut rows = Vec::new();
+        let entries = context.diagnosis.sections().into_iter().flatten();
+        let with_related = entries.flat_map(|entry| std::iter::once(entry).chain(&entry.related));
+        for problem in with_related.flat_map(|entry| &entry.members) {
+            let Component::Endpoint { server, .. } = problem.component else {
+                continue;
+            };
+            if self.servers.get(&server).is_none() && listed.insert(server) {
+                rows.push(ServerRow::new(server));
+            }
+        }
+        rows
+    }
 }
 
 impl Table for ServerTable {
@@ -133,7 +153,10 @@ impl Table for ServerTable {
 
         let mut rows = Vec::new();
         let mut listed = HashSet::default();
-        for (address, row) in self.servers.iter() {
+        let blamed = self.blamed_without_row(context);
+        for row in self.servers.iter().map(|(_, row)| row).chain(&blamed) {
+            let address = row.address;
+            listed.insert(address);
             let advertised = state
                 .advertised
                 .find(address, &state.names)

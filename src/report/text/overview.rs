@@ -146,7 +146,8 @@ fn add_row(columns: &[FittedColumn], cells: &[&str], style: TextStyle, lines: &m
     }
 }
 
-/// Breaks a cell into at most [`MAX_CELL_LINES`] lines, if possible between the items of a list. Three dots stand for the rest.
+/// Breaks a cell into at most [`MAX_CELL_LINES`] lines, if possible between the items of a list. Three dots stand for the rest,
+/// or for the middle of a single name.
 fn wrap(cell: &str, width: usize) -> Vec<String> {
     let options = Options::new(width)
         .word_splitter(WordSplitter::NoHyphenation)
@@ -159,7 +160,12 @@ fn wrap(cell: &str, width: usize) -> Vec<String> {
         }
         if lines.len() > MAX_CELL_LINES {
             lines.truncate(MAX_CELL_LINES);
-            add_ellipsis(&mut lines[MAX_CELL_LINES - 1], width);
+            let last_line = &mut lines[MAX_CELL_LINES - 1];
+            if cell.contains(' ') {
+                add_ellipsis(last_line, width);
+            } else {
+                *last_line = end_of_name(cell, width);
+            }
             break;
         }
     }
@@ -178,6 +184,14 @@ fn list_items(text: &str) -> Vec<&str> {
     }
     items.push(&text[start..]);
     items
+}
+
+/// Three dots, and as much of the end of a name as fits into `width`.
+fn end_of_name(name: &str, width: usize) -> String {
+    const ELLIPSIS: &str = "...";
+    let starts = name.char_indices().rev().map(|(start, _)| start);
+    let fitting = starts.take_while(|start| ELLIPSIS.len() + width_of(&name[*start..]) <= width);
+    format!("{ELLIPSIS}{}", &name[fitting.last().unwrap_or(name.len())..])
 }
 
 /// Appends three dots to a line. If it would then exceed `width`, they replace its last items, or else its last characters.
@@ -209,6 +223,11 @@ mod tests {
             wrap("a 1, b 2, c 3, d 4, e 5, f 6, g 7", 9),
             ["a 1, b 2,", "c 3, d 4,", "e 5, ..."]
         );
-        assert_eq!(wrap(&"x".repeat(40), 8), ["xxxxxxxx", "xxxxxxxx", "xxxx ..."]);
+    }
+
+    #[test]
+    fn a_long_name_keeps_its_end() {
+        let name = "x".repeat(40) + "-12";
+        assert_eq!(wrap(&name, 8), ["xxxxxxxx", "xxxxxxxx", "...xx-12"]);
     }
 }

@@ -15,7 +15,7 @@ use crate::facts::offsets;
 use crate::facts::produce::{self, ProduceInfo};
 use crate::state::State;
 use crate::state::client::FetchHistory;
-use crate::state::group::{CommittedOffset, GroupProgress, LagSample, Restarts, record_lag};
+use crate::state::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, record_lag};
 use crate::state::latency::patterns::CommitProgress;
 use crate::state::latency::tracker::FetchStats;
 use crate::state::occurrences::RepeatedOffset;
@@ -153,13 +153,19 @@ fn record_group_fetch(
         None
     };
 
+    let fetch = GroupFetch {
+        client: facts.client,
+        connection: facts.connection,
+        key: fetched.key,
+        high_watermark: fetched.high_watermark,
+    };
     let partitions = &mut state.groups.entry(group).partitions;
     partitions.update(fetched.target, |progress| {
         progress.record_fetch_position(LagSample::of(fetched, facts.now));
         if let Some(resuming) = resuming {
             record_start(facts, fetched, resuming, earlier_starts, progress);
         }
-        progress.record_fetch_response(fetched.data_end, facts.client, facts.pdu_ref());
+        progress.record_fetch_response(fetched.data_end, fetch, facts.pdu_ref());
     });
 }
 

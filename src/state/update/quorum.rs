@@ -449,7 +449,7 @@ impl QuorumUpdater<'_> {
                 .quorums
                 .record_fetch_response(self.cluster, replica, facts.now);
         }
-        self.quorum().record_high_watermark(high_watermark);
+        self.record_high_watermark(high_watermark);
         if let Some(leader) = leader {
             let node = self.node(leader);
             if high_watermark >= 0 {
@@ -461,6 +461,11 @@ impl QuorumUpdater<'_> {
             self.state
                 .update_timeout_bounds(self.cluster, |bounds| bounds.record_log_end(high_watermark, facts.now));
         }
+    }
+
+    fn record_high_watermark(&mut self, high_watermark: i64) {
+        let epoch = self.message.leader.map(|leader| leader.epoch);
+        self.quorum().record_high_watermark(high_watermark, epoch);
     }
 
     fn on_snapshot_request(&mut self, replica: i32, end_offset: i64, position: i64) {
@@ -501,9 +506,8 @@ impl QuorumUpdater<'_> {
         let facts = self.facts;
         let replicas = quorum::replicas(&facts.message);
         let voters = replicas.iter().filter(|replica| replica.is_voter).map(|voter| voter.id);
-        let quorum = self.quorum();
-        quorum.record_high_watermark(high_watermark);
-        quorum.set_voters(voters, facts.id);
+        self.record_high_watermark(high_watermark);
+        self.quorum().set_voters(voters, facts.id);
 
         for replica in replicas {
             let node = self.node(replica.id);
