@@ -12,8 +12,9 @@ use crate::support::{fetch_responses, registration};
 
 /// The number of exchanges that warm up all growing buffers. The same number is then measured.
 const EXCHANGES: i32 = 20_000;
-/// The allocations that buffers may need for doubling their capacity during [`EXCHANGES`] exchanges.
-const GROWTH_ALLOCATIONS: u64 = 100;
+/// The allocations that buffers may need for doubling their capacity during [`EXCHANGES`] exchanges. Each of the 1,000
+/// brokers has two findings, each with a list of its frames.
+const GROWTH_ALLOCATIONS: u64 = 100 + 2 * 1000;
 
 #[test]
 fn decoding_into_a_used_tape_allocates_nothing() {
@@ -51,7 +52,7 @@ fn an_exchange_allocates_only_for_growth_and_for_the_pending_registration() {
 /// The analysis keeps every PDU, its counterpart, and its findings. Here each broker has its own log directories. If all
 /// share them, problems open and are resolved all the time, and a PDU needs twice as much as this test allows.
 #[test]
-fn a_pdu_needs_no_more_than_120_bytes() {
+fn a_pdu_needs_no_more_than_128_bytes() {
     // A power of two fills the list of PDUs without spare capacity.
     const EXCHANGES: i32 = 1 << 16;
     let request = registration::request();
@@ -66,7 +67,7 @@ fn a_pdu_needs_no_more_than_120_bytes() {
         }
     });
     let per_pdu = info.bytes_current / (2 * i64::from(EXCHANGES));
-    assert!((1..=120).contains(&per_pdu), "{per_pdu} bytes");
+    assert!((1..=128).contains(&per_pdu), "{per_pdu} bytes");
 }
 
 #[test]

@@ -8,7 +8,6 @@ use foldhash::HashSet;
 
 use super::lines::{BOLD, FAINT, Lines, NORMAL, Style, TextStyle, TimeFormat, pluralize};
 use super::overview::{OVERVIEW_WIDTH, add_section};
-use crate::bytes::expert::Severity;
 use crate::diagnosis::component::ComponentKind;
 use crate::diagnosis::status::Status;
 use crate::findings::sentence::Certainty;
@@ -40,6 +39,8 @@ pub(crate) struct EntryList<'a> {
     pub(crate) title: &'static str,
     /// The noun for one entry, in lower case.
     pub(crate) singular: &'static str,
+    /// The color of the entries on a terminal.
+    color: TextStyle,
     /// The entries.
     pub(crate) entries: &'a [Entry],
 }
@@ -86,21 +87,25 @@ impl Report {
             EntryList {
                 title: "Problems",
                 singular: "problem",
+                color: Red.on_default(),
                 entries: &self.problems,
             },
             EntryList {
                 title: "Warnings",
                 singular: "warning",
+                color: Yellow.on_default(),
                 entries: &self.warnings,
             },
             EntryList {
                 title: "Resolved",
                 singular: "resolved problem",
+                color: NORMAL,
                 entries: &self.resolved,
             },
             EntryList {
                 title: "Notes",
                 singular: "note",
+                color: NORMAL,
                 entries: &self.notes,
             },
         ]
@@ -216,7 +221,7 @@ impl ProblemUpdate {
             }
         } else {
             let time = time_format.seconds(problem.first_time);
-            lines.paragraph(problem.text_style(), "", &format!("Problem since {time} UTC: {text}"));
+            lines.paragraph(Red.on_default(), "", &format!("Problem since {time} UTC: {text}"));
             add_remedy(&problem.remedy, &mut lines);
         }
         lines.write(out)
@@ -224,14 +229,6 @@ impl ProblemUpdate {
 }
 
 impl Entry {
-    fn text_style(&self) -> TextStyle {
-        match self.severity {
-            Severity::Error => Red.on_default(),
-            Severity::Warn => Yellow.on_default(),
-            Severity::Note | Severity::Chat => NORMAL,
-        }
-    }
-
     /// Says when and how often the entry occurred: `12:04:21 to 12:05:10, 11 times, first in frame 62.`
     pub(crate) fn occurrence_text(&self, time_format: TimeFormat) -> String {
         let times = time_format.range(self.first_time, self.last_time);
@@ -256,11 +253,11 @@ impl Entry {
         }
     }
 
-    /// Renders the statements, the remedy, the times, the filter and the related entries.
-    fn lines(&self, time_format: TimeFormat, style: Style) -> Lines {
+    /// Renders the statements, the remedy, the times, the filter and the related entries. The first statement has `color`.
+    fn lines(&self, color: TextStyle, time_format: TimeFormat, style: Style) -> Lines {
         let mut lines = Lines::new(style);
         for (index, statement) in self.statements().iter().enumerate() {
-            lines.paragraph(if index == 0 { self.text_style() } else { NORMAL }, INDENT, statement);
+            lines.paragraph(if index == 0 { color } else { NORMAL }, INDENT, statement);
         }
         add_remedy(&self.remedy, &mut lines);
         let when = self.occurrence_text(time_format);
@@ -355,7 +352,8 @@ impl<'a> ReportWriter<'a> {
         let title = format!("{} of {}", list.name_of(index), list.entries.len());
         self.lines.blank_line();
         self.lines.line(BOLD, &title);
-        self.lines.append(entry.lines(self.report.time_format(), self.style));
+        self.lines
+            .append(entry.lines(list.color, self.report.time_format(), self.style));
     }
 
     /// Adds a section with the first entries of a list, and says how many more it has.
@@ -378,7 +376,8 @@ impl<'a> ReportWriter<'a> {
             if index == 0 {
                 self.lines.line(BOLD, &title);
             }
-            self.lines.append(entry.lines(self.report.time_format(), self.style));
+            self.lines
+                .append(entry.lines(list.color, self.report.time_format(), self.style));
         }
         if let Some(omitted @ 1..) = entries.len().checked_sub(limit) {
             let omitted = pluralize(omitted as u64, &format!("more {}", list.singular));
@@ -462,7 +461,12 @@ impl<'a> ReportWriter<'a> {
     /// Adds `2 problems and 1 warning, see above: ` with the first of them, or the verdict if there are none.
     fn add_closing_verdict(&mut self) {
         let [problems, warnings, ..] = self.report.lists();
-        let Some(first) = problems.entries.first().or(warnings.entries.first()) else {
+        let worst = if problems.entries.is_empty() {
+            warnings
+        } else {
+            problems
+        };
+        let Some(first) = worst.entries.first() else {
             self.add_verdict_line();
             return;
         };
@@ -471,7 +475,7 @@ impl<'a> ReportWriter<'a> {
             .map(|list| pluralize(list.entries.len() as u64, list.singular))
             .collect();
         let text = format!("{}, see above: {}", counts.join(" and "), first.statements()[0]);
-        self.lines.paragraph(first.text_style().bold(), "", &text);
+        self.lines.paragraph(worst.color.bold(), "", &text);
     }
 
     /// Adds the verdict, unless the list of problems takes its place.
