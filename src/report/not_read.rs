@@ -31,17 +31,6 @@ pub(super) fn collect(analysis: &Analysis) -> Vec<NotRead> {
     list.entries
 }
 
-/// Whether the capture lacks packets, parts of them, or one direction of a connection.
-pub(super) fn has_gaps(state: &State) -> bool {
-    let mut list = NotReadList {
-        state,
-        entries: Vec::new(),
-    };
-    list.add_decryption_stopped();
-    list.add_capture_defects();
-    !list.entries.is_empty()
-}
-
 struct NotReadList<'a> {
     state: &'a State,
     entries: Vec<NotRead>,

@@ -50,6 +50,8 @@ pub(crate) enum RowOwner {
     Client(ClientKey),
     /// An error code that a client gets.
     Error(ClientKey, i64),
+    /// An error code that a broker or a controller gets, by its `node.id`.
+    NodeError(i32, i64),
     /// A client as the producer of a topic.
     Producer(ClientKey, Name),
     /// A client as the consumer of a topic.
@@ -127,6 +129,7 @@ fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
     let mut owners = SmallVec::new();
     for (cluster, id) in nodes_of(problem) {
         owners.push(RowOwner::Broker(cluster, id));
+        owners.extend(error_codes(problem).map(|code| RowOwner::NodeError(id, code)));
         owners.extend(target.map(|target| RowOwner::Follower(id, target)));
         // A controller has no other row.
         if problem.component.kind() == ComponentKind::Quorum || !state.may_be_broker(cluster, id) {

@@ -12,7 +12,6 @@ use hashlink::LinkedHashMap;
 use hashlink::linked_hash_map::RawEntryMut;
 use serde::ser::{Serialize, Serializer};
 
-use super::not_read;
 use super::row_entries::{RowEntries, RowEntry, RowOwner, status_word};
 use super::selection::Selection;
 use crate::analysis::Analysis;
@@ -402,7 +401,7 @@ impl<'a> TableContext<'a> {
             selection,
             diagnosis,
             entries: RowEntries::new(diagnosis, &analysis.state),
-            has_gaps: not_read::has_gaps(&analysis.state),
+            has_gaps: analysis.state.has_gaps(),
         }
     }
 

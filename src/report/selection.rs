@@ -139,6 +139,14 @@ impl TappedPdu {
         state.connection(self.connection).requesters.at(self.request_id())
     }
 
+    /// The `node.id` of the broker or quorum node that sends the request. Returns `None` for other clients.
+    pub(crate) fn node_id(&self, state: &State) -> Option<i32> {
+        match self.requester(state)? {
+            Requester::Broker(process) => Some(state.processes.get(process)?.broker),
+            Requester::Node(node) => Some(state.quorum_nodes.get(node)?.node),
+        }
+    }
+
     /// The quorum nodes at the ends of the PDU's connection.
     pub(crate) fn nodes(&self, state: &State) -> ConnectedNodes {
         let client = match self.requester(state) {

@@ -281,6 +281,12 @@ impl State {
             .filter_map(|connection| Some((connection, connection.activity?)))
     }
 
+    /// Whether the capture lacks packets, parts of them, or one direction of a connection.
+    pub(crate) fn has_gaps(&self) -> bool {
+        let defects = self.capture_defects();
+        defects.gaps > 0 || defects.truncated > 0 || defects.one_way > 0
+    }
+
     /// The capture defects of all connections, including evicted ones.
     pub(crate) fn capture_defects(&self) -> CaptureDefects {
         let mut defects = self.coverage.evicted_defects;

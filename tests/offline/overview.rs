@@ -241,6 +241,13 @@ fn lag_includes_the_records_of_an_open_transaction() {
 }
 
 #[test]
+fn the_error_that_keeps_a_broker_out_is_a_problem() {
+    let report = report("ok/problem-duplicate-id.pcap");
+    assert_eq!(row(&report, "errors", "api", "BrokerRegistration")["status"], "problem");
+    assert_eq!(row(&report, "errors", "api", "Fetch")["status"], Cell::Unknown);
+}
+
+#[test]
 fn a_leader_is_seen_as_long_as_it_serves_the_log() {
     let report = report("ok/problem-duplicate-id.pcap");
     assert!(

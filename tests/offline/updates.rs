@@ -84,10 +84,14 @@ fn updates_agree_with_the_report_however_rarely_they_are_polled() {
         // An episode that was never seen as a problem only has an update for its end.
         let mut open = Vec::new();
         for update in &updates {
-            let component = &update.problem.component;
+            let problem = &update.problem;
+            let is_same = |other: &&kraft::Entry| {
+                other.component == problem.component
+                    && (other.rule == problem.rule || other.first_frame == problem.first_frame)
+            };
             if update.resolved_at.is_none() {
-                open.push(component);
-            } else if let Some(index) = open.iter().position(|other| *other == component) {
+                open.push(problem);
+            } else if let Some(index) = open.iter().position(is_same) {
                 open.remove(index);
             }
         }

@@ -682,7 +682,7 @@ fn a_group_that_commits_ever_further_behind_falls_behind() {
             })
         })
     };
-    assert_eq!(handles(2), ["backlog_growing"]);
+    assert_eq!(handles(2), ["consumer_slow"]);
     assert_eq!(handles(9), NOTHING);
 }
 

@@ -62,6 +62,8 @@ impl ErrorRowKey {
 #[derive(Debug)]
 struct ErrorRow {
     key: ErrorRowKey,
+    /// The `node.id` of the client, if it is a broker or a controller that sends its own request.
+    node: Option<i32>,
     /// The partition index, if it is always the same one.
     partition: Option<i32>,
     /// The error message in the last response that had one.
@@ -100,7 +102,11 @@ impl Row for ErrorRow {
     ];
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
-        Some(RowOwner::Error(self.key.client, self.key.code.into()))
+        let code = self.key.code.into();
+        Some(match self.node {
+            Some(node) => RowOwner::NodeError(node, code),
+            None => RowOwner::Error(self.key.client, code),
+        })
     }
 }
 
@@ -153,7 +159,7 @@ impl Table for ErrorTable {
         "Kafka KRaft Errors"
     }
 
-    fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
+    fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         let now = pdu.frame_ref.time;
         for error in &pdu.traffic.errors {
             let Some(key) = ErrorRowKey::new(pdu, error) else {
@@ -161,6 +167,11 @@ impl Table for ErrorTable {
             };
             let new_row = || ErrorRow {
                 key,
+                node: if pdu.forwarded.is_none() {
+                    pdu.node_id(&analysis.state)
+                } else {
+                    None
+                },
                 partition: error.partition,
                 message: None,
                 responses: 0,

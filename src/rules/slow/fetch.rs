@@ -216,7 +216,7 @@ fn slow_consumer(state: &State, _: &Journal) -> Vec<Conclusion> {
     let hot = hot(state);
     let has_records_waiting = |it: &AssessedBreakdown| match backlogs.get(&it.key.client) {
         Some(backlog) => !hot.contains_key(&backlog.target),
-        None => it.fetches.with_backlog >= it.load.requests / 2,
+        None => it.fetches.with_backlog >= (it.load.requests / 2).max(1),
     };
     let conclude = |it: AssessedBreakdown| {
         let who = consumer(it.key.client);
