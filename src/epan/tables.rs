@@ -99,7 +99,7 @@ fn column_kind(column_type: ColumnType) -> sys::kraft_column_kind {
 }
 
 /// Merges the columns of all sections, because epan has one set of columns per table. A column that the first section
-/// lacks is inserted next to its neighbor. All columns then become text, because a number cannot be empty.
+/// lacks is inserted next to its neighbor. Counts then become plain numbers, which may be empty.
 fn merge_columns(sections: &[TableSection]) -> Vec<(&'static str, ColumnType)> {
     let mut merged = sections[0].columns.clone();
     for section in sections {
@@ -114,9 +114,11 @@ fn merge_columns(sections: &[TableSection]) -> Vec<(&'static str, ColumnType)> {
         }
     }
 
-    if merged.len() > sections[0].columns.len() {
+    if sections.iter().any(|section| section.columns.len() < merged.len()) {
         for (_, column_type) in &mut merged {
-            *column_type = ColumnType::Text;
+            if *column_type == ColumnType::Count {
+                *column_type = ColumnType::Total;
+            }
         }
     }
     merged

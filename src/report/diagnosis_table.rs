@@ -11,7 +11,7 @@ use crate::bytes::time::Timestamp;
 const COLUMNS: [(&str, ColumnType); 6] = [
     ("Time", ColumnType::Time),
     ("Frame", ColumnType::Count),
-    ("Count", ColumnType::Count),
+    ("Count", ColumnType::Number),
     ("Last frame", ColumnType::Count),
     ("Description", ColumnType::Text),
     ("Filter", ColumnType::Text),

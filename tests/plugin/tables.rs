@@ -108,7 +108,8 @@ fn the_brokers_table_agrees_with_the_protocol_tree() {
         }
         let [brokers, ..] = tables_in(&totals(capture).statistics);
         let mut in_table: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
-        for row in rows(&brokers) {
+        // The rows of failed connections have no broker.
+        for row in rows(&brokers).iter().filter(|row| !row["Broker"].is_empty()) {
             let count = |column: &str| row[column].parse::<u32>().expect("a count is a number");
             let counts = in_table
                 .entry(row["Broker"].parse().expect("an id is a number"))
@@ -181,6 +182,17 @@ fn every_filter_of_a_row_finds_something() {
             assert!(!found.is_empty(), "{}: {filter}", name(&recording));
         }
     }
+}
+
+/// tshark skips the health of components unless an option needs it.
+#[test]
+fn a_table_is_the_same_without_a_report() {
+    let recording = capture("clients-late-poll.pcap");
+    let file = tshark().readable_copy(&recording);
+    let alone = tshark().run(&["-q", "-z", "kraft,consumers", "-r", &file]);
+    let [alone, with_report] =
+        [&alone, &totals(&recording).statistics].map(|text| table(text, "Kafka KRaft Consumers"));
+    assert_eq!(alone, with_report);
 }
 
 #[test]

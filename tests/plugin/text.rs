@@ -292,35 +292,31 @@ fn tables_from_json_have_the_cells_of_those_of_tshark() {
 fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
     let report = tshark_report(Path::new("captures/ok/problem-duplicate-id.pcap"));
     expect![[r#"
-        Nodes
-        Node  Address         State              Epoch  Log end  Lag  Last seen  Filter                               Votes requested  Votes granted  Pre-votes  Cluster  Problem
-        3000  127.0.0.1:9093  leader                 1        9        12.351 s  kraft.controller_id == 3000                        0              0
-           1  127.0.0.1       observer               1        9    0   12.363 s  kraft.replica_state.replica_id == 1                0              0                      Two processes have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094. Both fetch the metadata log (frame 108)
-           1  127.0.0.1       duplicate node.id      1        8    0   12.262 s  kraft.replica_state.replica_id == 1                0              0                      Two processes have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094. Both fetch the metadata log (frame 108)
+        Quorum nodes
+        Node  Status  Address         State              Epoch  Log end  Lag  Last seen  Filter                               Votes requested  Votes granted  Pre-votes  Cluster  Problem
+        3000          127.0.0.1:9093  leader                 1        9        12.351 s  kraft.controller_id == 3000                        0              0
+           1          127.0.0.1       observer               1        9    0   12.363 s  kraft.replica_state.replica_id == 1                0              0
+           1          127.0.0.1       duplicate node.id      1        8    0   12.262 s  kraft.replica_state.replica_id == 1                0              0
 
         Leaders by epoch
         Node  State                                    Epoch  Last seen  Filter              Cluster
-        3000  leader, first seen at 1.751 s, frame 20      1    1.751 s  frame.number == 20
+        3000  leader, first seen at 1.751 s, frame 20      1   12.351 s  frame.number == 20
     "#]].assert_eq(&table_of(&report, "quorum"));
     expect![[r#"
-        Nodes
+        Quorum nodes
         Node  Address         State              Epoch  Log end  Lag  Last seen
         3000  127.0.0.1:9093  leader                 1        9        12.351 s
             Filter: kraft.controller_id == 3000; Votes requested: 0; Votes granted: 0
            1  127.0.0.1       observer               1        9    0   12.363 s
             Filter: kraft.replica_state.replica_id == 1; Votes requested: 0
             Votes granted: 0
-            Problem: Two processes have node.id 1, change one: 127.0.0.1:19092 and
-            127.0.0.1:19094. Both fetch the metadata log (frame 108)
            1  127.0.0.1       duplicate node.id      1        8    0   12.262 s
             Filter: kraft.replica_state.replica_id == 1; Votes requested: 0
             Votes granted: 0
-            Problem: Two processes have node.id 1, change one: 127.0.0.1:19092 and
-            127.0.0.1:19094. Both fetch the metadata log (frame 108)
 
         Leaders by epoch
         Node  State                                    Epoch  Last seen
-        3000  leader, first seen at 1.751 s, frame 20      1    1.751 s
+        3000  leader, first seen at 1.751 s, frame 20      1   12.351 s
             Filter: frame.number == 20
     "#]]
     .assert_eq(&written(|out| report.write_tables(&["quorum"], SCREEN, out)));

@@ -74,6 +74,17 @@ widen_column(table_state *state, guint column, guint width)
         set_width(state, column, width);
 }
 
+/* Whether the command line has asked for a report or a table. */
+static gboolean has_printed_option;
+
+/* Turns on what reports and tables need. tshark opens the file before it starts its options, but reads no frame until then. */
+static void
+expect_printed_option(void)
+{
+    has_printed_option = TRUE;
+    kraft_record_health(TRUE);
+}
+
 /* tshark calls this before it creates a table. The GUI does not. */
 static void
 mark_table_printed(const char *argument, const char **filter _U_, char **error _U_)
@@ -84,6 +95,7 @@ mark_table_printed(const char *argument, const char **filter _U_, char **error _
         if (state->is_printed || !g_str_has_prefix(argument, state->ui.cli_string))
             continue;
         state->is_printed = TRUE;
+        expect_printed_option();
         /* Frames that a read filter drops before the first Kafka message count for the frame numbers, too. */
         kraft_enable_postdissector();
         for (guint column = 0; column + 1 < state->table->column_count; column++)
@@ -403,9 +415,6 @@ kraft_is_tshark(void)
     return g_strcmp0(g_get_prgname(), "tshark") == 0;
 }
 
-/* Whether the command line has asked for a report or a table. */
-static gboolean has_printed_option;
-
 /* tshark has only its command line. Other programs can ask for a report after they have read the file. */
 gboolean
 kraft_may_ask_for_report(void)
@@ -437,9 +446,7 @@ start_option(printed_option *option, const char *argument)
         g_string_free(error, TRUE);
         return FALSE;
     }
-    /* tshark opens the file before it starts its options, but reads no frame until then. */
-    has_printed_option = TRUE;
-    kraft_record_health(TRUE);
+    expect_printed_option();
     /* The report says how long the capture is, also if there is no Kafka in it. */
     kraft_enable_postdissector();
     return TRUE;

@@ -6,7 +6,7 @@ use super::counters::Period;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::bytes::name::{Name, RedactableText};
-use crate::bytes::pdu::{ConnectionId, Direction};
+use crate::bytes::pdu::{ConnectionId, Direction, PduId};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::compression::{Codec, DecompressLimits};
 use crate::facts::client::ClientKey;
@@ -21,7 +21,7 @@ use crate::report::rows::{
 use crate::report::selection::TappedPdu;
 use crate::schema;
 use crate::schema::Api;
-use crate::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
+use crate::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
 use crate::state::connection::{Connection, is_regular_api};
 
 /// The number of batches of each producer that are decompressed for its compression ratio.
@@ -53,6 +53,8 @@ struct Identity {
     mechanism: Option<Name>,
     user: Option<Name>,
     uses_tls: bool,
+    /// Whether a broker or a controller has identified itself on the connection.
+    is_node: bool,
     /// Whether the start of the connection was captured up to a regular response, so that SASL would have been seen.
     is_complete: bool,
 }
@@ -66,6 +68,7 @@ impl Identity {
             software: session.software.or(self.software),
             mechanism: session.mechanism.or(self.mechanism),
             user: session.user.or(self.user),
+            is_node: self.is_node || connection.requesters.at(PduId(u32::MAX)).is_some(),
             uses_tls: self.uses_tls || connection.inside_tls,
             is_complete: self.is_complete || is_complete,
         }
@@ -167,12 +170,24 @@ pub(super) fn write_acks(acks: i16, out: &mut RedactableText) {
     };
 }
 
+/// The part of a connection that was seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ConnectionStage {
+    /// The connection was opened before the capture began, or without ApiVersions.
+    Unknown,
+    /// The client has sent ApiVersions.
+    Opened,
+    /// The server has then responded to a regular request, so any authentication is over.
+    Served,
+}
+
 /// The counters of a client.
 #[derive(Debug)]
 struct ClientRow {
     client: ClientKey,
-    /// The last connection on which the client has named its software, or else its first one.
+    /// The connection that identifies the client.
     connection: ConnectionId,
+    stage: ConnectionStage,
     /// A copy from that connection, for when it is evicted.
     identity: Identity,
     /// Whether the client replicates partitions, or talks to controllers as a node.
@@ -245,6 +260,7 @@ impl ClientRow {
         ClientRow {
             client: first_request.client,
             connection: first_request.connection,
+            stage: ConnectionStage::Unknown,
             identity: Identity::default(),
             is_node: false,
             apis: Vec::new(),
@@ -257,15 +273,7 @@ impl ClientRow {
     }
 
     fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        let connection = analysis.state.connection(pdu.connection);
-        if connection.session.software.is_some() && pdu.connection != self.connection {
-            self.connection = pdu.connection;
-        }
-        if pdu.connection == self.connection {
-            self.identity = self.identity.with(connection);
-        }
-
-        self.is_node |= pdu.is_replica;
+        self.identify(pdu, analysis);
         if pdu.direction == Direction::Request {
             self.requests += 1;
             self.count_api(pdu);
@@ -274,6 +282,26 @@ impl ClientRow {
         }
         self.bytes += i64::from(pdu.bytes);
         self.throttled = self.throttled + pdu.traffic.throttle;
+    }
+
+    /// Follows the client's new connections until one of them is served. The choice only depends on the PDUs, because the state
+    /// of a connection differs between passes.
+    fn identify(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        if self.stage != ConnectionStage::Served && pdu.is_request_of(API_VERSIONS_REQUEST.key) {
+            self.connection = pdu.connection;
+            self.identity = Identity::default();
+            self.stage = ConnectionStage::Opened;
+        }
+
+        let is_regular = pdu.api_key().is_some_and(is_regular_api);
+        self.is_node |= is_regular && pdu.is_replica;
+        if pdu.connection != self.connection {
+            return;
+        }
+        self.identity = self.identity.with(analysis.state.connection(pdu.connection));
+        if self.stage == ConnectionStage::Opened && is_regular && pdu.direction == Direction::Response {
+            self.stage = ConnectionStage::Served;
+        }
     }
 
     fn count_api(&mut self, request: &TappedPdu) {
@@ -315,7 +343,7 @@ impl ClientRow {
             .is_some_and(|id| is_node_client_id(&analysis.state.names.bytes(id)));
         let is_consumer = uses(FETCH_REQUEST.key) || uses(SHARE_FETCH_REQUEST.key);
         out.text.push_str(match (uses(PRODUCE_REQUEST.key), is_consumer) {
-            (false, _) if self.is_node || has_node_id => "cluster",
+            (false, _) if self.is_node || has_node_id || self.identity(analysis).is_node => "cluster",
             (true, true) => "producer, consumer",
             (true, false) => "producer",
             (false, true) => "consumer",

@@ -34,15 +34,15 @@ impl Row for FailureRow {
         }),
         status(),
         text("State", |row, _, out| out.text.extend(row.explanation.rule.outcome)),
+        timestamp("First seen", |row| row.period.first),
+        timestamp("Last seen", |row| row.period.last),
+        count("Attempts", |row| row.attempts),
+        text("Filter", |row, analysis, out| {
+            write_server_filter(row.server, analysis, out);
+        }),
         text("Finding", |row, analysis, out| {
             row.explanation.write(&analysis.state.names, out);
             let _ = write!(out.text, " (frame {})", row.explanation.at.frame);
-        }),
-        count("Attempts", |row| row.attempts),
-        timestamp("First seen", |row| row.period.first),
-        timestamp("Last seen", |row| row.period.last),
-        text("Filter", |row, analysis, out| {
-            write_server_filter(row.server, analysis, out);
         }),
     ];
 

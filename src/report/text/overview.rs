@@ -115,13 +115,24 @@ fn fit(mut columns: Vec<FittedColumn>, width: usize) -> Vec<FittedColumn> {
     }
 
     // Names should stay whole, so the columns get the spare room from left to right.
-    let min_widths = min_widths(&columns);
+    let mut min_widths = min_widths(&columns);
+    split_longest_words(&mut min_widths, room(columns.len()));
     let mut spare = room(columns.len()).saturating_sub(min_widths.iter().sum());
     for (column, min_width) in columns.iter_mut().zip(min_widths) {
         column.width = column.width.min(min_width + spare);
         spare -= column.width - min_width;
     }
     columns
+}
+
+/// Narrows the widest columns until all fit into `room`, but not below [`MIN_TEXT_WIDTH`].
+fn split_longest_words(widths: &mut [usize], room: usize) {
+    while widths.iter().sum::<usize>() > room {
+        match widths.iter_mut().max() {
+            Some(widest) if *widest > MIN_TEXT_WIDTH => *widest -= 1,
+            _ => return,
+        }
+    }
 }
 
 /// Adds the lines of one row. Text is aligned left and wrapped, and numbers are aligned right.
