@@ -36,7 +36,7 @@ pub(crate) struct Assessment {
     /// The symptom in words.
     pub(super) observed: Problem,
     /// The cause, if the records or their offsets show one.
-    pub(super) record_cause: Option<Problem>,
+    pub(super) record_cause: Option<Box<Problem>>,
     /// The links to the findings that can explain the symptom.
     pub(super) links: SmallVec<[CauseLink; 4]>,
 }
@@ -53,7 +53,8 @@ pub(super) fn assess(health: &Health, state: &State) -> Vec<Assessment> {
                 .extend(judgment.and_then(|judgment| Assessment::new(component, &judgment, &inspector, health, state)));
         }
     }
-    assessments.sort_by_key(|assessment| assessment.evidence[0].at.frame);
+    // Assessments are large, and this sort does not copy them to a buffer.
+    assessments.sort_by_cached_key(|assessment| assessment.evidence[0].at.frame);
     assessments
 }
 
@@ -115,7 +116,7 @@ impl Assessment {
             is_notable: judgment.status <= Status::Degraded || is_lasting,
             evidence: [failure.first, failure.last],
             observed: problem(failure.symptom.rule(), description.text, description.remedy),
-            record_cause: record_cause.map(|cause| problem(cause.rule, cause.text, cause.remedy)),
+            record_cause: record_cause.map(|cause| Box::new(problem(cause.rule, cause.text, cause.remedy))),
             links: links_of_symptom(&subject, failure.symptom),
         })
     }

@@ -312,7 +312,7 @@ impl<'a> Causes<'a> {
         let Some(&(_, best)) = candidates.iter().min_by_key(|(_, finding)| rank(finding)) else {
             let record_cause = assessment
                 .record_cause
-                .as_ref()
+                .as_deref()
                 .and_then(|cause| ExplainedProblem::new(cause, true));
             problems.push(with_headline(record_cause.unwrap_or(symptom)));
             return;

@@ -30,6 +30,7 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
         for passes in ["-n", "-2n"] {
             let peak = with_all_tables(passes, &file, |arguments| tshark().peak_memory(arguments));
             let added = peak.saturating_sub(baseline);
+            println!("{added:6} KiB: {} ({passes})", worst.description);
             assert!(
                 added <= MAX_MEMORY,
                 "{} ({passes}): {} MB",

@@ -156,11 +156,12 @@ fn each_entry_has_a_proof_and_the_intervals_add_up() {
                 .expect("the group should have a row");
             // The table has no lag that is out of date, and includes the records behind an open transaction.
             let last = lags.lag.iter().flatten().next_back().expect("a chart has a value");
-            let is_same = row["lag"] == *last || row["lag"] == kraft::Cell::Unknown;
-            assert!(
-                is_same || path.ends_with("report-open-transaction.pcap"),
-                "{name}: {lags:?}"
-            );
+            let is_read_committed = report.tables["consumers"]
+                .iter()
+                .any(|row| row["isolation"] == "read_committed");
+            if let kraft::Cell::Number(lag) = row["lag"] {
+                assert!(lag == *last || (is_read_committed && lag > *last), "{name}: {lags:?}");
+            }
         }
     });
 }

@@ -130,14 +130,24 @@ init_table(stat_tap_table_ui *ui)
     kraft_table_reset((guint32)(state - tables));
 }
 
+/* The text of all empty cells. Most cells are empty, so they share it. */
+static const char empty_text[] = "";
+
+static void
+free_text(const char *text)
+{
+    if (text != empty_text)
+        g_free((char *)text);
+}
+
 static void
 set_cell(stat_tap_table *section, guint row, guint column, stat_tap_table_item_type *cell)
 {
     stat_tap_table_item_type *old = stat_tap_get_field_data(section, row, column);
-    char *text = old->type == TABLE_ITEM_STRING ? (char *)old->value.string_value : NULL;
+    const char *text = old->type == TABLE_ITEM_STRING ? old->value.string_value : NULL;
 
     stat_tap_set_field_data(section, row, column, cell);
-    g_free(text);
+    free_text(text);
 }
 
 /*
@@ -152,7 +162,7 @@ clear_row(const table_state *state, stat_tap_table *section, guint row)
 
         cell.type = state->columns[column].type;
         if (cell.type == TABLE_ITEM_STRING)
-            cell.value.string_value = g_strdup("");
+            cell.value.string_value = empty_text;
         set_cell(section, row, column, &cell);
     }
 }
@@ -200,7 +210,7 @@ free_cell(stat_tap_table *section, guint row, guint column, stat_tap_table_item_
         }
     }
     if (cell->type == TABLE_ITEM_STRING)
-        g_free((char *)cell->value.string_value);
+        free_text(cell->value.string_value);
     cell->type = TABLE_ITEM_NONE;
 }
 
