@@ -173,6 +173,26 @@ add_to_cache(packet_info *pinfo, conversation_t *conversation, guint32 connectio
     return entry;
 }
 
+/*
+ * The conversation of the packet's own addresses, by which the cache is keyed, too. From 4.4 on, the dissector of the
+ * PROXY protocol redirects the search to the addresses in its header.
+ */
+static conversation_t *
+own_conversation(packet_info *pinfo)
+{
+#if KRAFT_WIRESHARK >= 404
+    const bool is_redirected = pinfo->use_conv_addr_port_endpoints;
+    conversation_t *conversation;
+
+    pinfo->use_conv_addr_port_endpoints = false;
+    conversation = find_or_create_conversation(pinfo);
+    pinfo->use_conv_addr_port_endpoints = is_redirected;
+    return conversation;
+#else
+    return find_or_create_conversation(pinfo);
+#endif
+}
+
 static const cached_connection *
 connection_of(packet_info *pinfo)
 {
@@ -182,7 +202,7 @@ connection_of(packet_info *pinfo)
 
     if (cached)
         return cached;
-    conversation = find_or_create_conversation(pinfo);
+    conversation = own_conversation(pinfo);
     connection = GPOINTER_TO_UINT(conversation_get_proto_data(conversation, proto_kraft));
     if (connection == 0) {
         const kraft_packet packet = kraft_packet_of(pinfo);
