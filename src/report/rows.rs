@@ -147,7 +147,7 @@ enum CellSource<R> {
     OptionalSeconds(fn(&R) -> Option<TimeDelta>),
     Timestamp(fn(&R) -> Timestamp),
     OptionalTimestamp(fn(&R) -> Option<Timestamp>),
-    /// The section of the report that has the worst entry of the row.
+    /// The section of the report that has the first entry of the row.
     Status,
     /// The words of that entry.
     Problem,
@@ -225,7 +225,7 @@ pub(crate) const fn optional_timestamp<R>(name: &'static str, value_of: fn(&R) -
     }
 }
 
-/// The column that says in which section of the report the [owner](Row::owner) of a row has its worst entry.
+/// The column that says in which section of the report the [owner](Row::owner) of a row has its first entry.
 pub(crate) const fn status<R>() -> Column<R> {
     Column {
         name: STATUS_COLUMN,
