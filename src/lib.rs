@@ -28,6 +28,8 @@
 //! }
 //! ```
 //!
+//! [`decode()`] needs no capture: it decodes and checks the messages in a byte slice, for the tests of a client or broker.
+//!
 //! [`report_from`] takes any reader. A [`Reader`] merges several captures, takes other ports, and follows a live capture. The
 //! library does not decrypt TLS: the report then has [`NotReadReason::Encrypted`].
 
@@ -119,10 +121,13 @@ pub use bytes::time::{TimeDelta, Timestamp};
 pub use diagnosis::component::ComponentKind;
 pub use diagnosis::status::Status;
 pub use findings::sentence::Certainty;
+pub use offline::decoder::{Decoder, decode};
 pub use offline::reader::{IncrementalReader, Messages, ReadStep, Reader, messages, report, report_from};
+pub use report::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic, Validity};
 pub use report::entry::{Cause, ComponentName, Entry, EvidenceItem};
 pub use report::events::Event;
 pub use report::message::Message;
+pub use report::object_tree::DecodedField;
 pub use report::rows::{Cell, Cells};
 pub use report::text::Style;
 pub use report::timeline::{GroupLag, Interval, Lane, LaneSegment, LaneState, Timeline};

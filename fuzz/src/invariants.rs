@@ -1,12 +1,11 @@
 //! Properties that the tape of every PDU must have, whatever its bytes.
 
+use kraft::DecodedMessage;
 use kraft::internals::analysis::{Analysis, Pdu, Summary};
 use kraft::internals::bytes::fault::StopReason;
 use kraft::internals::bytes::tape::BASE_EVENT_LIMIT;
 use kraft::internals::bytes::tape::{Tape, TapeEvent};
 use kraft::internals::report::statistics::PduStats;
-
-use super::dump;
 
 use super::tiling::assert_contiguous;
 
@@ -95,7 +94,7 @@ pub fn render(pdu: &Pdu, tape: &Tape, summary: &Summary, analysis: &Analysis, te
     text.clear();
     summary.write_info(pdu.captured, tape, text);
     assert!(!text.is_empty(), "the Info column is empty");
-    dump::tree(pdu, tape, summary, text);
+    text.push_str(&DecodedMessage::from_pdu(summary, pdu, tape).to_string());
     let mut rows = 0;
     PduStats::new(summary, pdu.connection, pdu.captured, tape, analysis).count(analysis, &mut |_, _| rows += 1);
     assert!(rows > 0, "the PDU appears in no statistics row");

@@ -28,9 +28,6 @@ pub mod invariants;
 pub mod opening;
 pub mod pdu;
 
-#[path = "../../tests/support/dump.rs"]
-mod dump;
-
 #[path = "../../tests/support/tiling.rs"]
 mod tiling;
 

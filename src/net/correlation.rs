@@ -98,7 +98,12 @@ impl<F> InFlightRequests<F> {
 
     /// Whether a request with this correlation id is pending.
     pub(crate) fn contains(&self, correlation_id: i32) -> bool {
-        self.with_id(correlation_id, PduId(0)).next().is_some()
+        self.first_with_id(correlation_id).is_some()
+    }
+
+    /// The oldest pending request with this correlation id.
+    pub(crate) fn first_with_id(&self, correlation_id: i32) -> Option<PduId> {
+        self.with_id(correlation_id, PduId(0)).next()
     }
 
     /// Removes and returns the request that a response belongs to. Returns `None` if no pending request has its id.

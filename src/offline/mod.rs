@@ -10,11 +10,13 @@
 //!                         lookahead.rs
 //! ```
 //!
-//! The public API is in `reader.rs`.
+//! The public API is in `reader.rs`. `decoder.rs` is that for bytes without a capture.
 
+pub(crate) mod decoder;
 pub mod dissect;
 mod file;
 mod fragments;
+mod guess;
 mod layers;
 mod link;
 mod lookahead;

@@ -2,6 +2,7 @@
 //! render it.
 
 mod changes;
+pub(crate) mod decoded;
 pub mod diagnosis_table;
 pub mod entry;
 pub(crate) mod events;
@@ -11,6 +12,7 @@ mod html;
 pub(crate) mod mask;
 pub mod message;
 mod not_read;
+pub(crate) mod object_tree;
 mod overview;
 mod row_entries;
 pub mod rows;

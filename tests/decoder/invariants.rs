@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::iter;
 
+use kraft::DecodedMessage;
 use kraft::internals::analysis::{Pass, Pdu, Summary};
 use kraft::internals::bytes::fault::StopReason;
 use kraft::internals::bytes::pdu::ConnectionId;
@@ -18,7 +19,6 @@ use crate::support::damage::damaged;
 use crate::support::dissection::{
     DissectedCapture, DissectedPdu, analysis_with_connections_of, dissect_capture, dissect_pdu, pdus_of,
 };
-use crate::support::dump;
 use crate::support::random::Random;
 use crate::support::tiling::assert_contiguous;
 
@@ -293,7 +293,7 @@ fn dissect_alone(captured: &CapturedPdu, original: &Summary) -> (Tape, Summary) 
 fn render(pdu: &Pdu, tape: &Tape, summary: &Summary) {
     let mut text = String::new();
     summary.write_info(pdu.captured, tape, &mut text);
-    dump::tree(pdu, tape, summary, &mut text);
+    text.push_str(&DecodedMessage::from_pdu(summary, pdu, tape).to_string());
     assert!(!text.is_empty());
 }
 

@@ -18,5 +18,5 @@ pub mod secret_places;
 pub mod secrets;
 mod sidecars;
 mod snapshot;
-mod specification;
+pub mod specification;
 mod summaries;

@@ -14,12 +14,12 @@ use kafka_protocol::messages::{
     JoinGroupRequest, JoinGroupResponse, RequestHeader, ResponseHeader, SyncGroupRequest, SyncGroupResponse,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
+use kraft::DecodedMessage;
 use kraft::internals::analysis::{Analysis, Pass, Summary};
 use kraft::internals::bytes::pdu::ConnectionId;
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::net::recognize::Side;
 
-use crate::support::dump;
 use crate::support::rows::{RowValue, rows};
 use crate::support::standalone::pdu;
 
@@ -69,7 +69,7 @@ impl TestConnection {
         let second = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
         assert_eq!(second.inner, first.inner);
         second.write_info(captured, &tape, &mut info);
-        dump::tree(&pdu, &tape, &second, &mut dump);
+        dump.push_str(&DecodedMessage::from_pdu(&second, &pdu, &tape).to_string());
         let rows = rows(&tape, captured)
             .into_iter()
             .map(|row| (row.path, row.value))

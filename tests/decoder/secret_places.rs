@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::io::Write;
 
 use crate::support::batches;
-use crate::support::dump;
 use crate::support::encoder::{encode_message, varint};
 use crate::support::expert_items::pdu_expert_items;
 use crate::support::standalone;
 use data_encoding::HEXLOWER;
+use kraft::DecodedMessage;
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::pdu::ConnectionId;
 use kraft::internals::bytes::tape::{FieldValue, StructView, Tape, TapeEvent, contains_hidden, node_events};
@@ -445,7 +445,7 @@ fn all_output(case: &SecretCase, captured: usize, records: fn() -> RecordsWanted
     }
     let pdu = pdu(&case.bytes[..captured], case.bytes.len(), case.sender, 2, records);
     let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
-    dump::tree(&pdu, &tape, &summary, &mut out);
+    out.push_str(&DecodedMessage::from_pdu(&summary, &pdu, &tape).to_string());
     summary.write_line(pdu.captured, &tape, &analysis, &mut out);
     write_items(&tape, pdu.captured, &analysis, &mut out);
     if let Some(id) = summary.id {

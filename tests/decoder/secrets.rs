@@ -5,12 +5,12 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, IncrementalAlterConfigsRequest, RequestHeader, TopicName};
 use kafka_protocol::protocol::{Encodable, Request, StrBytes};
+use kraft::DecodedMessage;
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::pdu::ConnectionId;
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::net::recognize::Side;
 
-use crate::support::dump;
 use crate::support::standalone;
 
 pub const PASSWORD: &str = "hunter2-is-secret";
@@ -86,7 +86,7 @@ fn dumped(pdu: &Pdu) -> String {
     let mut out = String::new();
     analysis.state.add_connection(None);
     let summary = analysis.dissect(pdu, Pass::First, &mut tape);
-    dump::tree(pdu, &tape, &summary, &mut out);
+    out.push_str(&DecodedMessage::from_pdu(&summary, pdu, &tape).to_string());
     out
 }
 

@@ -10,7 +10,7 @@ const WITH_PROBLEM: &str = "captures/ok/problem-duplicate-id.pcap";
 const HEALTHY: &str = "captures/ok/v4-kafka-4.4.pcap";
 const WITH_SECRETS: &str = "captures/ok/tls13-kafka-4.4.pcapng";
 
-fn start(arguments: &[&str]) -> Child {
+pub(super) fn start(arguments: &[&str]) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kraftshark"));
     command.args(arguments).env("PATH", "/nowhere");
     command

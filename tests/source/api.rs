@@ -1,9 +1,11 @@
 //! Tests that the public API does not change by accident.
 
 const PUBLIC_NAMES: &str = "\
-    CaptureSummary Cause Cell Cells Certainty ComponentKind ComponentName Entry Event EvidenceItem GroupLag \
+    CaptureSummary Cause Cell Cells Certainty ComponentKind ComponentName Decoded DecodedField DecodedKind \
+    DecodedMessage Decoder Diagnostic Entry Event EvidenceItem GroupLag \
     IncrementalReader Interval Lane LaneSegment LaneState Message Messages NotRead NotReadReason ProblemUpdate ReadStep \
-    Reader RedactableText Report Severity Status Style TimeDelta Timeline Timestamp Value Verdict messages report report_from";
+    Reader RedactableText Report Severity Status Style TimeDelta Timeline Timestamp Validity Value Verdict decode \
+    messages report report_from";
 
 #[test]
 fn the_library_has_these_public_names() {

@@ -16,4 +16,4 @@ pub mod opening;
 #[path = "../../fuzz/src/pdu.rs"]
 pub mod pdu;
 
-use super::{dump, expert_items, tiling};
+use super::{expert_items, tiling};

@@ -13,7 +13,6 @@ pub mod consumer;
 pub mod corpus;
 pub mod damage;
 pub mod dissection;
-pub mod dump;
 pub mod encapsulation;
 pub mod encoder;
 pub mod encrypted;

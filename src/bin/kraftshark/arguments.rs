@@ -9,7 +9,20 @@ use kraft::Report;
 
 const USAGE: &str = "\
 kraftshark [report] [OPTIONS] FILE...
-       kraftshark capture [OPTIONS] FILE -- PROGRAM...";
+       kraftshark capture [OPTIONS] FILE -- PROGRAM...
+       kraftshark decode [OPTIONS] [INPUT]...";
+
+const DECODE_EXAMPLES_AND_EXIT_STATUS: &str = "\
+Examples of decode:
+  kraftshark decode '0000000d 0012 0000 00000007 0003 617070'
+  kraftshark decode request.bin response.bin
+  xxd response.bin | kraftshark decode --api Metadata --api-version 12 --json
+
+Exit status of decode:
+  0  All messages are valid
+  1  A message is malformed
+  2  Wrong usage, or the input cannot be read or is not hex
+  3  No fault was found, but some bytes could not be checked, such as a newer version";
 
 const EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples:
@@ -68,6 +81,48 @@ pub enum Action {
     /// --table or --mask, the output of the program goes to standard error. Its exit status is not passed on.
     #[command(override_usage = "kraftshark capture [OPTIONS] FILE -- PROGRAM...")]
     Capture(CaptureArguments),
+
+    /// Decode and check messages from hex or raw bytes, without a capture
+    ///
+    /// Prints the object tree of each message, with the offset and size of each field, and then its faults. The input
+    /// may have several requests and responses of one connection. A response needs its request before it, or --api and
+    /// --api-version. Passwords and tokens are not shown.
+    #[command(after_help = DECODE_EXAMPLES_AND_EXIT_STATUS)]
+    Decode(DecodeArguments),
+}
+
+/// The arguments of `kraftshark decode`.
+#[derive(Debug, Args)]
+pub struct DecodeArguments {
+    /// Hex, a file with hex or raw bytes, or - for standard input (the default)
+    ///
+    /// Hex may be plain, or as xxd, hexdump -C, tcpdump -X or Wireshark print it. Several inputs are joined.
+    #[arg(value_name = "INPUT")]
+    pub inputs: Vec<PathBuf>,
+
+    /// The API of a response without its request: a name such as Metadata, or an API key
+    #[arg(long, value_name = "NAME", requires = "api_version")]
+    pub api: Option<String>,
+
+    /// The API version of a response without its request
+    #[arg(long, value_name = "N", requires = "api")]
+    pub api_version: Option<i16>,
+
+    /// Take each message for a request, even if it is too broken to look like one
+    #[arg(long, conflicts_with = "api")]
+    pub request: bool,
+
+    /// Each message starts with its int32 size; by default, this is detected
+    #[arg(long)]
+    pub size_prefix: bool,
+
+    /// The messages start with their headers
+    #[arg(long, conflicts_with = "size_prefix")]
+    pub no_size_prefix: bool,
+
+    /// Print one JSON object instead of text
+    #[arg(long)]
+    pub json: bool,
 }
 
 /// The arguments of `kraftshark report`.
@@ -217,6 +272,8 @@ mod tests {
 \fBkraftshark\fR [\fBreport\fR] [\fIOPTIONS\fR] \fIFILE\fR...
 .br
 \fBkraftshark capture\fR [\fIOPTIONS\fR] \fIFILE\fR \-\- \fIPROGRAM\fR...
+.br
+\fBkraftshark decode\fR [\fIOPTIONS\fR] [\fIINPUT\fR]...
 ";
 
     const SEE_ALSO: &str = ".SH SEE ALSO\n.BR tshark (1),\n.BR dumpcap (1),\n.BR tcpdump (1),\n.BR mergecap (1)\n";
@@ -242,9 +299,9 @@ mod tests {
     }
 
     /// The examples and the exit status as sections in which `man` does not fill the lines.
-    fn literal_sections() -> String {
+    fn literal_sections(help: &str) -> String {
         let mut text = String::new();
-        for part in EXAMPLES_AND_EXIT_STATUS.split("\n\n") {
+        for part in help.split("\n\n") {
             let (title, lines) = part.split_once(":\n").expect("each part has a title");
             let _ = writeln!(text, ".SH {}\n.nf", title.to_uppercase());
             for line in lines.lines() {
@@ -259,6 +316,8 @@ mod tests {
     fn the_manual_page_matches_the_help() {
         let report = Man::new(CommandLine::command());
         let capture = Man::new(capture_command());
+        let decode = CommandLine::command().find_subcommand("decode").cloned();
+        let decode = Man::new(decode.expect("it is defined above").disable_help_flag(true));
         let page = [
             section(&report, Man::render_title),
             section(&report, Man::render_name_section),
@@ -268,7 +327,10 @@ mod tests {
             section(&capture, Man::render_description_section).replace(".SH DESCRIPTION", ".SH CAPTURE"),
             ".PP\nThe options above apply, except \\-\\-follow and \\-\\-keys.\n".to_owned(),
             section(&capture, Man::render_options_section).replace(".SH OPTIONS\n", ""),
-            literal_sections(),
+            section(&decode, Man::render_description_section).replace(".SH DESCRIPTION", ".SH DECODE"),
+            section(&decode, Man::render_options_section).replace(".SH OPTIONS\n", ""),
+            literal_sections(EXAMPLES_AND_EXIT_STATUS),
+            literal_sections(DECODE_EXAMPLES_AND_EXIT_STATUS),
             SEE_ALSO.to_owned(),
         ];
         expect_test::expect_file!["../../../packaging/kraftshark.1"].assert_eq(&page.concat());

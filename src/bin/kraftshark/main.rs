@@ -5,6 +5,8 @@
 mod arguments;
 #[cfg(target_os = "linux")]
 mod capture;
+mod decode;
+mod hex;
 mod messages;
 mod pipe;
 mod progress;
@@ -22,11 +24,12 @@ use crate::arguments::{Action, CaptureArguments, CheckLevel, CommandLine, Report
 use crate::messages::{open, print_message};
 use crate::pipe::Pipe;
 
-/// The exit status with `--check` if there is a problem.
+/// The exit status with `--check` if there is a problem, and of `decode` for a malformed message.
 const EXIT_PROBLEMS: u8 = 1;
 /// The exit status if a file cannot be read or written. clap uses the same one for wrong usage.
 const EXIT_FAILURE: u8 = 2;
-/// The exit status with `--check` if some traffic could not be read, or there is no Kafka traffic.
+/// The exit status with `--check` if some traffic could not be read, or there is no Kafka traffic. Also that
+/// of `decode` if some bytes could not be checked.
 const EXIT_INCOMPLETE: u8 = 3;
 
 fn main() -> ExitCode {
@@ -43,6 +46,7 @@ fn run(action: Action) -> io::Result<ExitCode> {
     let arguments = match action {
         Action::Report(arguments) => arguments,
         Action::Capture(arguments) => run_capture(arguments)?,
+        Action::Decode(arguments) => return decode::run(&arguments),
     };
     let report = build_report(&arguments)?;
 
@@ -133,7 +137,7 @@ fn check_files(arguments: &ReportArguments) -> io::Result<()> {
     }
 
     // After an option, clap takes the name of a subcommand for that of a file.
-    for command in ["report", "capture"] {
+    for command in ["report", "capture", "decode"] {
         let path = Path::new(command);
         if arguments.files.first().is_some_and(|file| file == path) && !path.exists() {
             return Err(io::Error::other(format!(

@@ -1,0 +1,176 @@
+//! `kraftshark decode`: reads hex or raw bytes, and prints the messages in them.
+
+use std::io::{self, BufWriter, ErrorKind, IsTerminal, Read, Write};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use etherparse::{SlicedPacket, TransportSlice};
+use kraft::{Decoded, Decoder, Validity};
+
+use crate::arguments::DecodeArguments;
+use crate::hex::{self, MAX_INPUT_BYTES};
+use crate::messages::{open, print_message};
+use crate::{EXIT_INCOMPLETE, EXIT_PROBLEMS, is_stdin};
+
+/// The first bytes of pcap files in both byte orders and resolutions, and of pcapng files.
+const CAPTURE_MAGICS: [u32; 5] = [0xa1b2_c3d4, 0xd4c3_b2a1, 0xa1b2_3c4d, 0x4d3c_b2a1, 0x0a0d_0d0a];
+/// The lengths of the headers before IP: none, loopback, Ethernet, Linux's cooked v1, Ethernet with a VLAN, cooked v2.
+const LINK_HEADER_LENGTHS: [usize; 6] = [0, 4, 14, 16, 18, 20];
+
+/// Decodes the input, prints the result, and returns the exit status.
+///
+/// # Errors
+/// If the API is unknown, or the input cannot be read, is empty or is not hex.
+pub fn run(arguments: &DecodeArguments) -> io::Result<ExitCode> {
+    let decoder = configure_decoder(arguments)?;
+    let bytes = read_inputs(&arguments.inputs)?;
+    if bytes.is_empty() {
+        return Err(io::Error::other(
+            "The input has no bytes to decode. Give hex, a file, or a pipe",
+        ));
+    }
+    let decoded = decoder.decode(&bytes);
+
+    if let Err(error) = print(&decoded, arguments.json) {
+        if error.kind() != ErrorKind::BrokenPipe {
+            return Err(io::Error::other(format!("The output cannot be written: {error}")));
+        }
+    }
+    Ok(match decoded.validity {
+        Validity::Valid => ExitCode::SUCCESS,
+        Validity::Incomplete => ExitCode::from(EXIT_INCOMPLETE),
+        Validity::Malformed => ExitCode::from(EXIT_PROBLEMS),
+    })
+}
+
+fn configure_decoder(arguments: &DecodeArguments) -> io::Result<Decoder> {
+    let mut decoder = Decoder::new();
+    if arguments.size_prefix || arguments.no_size_prefix {
+        decoder = decoder.size_prefix(arguments.size_prefix);
+    }
+    if arguments.request {
+        decoder = decoder.only_requests();
+    }
+    if let (Some(api), Some(version)) = (&arguments.api, arguments.api_version) {
+        decoder = decoder.response_to(api, version)?;
+    }
+    Ok(decoder)
+}
+
+fn print(decoded: &Decoded, as_json: bool) -> io::Result<()> {
+    let mut out = BufWriter::new(io::stdout().lock());
+    if as_json {
+        decoded.write_json(&mut out)?;
+    } else {
+        write!(out, "{decoded}")?;
+    }
+    out.flush()
+}
+
+fn read_inputs(inputs: &[PathBuf]) -> io::Result<Vec<u8>> {
+    if inputs.is_empty() {
+        return read_input(Path::new("-"), 1);
+    }
+    let mut bytes = Vec::new();
+    for (number, input) in (1..).zip(inputs) {
+        bytes.extend(read_input(input, number)?);
+    }
+    Ok(bytes)
+}
+
+/// Reads the argument with this number. A file of that name wins over hex.
+fn read_input(input: &Path, number: usize) -> io::Result<Vec<u8>> {
+    if is_stdin(input) {
+        if io::stdin().is_terminal() {
+            let end = if cfg!(windows) { "Ctrl+Z and Enter" } else { "Ctrl+D" };
+            print_message(format_args!("Paste hex, then press {end} on an empty line"));
+        }
+        return read_stream("The standard input", io::stdin());
+    }
+    let text = input.to_string_lossy();
+    if input.exists() {
+        return read_stream(&text, open(input)?);
+    }
+    // A long argument is not repeated: it may be hex with a password in it.
+    let is_like_path = text.len() < 200 && text.contains(['.', '/']) && !text.contains(char::is_whitespace);
+    let name = if is_like_path {
+        text.to_string()
+    } else {
+        format!("Argument {number}")
+    };
+    parse_hex(&text).map_err(|error| io::Error::other(format!("{name} is neither a file nor hex: {error}")))
+}
+
+fn read_stream(name: &str, stream: impl Read) -> io::Result<Vec<u8>> {
+    let fail = |text: String| io::Error::other(format!("{name} {text}"));
+    let mut content = Vec::new();
+    let result = stream.take(MAX_INPUT_BYTES as u64 + 1).read_to_end(&mut content);
+    result.map_err(|error| fail(format!("cannot be read: {error}")))?;
+    if content.len() > MAX_INPUT_BYTES {
+        return Err(fail(format!(
+            "has more than {} MiB. Decode it in parts",
+            MAX_INPUT_BYTES >> 20
+        )));
+    }
+    let magic = content.first_chunk().copied().map(u32::from_be_bytes);
+    if magic.is_some_and(|magic| CAPTURE_MAGICS.contains(&magic)) {
+        return Err(fail(
+            "is a capture. For its report, run kraftshark without decode".to_owned(),
+        ));
+    }
+
+    // Windows PowerShell redirects text as UTF-16.
+    if let Some(encoded) = content.strip_prefix(b"\xff\xfe") {
+        let units: Vec<u16> = encoded
+            .chunks_exact(2)
+            .map(|unit| u16::from_le_bytes([unit[0], unit[1]]))
+            .collect();
+        if let Ok(bytes) = parse_hex(&String::from_utf16_lossy(&units)) {
+            return Ok(bytes);
+        }
+    }
+    // Text has no zero bytes. A message has them in its size or its API key, and nearly always in its correlation id.
+    if content.contains(&0) {
+        return Ok(content);
+    }
+    let Ok(text) = std::str::from_utf8(&content) else {
+        return Ok(content);
+    };
+    parse_hex(text).map_err(|error| fail(format!("is not hex: {error}")))
+}
+
+/// Converts hex to bytes. Of a dump of a whole packet, only the TCP payload is kept.
+fn parse_hex(text: &str) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    let mut has_packets = false;
+    for block in hex::parse(text)? {
+        let payload = tcp_payload(&block);
+        has_packets |= payload.is_some();
+        bytes.extend(payload.unwrap_or(&block));
+    }
+    if has_packets {
+        print_message(
+            "The input has whole packets. Their headers up to TCP are skipped, and offsets do not count them",
+        );
+    }
+    Ok(bytes)
+}
+
+/// The payload, if `bytes` are exactly one packet with TCP.
+fn tcp_payload(bytes: &[u8]) -> Option<&[u8]> {
+    /// Ethernet pads shorter frames to this length.
+    const MIN_FRAME_LENGTH: usize = 60;
+    for link_header in LINK_HEADER_LENGTHS {
+        let Ok(packet) = SlicedPacket::from_ip(bytes.get(link_header..)?) else {
+            continue;
+        };
+        let Some(TransportSlice::Tcp(tcp)) = packet.transport else {
+            continue;
+        };
+        let ends_with_payload = tcp.payload().as_ptr_range().end == bytes.as_ptr_range().end;
+        if ends_with_payload || bytes.len() == MIN_FRAME_LENGTH {
+            return Some(tcp.payload());
+        }
+    }
+    None
+}

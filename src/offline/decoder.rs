@@ -1,0 +1,384 @@
+//! Decodes bytes without a capture. The messages pass through the analysis as those of one connection.
+
+use std::io::{self, ErrorKind};
+
+use super::guess::{self, PREFIX_LENGTH};
+use crate::analysis::{Analysis, Pass, Pdu, Summary};
+use crate::bytes::expert::Severity;
+use crate::bytes::pdu::{ConnectionId, FrameRef};
+use crate::bytes::tape::{ByteRange, Tape, TapeEvent};
+use crate::bytes::time::Timestamp;
+use crate::decode::message::RecordsWanted;
+use crate::decode::sasl;
+use crate::net::framing::MAX_SIZE;
+use crate::net::recognize::Side;
+use crate::report::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic, TREE_BUDGET};
+use crate::schema::{self, APIS, header};
+
+const CLIENT: Side = Side::A;
+const SERVER: Side = Side::B;
+
+/// Decodes and checks requests, and the responses that follow them, with or without their size prefixes. For a response
+/// without its request, use a [`Decoder`].
+///
+/// ```
+/// let request = b"\0\0\0\x0d\0\x12\0\0\0\0\0\x07\0\x03app";
+/// let decoded = kraft::decode(request);
+/// assert!(decoded.is_valid(), "{decoded}");
+/// assert_eq!(decoded.messages[0].api, Some("ApiVersions"));
+/// assert_eq!(decoded.messages[0]["client_id"], "app");
+/// ```
+pub fn decode(bytes: &[u8]) -> Decoded {
+    Decoder::new().decode(bytes)
+}
+
+/// Decodes bytes as [`decode()`] does, with less guessing.
+///
+/// ```
+/// let decoder = kraft::Decoder::new().size_prefix(true).response_to("Heartbeat", 0)?;
+/// let decoded = decoder.decode(b"\0\0\0\x06\0\0\0\x07\0\x1b");
+/// assert_eq!(decoded.messages[0]["ErrorCode"], "REBALANCE_IN_PROGRESS");
+/// # Ok::<(), std::io::Error>(())
+/// ```
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Decoder {
+    has_size_prefixes: Option<bool>,
+    response_api: Option<(i16, i16)>,
+    has_only_requests: bool,
+}
+
+impl Decoder {
+    /// Creates a decoder that detects size prefixes, and tells requests from responses.
+    pub fn new() -> Decoder {
+        Decoder::default()
+    }
+
+    /// Says whether each message starts with its int32 size. A test should say so: otherwise, a forgotten size prefix
+    /// is no fault.
+    #[must_use]
+    pub fn size_prefix(mut self, is_present: bool) -> Decoder {
+        self.has_size_prefixes = Some(is_present);
+        self
+    }
+
+    /// Takes each message for a request, even if it is too broken to look like one.
+    #[must_use]
+    pub fn only_requests(mut self) -> Decoder {
+        self.has_only_requests = true;
+        self
+    }
+
+    /// Sets the API of the responses whose requests are not in the input. `api` is a name such as `Metadata`, in any
+    /// case, or an API key in decimal.
+    ///
+    /// # Errors
+    /// [`ErrorKind::InvalidInput`] if the API or its version is unknown. The error says what is known.
+    pub fn response_to(mut self, api: &str, version: i16) -> io::Result<Decoder> {
+        let invalid = |text: String| io::Error::new(ErrorKind::InvalidInput, text);
+        let name = api.to_ascii_lowercase().replace(['_', '-'], "");
+        let name = name.strip_suffix("response").unwrap_or(&name);
+        let by_name = APIS.iter().find(|known| known.name.eq_ignore_ascii_case(name));
+        let Some(known) = by_name.or_else(|| schema::api(api.parse().ok()?)) else {
+            let names: Vec<&str> = APIS.iter().map(|known| known.name).collect();
+            return Err(invalid(format!(
+                "There is no API {api:?}. Use one of {}",
+                names.join(", ")
+            )));
+        };
+        let versions = known.versions();
+        if !versions.contains(version) {
+            return Err(invalid(format!(
+                "{} v{version} is unknown. Use a version from {} to {}",
+                known.name, versions.first, versions.last
+            )));
+        }
+        self.response_api = Some((known.request.key, version));
+        Ok(self)
+    }
+
+    /// Decodes and checks all messages in `bytes`, including the checksums and the records of their batches.
+    ///
+    /// The trees have at most about a million fields. Messages after that limit are not decoded, and the result is
+    /// then [`Incomplete`](crate::Validity::Incomplete).
+    pub fn decode(&self, bytes: &[u8]) -> Decoded {
+        let mut conversation = PastedConversation::new(*self, bytes);
+        let mut messages = Vec::new();
+        let mut offset = 0;
+        loop {
+            let mut message = conversation.decode_next(&bytes[offset..]);
+            message.input_offset = offset;
+            offset += message.size as usize;
+
+            let left = bytes.len() - offset;
+            let is_last = left == 0 || conversation.budget == 0 || message.kind == DecodedKind::Unknown;
+            if is_last && left > 0 {
+                let text = format!("The {left} bytes after this are not decoded. Decode them separately");
+                message.add_unchecked(Diagnostic::new(Severity::Warn, "limit", ByteRange::WHOLE_PDU, text));
+            }
+            messages.push(message);
+            if is_last {
+                return Decoded::new(messages);
+            }
+        }
+    }
+}
+
+/// The role of the next bytes in the conversation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum NextMessage {
+    Request,
+    /// A response whose request was in the input, or that matches none of the pending ones.
+    Response,
+    /// A response whose API and version the user has named.
+    NamedResponse((i16, i16)),
+    SaslToken,
+    Unknown,
+}
+
+/// The state while one input is decoded.
+struct PastedConversation {
+    options: Decoder,
+    has_size_prefixes: bool,
+    analysis: Analysis,
+    connection: ConnectionId,
+    tape: Tape,
+    /// The number of PDUs so far.
+    frame: u32,
+    /// Whether the last request was SaslHandshake v0, after which tokens have no Kafka header.
+    expects_tokens: bool,
+    /// The memory in bytes that further trees may take.
+    budget: usize,
+}
+
+impl PastedConversation {
+    fn new(options: Decoder, input: &[u8]) -> PastedConversation {
+        let mut analysis = Analysis::new();
+        analysis.health.is_skipped = true;
+        let connection = analysis.state.add_connection(None);
+        analysis.set_client(connection, CLIENT);
+        let guess = || guess::has_size_prefixes(input, options.response_api);
+        PastedConversation {
+            options,
+            has_size_prefixes: options.has_size_prefixes.unwrap_or_else(guess),
+            analysis,
+            connection,
+            tape: Tape::new(),
+            frame: 0,
+            expects_tokens: false,
+            budget: TREE_BUDGET,
+        }
+    }
+
+    /// Decodes the message at the start of `rest`.
+    fn decode_next(&mut self, rest: &[u8]) -> DecodedMessage {
+        let rest = &rest[..rest.len().min(PREFIX_LENGTH + MAX_SIZE as usize)];
+        if !self.has_size_prefixes {
+            let content = &rest[..self.length_without_prefix(rest)];
+            let bytes = [&(content.len() as u32).to_be_bytes(), content].concat();
+            return self.decode_pdu(self.classify(content), &bytes, bytes.len());
+        }
+
+        let after_prefix = rest.get(PREFIX_LENGTH..).unwrap_or_default();
+        let size = guess::plausible_size(rest);
+        let content = &after_prefix[..size.unwrap_or(usize::MAX).min(after_prefix.len())];
+        let mut next = self.classify(content);
+        // After a wrong size, the next prefix may be four bytes of a password, which must not be shown as a number.
+        if size.is_none() && self.frame > 0 && !guess::has_client_id(content) {
+            next = NextMessage::Unknown;
+        }
+        // Without a message, nothing says that the next size prefix is where this one points.
+        let (Some(size), false) = (size, next == NextMessage::Unknown) else {
+            return self.decode_pdu(next, rest, rest.len());
+        };
+        let mut message = self.decode_pdu(next, &rest[..PREFIX_LENGTH + content.len()], PREFIX_LENGTH + size);
+        if content.len() < size {
+            message.add(missing_bytes(size, content.len()));
+        }
+        message
+    }
+
+    /// The length of the first message in bytes without size prefixes: all of them, unless another message follows.
+    fn length_without_prefix(&self, rest: &[u8]) -> usize {
+        let as_response = self
+            .api_of_response(rest)
+            .and_then(|api| guess::response_length(rest, api));
+        let as_request = guess::request_length(rest);
+        let Some(length) = as_request.max(as_response) else {
+            return rest.len();
+        };
+        let after = &rest[length..];
+        let is_own_response = as_request.is_some() && rest.get(4..8) == after.get(..4);
+        let next_api = if is_own_response {
+            guess::request_api(rest)
+        } else {
+            self.pending_api(after)
+        };
+        // A few zeros after a message with the correlation id 0 are only trailing bytes.
+        let is_response = next_api
+            .is_some_and(|api| guess::first_i32(after) != Some(0) || guess::response_length(after, api).is_some());
+        if is_response || guess::request_length(after).is_some() {
+            length
+        } else {
+            rest.len()
+        }
+    }
+
+    /// The API of the pending request whose correlation id is at the start of `content`.
+    fn pending_api(&self, content: &[u8]) -> Option<(i16, i16)> {
+        let state = &self.analysis.state;
+        let exchanges = &state.connection(self.connection).exchanges;
+        state.pdus.api(exchanges.first_with_id(guess::first_i32(content)?)?)
+    }
+
+    fn api_of_response(&self, content: &[u8]) -> Option<(i16, i16)> {
+        self.pending_api(content).or(self.options.response_api)
+    }
+
+    /// Decides what the bytes after a size prefix are.
+    fn classify(&self, content: &[u8]) -> NextMessage {
+        let is_pending = self.pending_api(content).is_some();
+        if self.expects_tokens && !is_pending && !guess::has_client_id(content) {
+            return NextMessage::SaslToken;
+        }
+        // The fields of a header would show the first bytes of a token.
+        if content.len() < 4 || sasl::token_info(content).is_some() {
+            return NextMessage::Unknown;
+        }
+        if self.options.has_only_requests {
+            return NextMessage::Request;
+        }
+
+        let is_request = guess::looks_like_request(content);
+        let Some(api) = self.api_of_response(content) else {
+            let has_pending = !self.analysis.state.connection(self.connection).exchanges.is_empty();
+            return match (is_request, has_pending && content[0] == 0) {
+                (true, _) => NextMessage::Request,
+                (false, true) => NextMessage::Response,
+                (false, false) => NextMessage::Unknown,
+            };
+        };
+        let fits_response = guess::response_length(content, api) == Some(content.len());
+        let fits_request = guess::request_length(content) == Some(content.len());
+        let names_same_api = !is_pending && is_request && guess::request_api(content) == Some(api);
+        if !fits_response && (fits_request || names_same_api) {
+            NextMessage::Request
+        } else if is_pending {
+            NextMessage::Response
+        } else {
+            NextMessage::NamedResponse(api)
+        }
+    }
+
+    /// Decodes `bytes`, which start with a size prefix. `length` is larger than they are if the input ends too early.
+    fn decode_pdu(&mut self, next: NextMessage, bytes: &[u8], length: usize) -> DecodedMessage {
+        if let NextMessage::NamedResponse(api) = next {
+            self.add_missing_request(api, &bytes[PREFIX_LENGTH..][..4]);
+        }
+        let is_response = matches!(next, NextMessage::Response | NextMessage::NamedResponse(_));
+        let mut pdu = self.next_pdu(bytes, length, if is_response { SERVER } else { CLIENT });
+        pdu.is_stray = next == NextMessage::Unknown;
+        self.analysis.state.connection_mut(self.connection).sasl_tokens = next == NextMessage::SaslToken;
+        let summary = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
+        hide_undecoded(&mut self.tape);
+
+        if let (NextMessage::Request, Some((key, version))) = (next, summary.api) {
+            self.expects_tokens = schema::api(key).is_some_and(|api| api.quirks.raw_tokens_follow.contains(version));
+        }
+        let mut message =
+            DecodedMessage::with_budget(&summary, &pdu, &self.tape, self.has_size_prefixes, &mut self.budget);
+        self.explain_undecoded(&summary, bytes, &mut message);
+        message
+    }
+
+    fn next_pdu<'a>(&mut self, captured: &'a [u8], length: usize, sender: Side) -> Pdu<'a> {
+        self.frame += 1;
+        Pdu {
+            captured,
+            length: length as u32,
+            frame: FrameRef {
+                frame: self.frame,
+                time: Timestamp(0),
+            },
+            connection: self.connection,
+            sender,
+            server: Some(SERVER),
+            is_stray: false,
+            wanted_records: || RecordsWanted::All,
+        }
+    }
+
+    /// Gives the analysis a request of which only the start was captured, so that nothing is assumed about its body.
+    fn add_missing_request(&mut self, (key, version): (i16, i16), correlation_id: &[u8]) {
+        const SIZE: u32 = 100;
+        let start = [
+            &SIZE.to_be_bytes()[..],
+            &key.to_be_bytes(),
+            &version.to_be_bytes(),
+            correlation_id,
+        ]
+        .concat();
+        let pdu = self.next_pdu(&start, PREFIX_LENGTH + SIZE as usize, CLIENT);
+        self.analysis.state.connection_mut(self.connection).sasl_tokens = false;
+        self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
+    }
+
+    /// Adds the reason why a message has no body, if its bytes have no fault that says so.
+    fn explain_undecoded(&self, summary: &Summary, bytes: &[u8], message: &mut DecodedMessage) {
+        let error = |rule, range, text: &str| Diagnostic::new(Severity::Error, rule, range, text.to_owned());
+        if message.kind == DecodedKind::Unknown {
+            let text = if message.size == 0 {
+                "The input is empty"
+            } else if self.frame == 1 && self.options.response_api.is_none() {
+                "These bytes are not a request. A response needs its request before it, or its API and version \
+                 (--api NAME --api-version N)"
+            } else {
+                "These bytes are neither a request nor the response to one. Check the sizes before them"
+            };
+            message.add(error("not_a_message", ByteRange::WHOLE_PDU, text));
+            return;
+        }
+        if summary.body.is_some() || message.kind == DecodedKind::SaslToken || !message.diagnostics.is_empty() {
+            return;
+        }
+        let Some((key, version)) = summary.api else {
+            let id = guess::first_i32(&bytes[PREFIX_LENGTH..]).unwrap_or_default();
+            let text = format!("correlation_id: no request before this response is waiting with the id {id}");
+            message.add(error("unknown_correlation_id", ByteRange { at: 4, len: 4 }, &text));
+            return;
+        };
+        let text = format!("API key {key} v{version} is unknown: the body is not checked");
+        if schema::api(key).is_none_or(|api| !api.versions().contains(version)) {
+            message.add_unchecked(Diagnostic::new(
+                Severity::Warn,
+                "unknown_api",
+                ByteRange::WHOLE_PDU,
+                text,
+            ));
+        }
+    }
+}
+
+/// Hides the bytes that were not decoded. If the start or the size of a message is wrong, they are those of another
+/// message, which may have a password.
+fn hide_undecoded(tape: &mut Tape) {
+    for position in 0..tape.len() {
+        if matches!(
+            tape.events()[position],
+            TapeEvent::Leaf {
+                field: header::UNDECODED,
+                ..
+            }
+        ) {
+            tape.hide(position);
+        }
+    }
+}
+
+/// The diagnostic for a size prefix that promises more bytes than the input has.
+fn missing_bytes(size: usize, present: usize) -> Diagnostic {
+    let mut text = format!("size: is {size}, but only {present} bytes follow, so the receiver would wait for more");
+    if size == present + PREFIX_LENGTH {
+        text.push_str(". The size must not count its own 4 bytes");
+    }
+    Diagnostic::new(Severity::Error, "missing_bytes", ByteRange { at: 0, len: 4 }, text)
+}

@@ -1,0 +1,150 @@
+//! Finds out what bytes without a connection are: whether they have size prefixes, where a message ends, and whether it
+//! is a request. Unless stated otherwise, the bytes that are passed here start at the header, after any size prefix.
+
+use crate::bytes::reader::ByteReader;
+use crate::bytes::tape::{FieldId, Tape, TapeEvent, is_sound};
+use crate::decode::message::decode;
+use crate::net::framing::{MAX_SIZE, may_start_request};
+use crate::net::recognize::{RequestLikelihood, client_id_likelihood};
+use crate::schema::messages::{PRODUCE_REQUEST, REQUEST_HEADER, RESPONSE_HEADER};
+use crate::schema::{self, Direction, error_codes, header};
+
+/// The length of a size prefix in bytes.
+pub(super) const PREFIX_LENGTH: usize = 4;
+/// The offset of the client id in a request header.
+const CLIENT_ID_AT: usize = 8;
+
+/// The big-endian int32 at the start of `bytes`: a size prefix or the correlation id of a response.
+pub(super) fn first_i32(bytes: &[u8]) -> Option<i32> {
+    Some(i32::from_be_bytes(*bytes.first_chunk()?))
+}
+
+/// The size prefix at the start of `bytes`, unless it is incomplete, negative, or larger than Kafka allows.
+pub(super) fn plausible_size(bytes: &[u8]) -> Option<usize> {
+    let size = first_i32(bytes)? as u32;
+    if size <= MAX_SIZE { Some(size as usize) } else { None }
+}
+
+/// The API key and version, if `bytes` are a request.
+pub(super) fn request_api(bytes: &[u8]) -> Option<(i16, i16)> {
+    let both = first_i32(bytes)?;
+    Some(((both >> 16) as i16, both as i16))
+}
+
+/// Decodes a header and a body without records. Returns their length, or `None` if they are malformed or unknown.
+fn decode_trial(bytes: &[u8], direction: Direction, (key, version): (i16, i16), tape: &mut Tape) -> Option<usize> {
+    let message = schema::api(key)?.message(direction);
+    if !message.versions.contains(version) {
+        return None;
+    }
+    let (header, header_version) = match direction {
+        Direction::Request => (&REQUEST_HEADER, header::request_version(key, version)),
+        Direction::Response => (&RESPONSE_HEADER, header::response_version(key, version)),
+    };
+    let bytes = &bytes[..bytes.len().min(MAX_SIZE as usize)];
+    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
+    decode(header, header_version, &mut reader, tape).ok()?;
+    decode(message, version, &mut reader, tape).ok()?;
+    if is_sound(tape.events()) {
+        Some(reader.pos() as usize)
+    } else {
+        None
+    }
+}
+
+/// The length of the well-formed request at the start of `bytes`, if there is one.
+pub(super) fn request_length(bytes: &[u8]) -> Option<usize> {
+    if !looks_like_request(bytes) {
+        return None;
+    }
+    decode_trial(bytes, Direction::Request, request_api(bytes)?, &mut Tape::new())
+}
+
+/// The length of the well-formed response to `api` at the start of `bytes`, if there is one.
+pub(super) fn response_length(bytes: &[u8], api: (i16, i16)) -> Option<usize> {
+    const UNSUPPORTED_VERSION: [u8; 2] = (error_codes::code("UNSUPPORTED_VERSION") as i16).to_be_bytes();
+    let (key, _) = api;
+    // The error code follows the correlation id.
+    let is_in_v0 = schema::api(key)?.quirks.error_response_in_v0 && bytes.get(4..6) == Some(&UNSUPPORTED_VERSION);
+    let api = if is_in_v0 { (key, 0) } else { api };
+    decode_trial(bytes, Direction::Response, api, &mut Tape::new())
+}
+
+/// Whether `bytes` have a printable client id where a request has it.
+pub(super) fn has_client_id(bytes: &[u8]) -> bool {
+    let client_id = bytes.get(CLIENT_ID_AT..).unwrap_or_default();
+    client_id_likelihood(client_id, client_id.len()) == RequestLikelihood::Strong
+}
+
+/// Whether `bytes` start like a request, which may be malformed or of an unknown API.
+pub(super) fn looks_like_request(bytes: &[u8]) -> bool {
+    let Some(api) = request_api(bytes) else {
+        return false;
+    };
+    if has_client_id(bytes) {
+        return true;
+    }
+    // A correlation id below 65536 reads as the API key of Produce, and a run of zeros as its body.
+    if api.0 == PRODUCE_REQUEST.key {
+        return has_produced_partition(bytes, api);
+    }
+    may_start_request(&[&[0; PREFIX_LENGTH], &bytes[..4]].concat())
+}
+
+/// Whether `bytes` can be decoded as a Produce request up to its first partition.
+fn has_produced_partition(bytes: &[u8], api: (i16, i16)) -> bool {
+    const INDEX: FieldId = PRODUCE_REQUEST.id_of("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index");
+    let mut tape = Tape::new();
+    decode_trial(bytes, Direction::Request, api, &mut tape);
+    let mut events = tape.events().iter();
+    events.any(|event| matches!(event, TapeEvent::Leaf { field: INDEX, .. }))
+}
+
+/// Guesses whether the whole `input` has size prefixes. `response_api` is the API of its responses, if the user has
+/// named one. The strongest evidence is tried first.
+pub(super) fn has_size_prefixes(input: &[u8], response_api: Option<(i16, i16)>) -> bool {
+    let Some(after_prefix) = input.get(PREFIX_LENGTH..) else {
+        return true;
+    };
+    let has_length = |bytes: &[u8], length: Option<usize>| {
+        let as_response = response_api.and_then(|api| response_length(bytes, api));
+        length.is_some() && (as_response == length || request_length(bytes) == length)
+    };
+    let size = plausible_size(input);
+    if has_length(after_prefix, size) {
+        return true;
+    }
+    // A response that lacks an int32 fits without its prefix. That is more likely than a correlation id that equals the size.
+    let fits_without_prefix = has_length(input, Some(input.len()));
+    if fits_without_prefix && size != Some(after_prefix.len()) {
+        return false;
+    }
+    if is_chain_of_sizes(input) || has_length(after_prefix, Some(after_prefix.len())) {
+        return true;
+    }
+
+    // The first message is malformed, or more follows it.
+    if has_client_id(after_prefix) != has_client_id(input) {
+        return has_client_id(after_prefix);
+    }
+    if response_api.is_some() {
+        // A wrong size is about as large as the input, or larger. Correlation ids in tests are small.
+        return size.is_some_and(|size| size >= input.len() / 2);
+    }
+    !looks_like_request(input)
+}
+
+/// Whether following the size prefixes leads exactly to the end of `input`.
+fn is_chain_of_sizes(mut input: &[u8]) -> bool {
+    while !input.is_empty() {
+        // The smallest message has a correlation id.
+        let Some(size @ 4..) = plausible_size(input) else {
+            return false;
+        };
+        let Some(rest) = input.get(PREFIX_LENGTH + size..) else {
+            return false;
+        };
+        input = rest;
+    }
+    true
+}

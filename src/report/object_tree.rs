@@ -1,0 +1,418 @@
+//! Converts a tape into an object tree: each field with its type, value, offset and size.
+//!
+//! ```text
+//! +-- Frame [0x0000, 4B]
+//! |   +-- size int32 = 20 [0x0000, 4B]
+//! ```
+
+use std::fmt::{self, Write};
+
+use data_encoding::HEXLOWER;
+use serde::ser::{Serialize, SerializeStruct, Serializer};
+
+use super::value::Value;
+use crate::analysis::Summary;
+use crate::bytes::tape::{ByteRange, FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
+use crate::bytes::text;
+use crate::schema::messages::{BATCHES, FRAME, REQUEST_HEADER, RESPONSE_HEADER};
+use crate::schema::values::{self, ValueNames};
+use crate::schema::{self, FieldSpec, FieldType, header};
+
+/// The text shows at most this many bytes of a byte string.
+const MAX_BYTES_SHOWN: usize = 32;
+/// The memory in bytes that a field is assumed to take, in addition to the bytes of its value.
+pub(crate) const FIELD_COST: usize = 256;
+
+/// A node of the object tree: a value, or a struct or array with its children.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct DecodedField {
+    /// The name in Kafka's message definitions, such as `BrokerId`. An element of an array has its index:
+    /// `Listener[0]`. The fields of headers are in lower case: `correlation_id`.
+    pub name: String,
+    /// The type, such as `int32`, `struct` or `[]Listener`.
+    pub type_name: String,
+    /// The offset of the first byte, counted from the start of the message.
+    pub offset: u32,
+    /// The size in bytes, including a length prefix. It is 0 for a value that is derived from others.
+    pub size: u32,
+    /// The value. An array has its declared number of elements, and other fields with children have [`Value::Struct`].
+    pub value: Value,
+    /// Whether `offset` counts from the start of the decompressed records of a batch instead.
+    pub is_decompressed: bool,
+    /// The fields inside this one, in wire order.
+    pub children: Vec<DecodedField>,
+    /// The text between the name and the offset.
+    details: String,
+}
+
+impl DecodedField {
+    /// Adds the value to a leaf or an array. `shown` is its text.
+    fn with_value(mut self, value: Value, shown: &str) -> DecodedField {
+        self.details = format!("{} = {shown}", self.type_name);
+        self.value = value;
+        self
+    }
+}
+
+impl Serialize for DecodedField {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut object = serializer.serialize_struct("DecodedField", 9)?;
+        object.serialize_field("name", &self.name)?;
+        object.serialize_field("type", &self.type_name)?;
+        object.serialize_field("offset", &self.offset)?;
+        object.serialize_field("size", &self.size)?;
+        match &self.value {
+            Value::Int { number, .. } => object.serialize_field("value", number)?,
+            Value::Bool(value) => object.serialize_field("value", value)?,
+            Value::Float(number) => object.serialize_field("value", number)?,
+            Value::Text(text) | Value::Finding(text) => object.serialize_field("value", text)?,
+            Value::Bytes(_) | Value::Uuid(_) => object.serialize_field("value", &self.value.to_string())?,
+            Value::Null | Value::Hidden | Value::Struct => object.serialize_field("value", &())?,
+        }
+        object.serialize_field("value_name", &self.value.name())?;
+        object.serialize_field("hidden", &(self.value == Value::Hidden))?;
+        object.serialize_field("decompressed", &self.is_decompressed)?;
+        object.serialize_field("children", &self.children)?;
+        object.end()
+    }
+}
+
+/// Writes a line for each field and its descendants. `indent` is the text before the branches.
+pub(super) fn write_fields(fields: &[DecodedField], indent: &mut String, out: &mut impl Write) -> fmt::Result {
+    for (index, field) in fields.iter().enumerate() {
+        write!(out, "{indent}+-- {}", field.name)?;
+        if !field.details.is_empty() {
+            write!(out, " {}", field.details)?;
+        }
+        writeln!(out, " [0x{:04x}, {}B]", field.offset, field.size)?;
+
+        let outer_length = indent.len();
+        let is_last = index + 1 == fields.len();
+        indent.push_str(if is_last { "    " } else { "|   " });
+        write_fields(&field.children, indent, out)?;
+        indent.truncate(outer_length);
+    }
+    Ok(())
+}
+
+/// The name of a field in the tree. Kafka's protocol guide writes those around the body in lower case.
+pub(super) fn field_name(id: FieldId, field: &FieldSpec) -> String {
+    let is_around_body = header::is_framing(id.message) && !header::is_record_structure(id.message);
+    if !is_around_body || id.is_root() {
+        return field.name.to_owned();
+    }
+    let mut name = String::new();
+    for character in field.name.chars() {
+        if character.is_ascii_uppercase() && !name.is_empty() {
+            name.push('_');
+        }
+        name.push(character.to_ascii_lowercase());
+    }
+    name
+}
+
+/// The bytes that offsets refer to.
+#[derive(Clone, Copy)]
+struct OffsetBase<'a> {
+    bytes: &'a [u8],
+    /// Whether the bytes are a buffer of the tape, as opposed to the PDU.
+    is_buffer: bool,
+}
+
+/// Builds the object tree of one PDU.
+pub(super) struct ObjectTreeBuilder<'a> {
+    pub(super) tape: &'a Tape,
+    pub(super) summary: &'a Summary,
+    /// The length of a size prefix that the PDU has, but the user's bytes do not: 0 or 4.
+    pub(super) added_prefix: u32,
+    /// The memory in bytes that further fields may take. Those that do not fit are left out.
+    pub(super) budget: usize,
+    /// Whether a field was left out.
+    pub(super) is_cut: bool,
+}
+
+impl<'a> ObjectTreeBuilder<'a> {
+    /// Returns the top-level fields: size prefix, header, body, and any bytes after it.
+    pub(super) fn build(&mut self, pdu: &'a [u8]) -> Vec<DecodedField> {
+        let mut events = self.tape.events();
+        let starts_with_frame =
+            matches!(events.first(), Some(TapeEvent::Open { field, .. }) if field.message == FRAME.id);
+        if self.added_prefix > 0 && starts_with_frame {
+            events = &events[node_events(events).len()..];
+        }
+        let base = OffsetBase {
+            bytes: pdu,
+            is_buffer: false,
+        };
+        self.siblings(events, base, None)
+    }
+
+    /// Converts the children of the field `parent`, or the top-level fields.
+    fn siblings(
+        &mut self,
+        mut events: &[TapeEvent],
+        mut base: OffsetBase<'a>,
+        parent: Option<&FieldSpec>,
+    ) -> Vec<DecodedField> {
+        let element = match parent.map(|parent| parent.kind) {
+            Some(FieldType::Array(element)) => Some(element),
+            _ => None,
+        };
+        let mut fields = Vec::new();
+        while !events.is_empty() {
+            let (node, rest) = events.split_at(node_events(events).len());
+            events = rest;
+            let (id, mut field) = match node[0] {
+                TapeEvent::Buffer { number, .. } => {
+                    base.bytes = self.tape.buffer(number);
+                    base.is_buffer = true;
+                    continue;
+                }
+                TapeEvent::Fault { .. } | TapeEvent::Close => continue,
+                _ if self.budget == 0 => {
+                    self.is_cut = true;
+                    break;
+                }
+                TapeEvent::Leaf { field, at, len, value } => {
+                    (field, self.leaf(field, ByteRange { at, len }, value, base))
+                }
+                TapeEvent::Open { field, .. } => (field, self.container(node, base, parent.is_some())),
+            };
+            // Undecoded bytes are among the elements of an array, too.
+            let is_element = element.is_some_and(|element| element.name == spec_of(id).name);
+            if is_element {
+                number_element(&mut field, fields.len());
+            }
+            fields.push(field);
+        }
+        fields
+    }
+
+    /// Creates a field without a value, and deducts it from the budget.
+    fn new_field(&mut self, name: String, type_name: &str, range: ByteRange, base: OffsetBase) -> DecodedField {
+        self.budget = self.budget.saturating_sub(FIELD_COST);
+        let shift = if base.is_buffer { 0 } else { self.added_prefix };
+        let offset = range.at.saturating_sub(shift);
+        DecodedField {
+            name,
+            type_name: type_name.to_owned(),
+            offset,
+            size: (range.at + range.len).saturating_sub(shift) - offset,
+            value: Value::Struct,
+            is_decompressed: base.is_buffer,
+            children: Vec::new(),
+            details: type_name.to_owned(),
+        }
+    }
+
+    /// Converts the events from an `Open` to its `Close`.
+    fn container(&mut self, node: &[TapeEvent], base: OffsetBase<'a>, is_nested: bool) -> DecodedField {
+        let TapeEvent::Open {
+            field: id,
+            at,
+            len,
+            prefix,
+            count,
+            ..
+        } = node[0]
+        else {
+            unreachable!("the caller has matched the event");
+        };
+        let spec = spec_of(id);
+        let type_name = match spec.kind {
+            FieldType::Array(element) if matches!(element.kind, FieldType::Struct(_)) => format!("[]{}", element.name),
+            FieldType::Array(element) => format!("[]{}", kind_name(element.kind)),
+            kind => kind_name(kind).to_owned(),
+        };
+        let mut field = self.new_field(field_name(id, spec), &type_name, ByteRange { at, len }, base);
+
+        if matches!(spec.kind, FieldType::Array(_)) {
+            let plural = if count == 1 { "" } else { "s" };
+            field = field.with_value(unnamed_int(count), &format!("{count} element{plural}"));
+            let range = ByteRange { at, len: prefix.into() };
+            field.children.push(self.array_length(id, range, count, base));
+        } else if id == header::TAGGED_FIELDS {
+            field = field.with_value(unnamed_int(count), &count.to_string());
+        } else if id == FRAME.field_id(0) {
+            field.details.clear();
+        } else if let Some(version) = self.header_version(id, is_nested) {
+            field.details = format!("v{version}");
+        }
+        let children = self.siblings(&node[1..node.len() - 1], base, Some(spec));
+        field.children.extend(children);
+        field
+    }
+
+    /// The version of a request or response header; `None` for other fields. A nested header is in an Envelope.
+    fn header_version(&self, id: FieldId, is_nested: bool) -> Option<i16> {
+        let api = if is_nested {
+            self.summary.inner.map(|inner| inner.api)
+        } else {
+            self.summary.api
+        };
+        let (key, version) = api?;
+        if id == REQUEST_HEADER.field_id(0) {
+            Some(header::request_version(key, version))
+        } else if id == RESPONSE_HEADER.field_id(0) {
+            Some(header::response_version(key, version))
+        } else {
+            None
+        }
+    }
+
+    /// The field for the bytes that encode the number of elements of an array.
+    fn array_length(&mut self, array: FieldId, range: ByteRange, count: u32, base: OffsetBase) -> DecodedField {
+        const RECORDS: FieldId = BATCHES.id_of("RecordBatch.Records");
+        let is_int32 = array == RECORDS || is_fixed_width(payload(base.bytes, range.at, range.len, 0));
+        let (type_name, number, note) = if is_int32 {
+            ("int32", i64::from(count as i32), "")
+        } else if array.message == BATCHES.id {
+            ("varint", i64::from(count), "")
+        } else {
+            ("uvarint", i64::from(count) + 1, " (compact, n+1)")
+        };
+        let field = self.new_field("length".to_owned(), type_name, range, base);
+        field.with_value(unnamed_int(number), &format!("{number}{note}"))
+    }
+
+    fn leaf(&mut self, id: FieldId, range: ByteRange, value: FieldValue, base: OffsetBase) -> DecodedField {
+        let spec = spec_of(id);
+        let type_name = if spec.classic {
+            "nullable_string"
+        } else {
+            kind_name(spec.kind)
+        };
+        let field = self.new_field(field_name(id, spec), type_name, range, base);
+        let encoded = payload(base.bytes, range.at, range.len, 0);
+        let (prefix, content) = encoded.split_at_checked(value.prefix().into()).unwrap_or_default();
+        self.budget = self.budget.saturating_sub(content.len());
+
+        match value {
+            FieldValue::Int(bits) if matches!(spec.kind, FieldType::Float64) => {
+                let number = f64::from_bits(bits as u64);
+                field.with_value(Value::Float(number), &number.to_string())
+            }
+            FieldValue::Int(number) => {
+                let name = spec.names.name_of(number);
+                field.with_value(Value::Int { number, name }, &int_text(id, number, name))
+            }
+            FieldValue::Bool(byte) => field.with_value(Value::Bool(byte != 0), &(byte != 0).to_string()),
+            FieldValue::Uuid => {
+                let uuid = content.try_into().expect("a UUID on a tape has 16 bytes");
+                field.with_value(Value::Uuid(uuid), &uuid_text(spec, uuid))
+            }
+            FieldValue::Text { .. } => {
+                let text = String::from_utf8_lossy(content).into_owned();
+                let shown = format!("{text:?} ({})", length_text(id, prefix, content.len()));
+                field.with_value(Value::Text(text), &shown)
+            }
+            FieldValue::Bytes { .. } => field.with_value(Value::Bytes(content.to_vec()), &bytes_text(content)),
+            FieldValue::Hidden { .. } => {
+                field.with_value(Value::Hidden, &format!("{} bytes, not shown", content.len()))
+            }
+            FieldValue::Null => field.with_value(Value::Null, null_text(encoded)),
+        }
+    }
+}
+
+fn spec_of(id: FieldId) -> &'static FieldSpec {
+    schema::field(id).expect("the schema has all fields of a tape")
+}
+
+/// Names an element of an array after its type and its index.
+fn number_element(field: &mut DecodedField, index: usize) {
+    if field.value == Value::Struct {
+        field.details = format!("{} = struct", field.name);
+        field.name = format!("{}[{index}]", field.name);
+    } else {
+        field.name = format!("{}[{index}]", field.type_name);
+    }
+}
+
+fn unnamed_int(number: impl Into<i64>) -> Value {
+    Value::Int {
+        number: number.into(),
+        name: None,
+    }
+}
+
+/// Whether a length that is not negative is an int16 or int32. A varint of several bytes starts with the high bit set.
+fn is_fixed_width(prefix: &[u8]) -> bool {
+    matches!(prefix, [0..0x80, _, ..])
+}
+
+/// Describes how the length of a string is encoded.
+fn length_text(id: FieldId, prefix: &[u8], length: usize) -> String {
+    if is_fixed_width(prefix) {
+        format!("int16 len={length}")
+    } else if id.message == BATCHES.id {
+        format!("varint len={length}")
+    } else {
+        format!("compact, len+1={}", length + 1)
+    }
+}
+
+fn null_text(encoded: &[u8]) -> &'static str {
+    match encoded {
+        [0] => "null (compact, len+1=0)",
+        [0xff, 0xff] => "null (int16 len=-1)",
+        [0xff, 0xff, 0xff, 0xff] => "null (int32 len=-1)",
+        _ => "null",
+    }
+}
+
+/// A number with its name. In a body, 0 is the default, such as the error code NONE, and its name is left out.
+fn int_text(id: FieldId, number: i64, name: Option<&str>) -> String {
+    match name {
+        Some(name) if number != 0 || header::is_framing(id.message) => format!("{number} ({name})"),
+        _ => number.to_string(),
+    }
+}
+
+fn uuid_text(field: &FieldSpec, id: [u8; 16]) -> String {
+    let rfc4122 = text::rfc4122(id);
+    if id == [0; 16] {
+        return rfc4122.to_string();
+    }
+    match values::reserved_directory(id) {
+        Some(name) if field.names == ValueNames::DirectoryIds => format!("{rfc4122} ({name})"),
+        _ => format!("{rfc4122} ({})", text::kafka_uuid(id)),
+    }
+}
+
+/// The first bytes in hex, and also as text if they are printable.
+fn bytes_text(bytes: &[u8]) -> String {
+    if bytes.is_empty() {
+        return "empty".to_owned();
+    }
+    let shown = &bytes[..bytes.len().min(MAX_BYTES_SHOWN)];
+    let ellipsis = if shown.len() < bytes.len() { "..." } else { "" };
+    let mut text = HEXLOWER.encode(shown) + ellipsis;
+    if shown.iter().all(|byte| (b' '..=b'~').contains(byte)) {
+        let _ = write!(text, " ({:?}{ellipsis})", String::from_utf8_lossy(shown));
+    }
+    text
+}
+
+fn kind_name(kind: FieldType) -> &'static str {
+    match kind {
+        FieldType::Bool => "bool",
+        FieldType::Int8 => "int8",
+        FieldType::Int16 => "int16",
+        FieldType::Uint16 => "uint16",
+        FieldType::Int32 => "int32",
+        FieldType::Uint32 | FieldType::Crc => "uint32",
+        FieldType::Uvarint | FieldType::Tags => "uvarint",
+        FieldType::Varint => "varint",
+        FieldType::Varlong => "varlong",
+        FieldType::Int64 => "int64",
+        FieldType::Float64 => "float64",
+        FieldType::Uuid => "uuid",
+        FieldType::String => "string",
+        FieldType::Bytes | FieldType::Rest => "bytes",
+        FieldType::Records => "records",
+        FieldType::Struct(_) => "struct",
+        FieldType::Array(_) => "array",
+    }
+}
