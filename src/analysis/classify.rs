@@ -56,6 +56,7 @@ impl Analysis {
         // Without the TCP handshake, the capture may begin in the middle of a message.
         if route.server_port.is_none() {
             connection.flows = [Framer::mid_stream(); 2];
+            connection.gaps.lacks_start = true;
         }
         if tracked.is_some() {
             self.attach_connection(id);

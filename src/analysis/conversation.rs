@@ -6,14 +6,10 @@ use crate::facts::client::intern_client_id;
 use crate::net::correlation::{CorrelationIdPrefix, Exchange};
 use crate::net::pdus::{PduHeader, PduKind};
 use crate::net::recognize::{RequestLikelihood, direction, request_likelihood};
-use crate::schema::messages::{
-    ALLOCATE_PRODUCER_IDS_REQUEST, API_VERSIONS_REQUEST, BEGIN_QUORUM_EPOCH_REQUEST, BROKER_HEARTBEAT_REQUEST,
-    BROKER_REGISTRATION_REQUEST, CONTROLLER_REGISTRATION_REQUEST, END_QUORUM_EPOCH_REQUEST, FETCH_SNAPSHOT_REQUEST,
-    VOTE_REQUEST,
-};
+use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_AUTHENTICATE_REQUEST};
 use crate::schema::{self, Direction, header};
 use crate::state::State;
-use crate::state::connection::{Connection, PendingRequest, is_regular_api};
+use crate::state::connection::{Connection, PendingRequest, SaslTurn, is_regular_api};
 
 /// The byte offset of the API key and version in a request, after the size prefix.
 const REQUEST_API_AT: usize = 4;
@@ -26,24 +22,12 @@ const RESPONSE_CORRELATION_ID_AT: usize = 4;
 /// The byte offset of the body of a response whose header has no tagged fields.
 const RESPONSE_BODY_AT: usize = 8;
 
-/// The keys of the APIs that only controllers support.
-const CONTROLLER_APIS: [i16; 8] = [
-    VOTE_REQUEST.key,
-    BEGIN_QUORUM_EPOCH_REQUEST.key,
-    END_QUORUM_EPOCH_REQUEST.key,
-    FETCH_SNAPSHOT_REQUEST.key,
-    BROKER_REGISTRATION_REQUEST.key,
-    BROKER_HEARTBEAT_REQUEST.key,
-    ALLOCATE_PRODUCER_IDS_REQUEST.key,
-    CONTROLLER_REGISTRATION_REQUEST.key,
-];
-
 /// The data about a PDU that is only available in the first pass.
 #[derive(Debug)]
 pub(crate) struct NewPdu {
     /// The id that the PDU was given.
     pub(crate) id: PduId,
-    /// For a request: its correlation id.
+    /// The correlation id; `None` if the PDU ends before it.
     pub(crate) correlation_id: Option<i32>,
     /// For a response: the exchange that it completes, if its request was captured.
     pub(crate) exchange: Option<Exchange<PendingRequest>>,
@@ -83,6 +67,7 @@ pub(crate) fn identify(pdu: &Pdu, pass: Pass, state: &mut State) -> (Summary, Op
         api: header.api,
         body: None,
         body_version: 0,
+        is_malformed: false,
         inner: None,
         request: None,
         counterpart: counterpart_id.and_then(|id| state.pdus.frame_ref(id)),
@@ -137,7 +122,7 @@ fn record_response(pdu: &Pdu, id: PduId, header: &PduHeader, state: &mut State) 
     }
     NewPdu {
         id,
-        correlation_id: None,
+        correlation_id: header.correlation_id,
         exchange,
     }
 }
@@ -198,7 +183,12 @@ fn count_request(pdu: &Pdu, api: (i16, i16), state: &mut State) {
     // older version.
     let (key, version) = api;
     let is_known = schema::api(key).is_some_and(|known| known.versions().contains(version));
-    if !is_known && key != API_VERSIONS_REQUEST.key {
+    // A version that the server does not offer is no limit of the schema, but a mistake of the client.
+    let is_ruled_out = || {
+        let offer = state.connection(pdu.connection).session.api_versions.as_ref();
+        offer.is_some_and(|offer| offer.rules_out(api))
+    };
+    if !is_known && key != API_VERSIONS_REQUEST.key && !is_ruled_out() {
         state.coverage.count_unknown(api);
     }
 }
@@ -220,7 +210,7 @@ fn count_response(pdu: &Pdu, id: PduId, (key, _): (i16, i16), state: &mut State)
             state.servers.all.entry(server).accepts_proxy_header = true;
         }
     }
-    if CONTROLLER_APIS.contains(&key) {
+    if schema::CONTROLLER_APIS.contains(&key) {
         state.servers.record_controller_response(server, pdu.frame.time);
     }
 }
@@ -231,7 +221,12 @@ fn detect_kind(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduK
         return PduKind::Stray;
     }
     if !connection.sasl_tokens {
-        return PduKind::Message;
+        let is_bare_token = direction == Direction::Request && is_bare_token(pdu, connection);
+        return if is_bare_token {
+            PduKind::SaslToken
+        } else {
+            PduKind::Message
+        };
     }
 
     // While raw SASL tokens are exchanged, only unmistakable requests and expected responses are messages.
@@ -246,6 +241,18 @@ fn detect_kind(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduK
     } else {
         PduKind::SaslToken
     }
+}
+
+/// Whether a client sends something other than a request where SaslAuthenticate is due. That is its token, which must
+/// not be decoded as a header, because it may be a password.
+fn is_bare_token(pdu: &Pdu, connection: &Connection) -> bool {
+    if connection.session.sasl_turn != Some(SaslTurn::Client) {
+        return false;
+    }
+    let is_authenticate =
+        i32_at(pdu.captured, REQUEST_API_AT).is_some_and(|api| (api >> 16) as i16 == SASL_AUTHENTICATE_REQUEST.key);
+    let is_captured = pdu.captured.len() >= pdu.length as usize;
+    is_captured && !is_authenticate && request_likelihood(pdu.captured, pdu.length) == RequestLikelihood::None
 }
 
 /// Determines the direction of a PDU. The first unmistakable request also determines the client of the connection.

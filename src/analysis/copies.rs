@@ -5,7 +5,7 @@
 
 use super::conversation::NewPdu;
 use super::pdu::{Pdu, Summary};
-use crate::bytes::pdu::PduId;
+use crate::bytes::pdu::{Direction, PduId};
 use crate::net::correlation::Exchange;
 use crate::net::recognize::Side;
 use crate::net::relay::{MessageHash, RelayOutcome, WatchedRequest};
@@ -34,7 +34,7 @@ pub(super) fn classify(
     let status = match (&new_pdu.exchange, new_pdu.correlation_id, summary.api) {
         _ if connection.is_duplicate => CopyStatus::Copy,
         (Some(exchange), ..) => classify_response(exchange, pdu, state),
-        (None, Some(_), Some((key, _))) if is_watched => {
+        (None, Some(_), Some((key, _))) if is_watched && summary.direction == Direction::Request => {
             let hash = MessageHash::of(pdu.captured);
             let request = watched_request(new_pdu.id, hash, pdu, client_side, connection);
             pending.hash = Some(hash);

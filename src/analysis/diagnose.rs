@@ -4,6 +4,7 @@
 
 use super::conversation::{NewPdu, count_header};
 use super::pdu::{Pdu, Summary};
+use super::violations::DecodedPdu;
 use super::{copies, events, resolve};
 use crate::bytes::pdu::{FrameRef, PduRef};
 use crate::bytes::tape::{ByteRange, FieldIndex, StructView, Tape};
@@ -32,7 +33,7 @@ use crate::net::recognize::{Side, expects_no_response};
 use crate::rules;
 use crate::schema::messages::*;
 use crate::schema::{self, Direction, MessageSpec};
-use crate::state::connection::PendingRequest;
+use crate::state::connection::{PendingRequest, ThrottleDoubt};
 use crate::state::latency::tracker::MessageTimes;
 use crate::state::update::{STATE_ONLY_MESSAGES, apply_message, latency, progress};
 use crate::state::{State, raft};
@@ -52,14 +53,15 @@ pub(crate) fn diagnose(
     let connection = state.connection_mut(pdu.connection);
     let is_plaintext = connection.is_plaintext();
     let mut pending = PendingRequest {
-        is_complete: summary.body.is_some() && tape.stop().is_none(),
+        is_complete: summary.body.is_some() && tape.stop().is_none() && !summary.is_malformed,
         first_byte_at: connection
             .latency
             .wire
             .on_message_complete(pdu.sender, pdu.frame.time, is_plaintext),
         ..PendingRequest::default()
     };
-    let message = summary.body.map(|kind| MessageContext {
+    let body = summary.body.zip(summary.evidence(pdu.captured, tape));
+    let message = body.map(|(kind, view)| MessageContext {
         summary,
         new_pdu,
         pdu,
@@ -67,7 +69,7 @@ pub(crate) fn diagnose(
         client_side: summary.client_side(pdu.sender),
         kind,
         version: summary.body_version,
-        view: StructView::new(tape.body(), pdu.captured, kind.id),
+        view,
         forwarded: None,
     });
     let expects_response = message.is_none_or(|message| !expects_no_response(message.kind, || message.view));
@@ -90,19 +92,23 @@ pub(crate) fn diagnose(
         .coverage
         .count_oversized_batches(tape.oversized_batches(), pdu.frame.frame);
     if let Some(message) = message {
-        message.process_with_forwarded(&mut pending, state, journal, health);
-        if !health.is_skipped && (!is_request || !expects_response) {
-            message.record_outdated_request(state);
-        }
-        if is_request {
-            state.connection_mut(pdu.connection).is_one_way = !expects_response;
-        }
+        message.process_all(&mut pending, expects_response, state, journal, health);
     } else if summary.kind == PduKind::Stray && !is_request {
         if let Some(protocol) = detect_foreign_protocol(pdu.captured) {
             events::on_foreign_response(protocol, new_pdu.id, pdu, state, journal, health);
         }
     }
 
+    let decoded = DecodedPdu {
+        summary,
+        new_pdu,
+        pdu,
+        tape,
+    };
+    decoded.check(&mut pending, state, journal);
+    if !health.is_skipped {
+        decoded.check_batches(&mut health.batches, state, journal);
+    }
     track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
     if let (Some(exchange), true) = (&new_pdu.exchange, journal.awaits_any()) {
         resolve::on_response(exchange, new_pdu.id, pdu, state, journal);
@@ -117,6 +123,9 @@ struct NewExchange {
 
 /// The exchange that a PDU starts. Returns `None` unless the PDU is a request with a readable header.
 fn new_exchange(summary: &Summary, new_pdu: &NewPdu, pdu: &Pdu, pending: PendingRequest) -> Option<NewExchange> {
+    if summary.direction != Direction::Request {
+        return None;
+    }
     Some(NewExchange {
         correlation_id: new_pdu.correlation_id?,
         exchange: Exchange {
@@ -184,9 +193,10 @@ struct MessageContext<'a> {
 impl<'a> MessageContext<'a> {
     /// Processes the message, and the one inside it if it is an Envelope. For a request, fills in the data to keep until
     /// its response.
-    fn process_with_forwarded(
+    fn process_all(
         &self,
         pending: &mut PendingRequest,
+        expects_response: bool,
         state: &mut State,
         journal: &mut Journal,
         health: &mut Health,
@@ -195,6 +205,18 @@ impl<'a> MessageContext<'a> {
         if let Some(inner) = self.summary.inner {
             pending.forwarded = self.forwarded_client(state);
             pending.info = self.process_forwarded(inner, pending.forwarded, state, journal, health);
+        }
+
+        let is_request = self.summary.direction == Direction::Request;
+        if !health.is_skipped && (!is_request || !expects_response) {
+            self.record_outdated_request(state);
+        }
+        if is_request {
+            let connection = state.connection_mut(self.pdu.connection);
+            connection.is_one_way = !expects_response;
+            connection
+                .throttle_doubt
+                .on_request(self.new_pdu.id, self.pdu.frame.time);
         }
     }
 
@@ -210,7 +232,7 @@ impl<'a> MessageContext<'a> {
         self.record_offsets(state);
 
         let errors = if rules::has_error_rules(kind.id) {
-            ResponseErrors::read(kind, &self.view, &state.names)
+            self.read_errors(state)
         } else {
             ResponseErrors::default()
         };
@@ -237,6 +259,20 @@ impl<'a> MessageContext<'a> {
         self.process_facts(&errors, state, journal, health)
     }
 
+    /// Reads the errors of a response, and its throttle time unless that may have been misread.
+    #[inline]
+    fn read_errors(&self, state: &mut State) -> ResponseErrors<'a> {
+        let mut errors = ResponseErrors::read(self.kind, &self.view, &state.names);
+        if let Some((millis, _)) = errors.throttle {
+            let connection = state.connection_mut(self.pdu.connection);
+            if !self.summary.has_credible_throttle(self.tape, connection) {
+                connection.throttle_doubt = ThrottleDoubt::Until(self.pdu.frame.time + TimeDelta::from_millis(millis));
+                errors.throttle = None;
+            }
+        }
+        errors
+    }
+
     /// Records the request of a finished exchange, if its client has chosen a version that Kafka 4 has removed.
     fn record_outdated_request(&self, state: &mut State) {
         /// The APIs with removed versions that only brokers send. Brokers raise their versions during the upgrade.
@@ -254,6 +290,7 @@ impl<'a> MessageContext<'a> {
         let has_adapted = connection
             .session
             .api_versions
+            .as_ref()
             .is_some_and(|server| server.forces_removed_versions);
         if is_follower || has_adapted {
             return;
@@ -385,6 +422,11 @@ impl<'a> MessageContext<'a> {
             is_complete: self.tape.stop().is_none(),
             request,
             request_info,
+            is_request_invalid: self
+                .new_pdu
+                .exchange
+                .as_ref()
+                .is_some_and(|exchange| exchange.fact.is_invalid),
             error: read_error_code(kind, &message),
             errors,
             correlation_id: self.new_pdu.correlation_id,

@@ -90,6 +90,8 @@ impl Summary {
         self.write_forwarded_info(pdu, tape, out);
         if has_fault(tape, |fault| matches!(fault, Fault::FrameLength { .. })) {
             out.push_str(", framing lost");
+        } else if self.is_malformed {
+            out.push_str(", malformed");
         }
     }
 

@@ -16,6 +16,7 @@ mod read;
 mod resolve;
 mod snapshot;
 mod tcp;
+mod violations;
 
 use std::net::IpAddr;
 
@@ -62,6 +63,11 @@ impl Analysis {
     /// Creates an empty analysis.
     pub fn new() -> Analysis {
         Analysis::default()
+    }
+
+    /// Sets whether a report checks the records of all batches, and not only of a sample.
+    pub fn verify_all_records(&mut self, is_on: bool) {
+        self.health.batches.checks_all_records = is_on;
     }
 
     /// Dissects one PDU in three steps: places it in its conversation, decodes its bytes onto `tape`, and applies the

@@ -1,13 +1,15 @@
 //! The input of dissection, and its result.
 
+use crate::bytes::fault::Fault;
 use crate::bytes::pdu::{ConnectionId, FrameRef, PduId};
-use crate::bytes::tape::FieldId;
+use crate::bytes::tape::{FieldId, LocatedFault, StructView, Tape};
 use crate::bytes::time::TimeDelta;
 use crate::decode::message::{ForwardedMessage, RecordsWanted};
 use crate::net::pdus::PduKind;
 use crate::net::recognize::Side;
-use crate::schema::messages::{SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
+use crate::schema::messages::{API_VERSIONS_RESPONSE, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
 use crate::schema::{self, Direction, MessageSpec, header};
+use crate::state::connection::{Connection, ThrottleDoubt};
 
 /// A PDU and its position in the capture.
 #[derive(Clone, Copy, Debug)]
@@ -55,6 +57,8 @@ pub struct Summary {
     pub body: Option<&'static MessageSpec>,
     /// The version that the body was decoded with.
     pub body_version: i16,
+    /// Whether the header or the body cannot be parsed. Then no value in the message proves anything.
+    pub is_malformed: bool,
     /// The message inside an Envelope.
     pub inner: Option<ForwardedMessage>,
     /// For a response: its request, if that was captured.
@@ -78,6 +82,36 @@ impl Summary {
             Direction::Request => sender,
             Direction::Response => sender.other(),
         }
+    }
+
+    /// The fields of the body that may be used as evidence. Returns `None` if the body is malformed or was not decoded.
+    ///
+    /// Servers disagree about the layout of an ApiVersions response with an error, so only its error code counts.
+    pub(crate) fn evidence<'a>(&self, pdu: &'a [u8], tape: &'a Tape) -> Option<StructView<'a>> {
+        const ERROR_CODE: u16 = API_VERSIONS_RESPONSE.ord("ErrorCode");
+
+        let body = self.body?;
+        if self.is_malformed {
+            return None;
+        }
+        let view = StructView::new(tape.body(), pdu, body.id);
+        if body.id == API_VERSIONS_RESPONSE.id && view.int(ERROR_CODE).is_some_and(|code| code != 0) {
+            // The error code is the first field, so its event follows the one that opens the message.
+            return Some(StructView::new(&tape.body()[..2], pdu, body.id));
+        }
+        Some(view)
+    }
+
+    /// Whether the throttle time of this response may be used as evidence. If the response has trailing bytes, it may
+    /// have been misread, so a client must have paused for an earlier one.
+    pub(crate) fn has_credible_throttle(&self, tape: &Tape, connection: &Connection) -> bool {
+        if let ThrottleDoubt::ConfirmedBy(request) = connection.throttle_doubt {
+            if self.id > Some(request) {
+                return true;
+            }
+        }
+        let is_trailing = |fault| matches!(fault, Fault::TrailingBytes { .. });
+        tape.find_fault(schema::holds_records, is_trailing).is_none()
     }
 
     /// The field that contains a SASL token, or `None` if the PDU has no token.
@@ -104,4 +138,10 @@ impl Summary {
             None => true,
         }
     }
+}
+
+/// The first fault that keeps a real peer from parsing the message on a tape. Faults inside of records do not.
+#[inline]
+pub(super) fn first_fatal_fault(tape: &Tape) -> Option<LocatedFault> {
+    tape.find_fault(schema::holds_records, Fault::is_rejected)
 }

@@ -1,10 +1,10 @@
 //! Decodes the bytes of a PDU: size prefix, header and body.
 
-use super::pdu::{Pass, Pdu, Summary};
+use super::pdu::{Pass, Pdu, Summary, first_fatal_fault};
 use super::snapshot;
 use crate::bytes::fault::{Fault, StopReason};
 use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::{FieldValue, StructView, Tape};
+use crate::bytes::tape::{FieldValue, StructView, Tape, is_sound};
 use crate::decode::echoed_secrets::EchoedSecrets;
 use crate::decode::message::{ChunkStart, DecodeContext, add_undecoded, decode, decode_with_context};
 use crate::net::framing::detect_foreign_protocol;
@@ -53,6 +53,7 @@ pub(crate) fn decode_pdu(
             }
             summary.inner = context.forwarded;
         }
+        summary.is_malformed = first_fatal_fault(tape).is_some();
         if !has_valid_size && pass == Pass::First {
             state.connection_mut(pdu.connection).flows[pdu.sender as usize].lose_sync();
         }
@@ -200,7 +201,7 @@ fn decode_body(
     let is_known_version = versions.contains(version);
 
     if direction == Direction::Response && (!is_known_version || api.quirks.error_response_in_v0) {
-        let is_version_error = try_decode_version_error(api, reader, pdu, tape);
+        let is_version_error = try_decode_version_error(api, version, reader, pdu, tape);
         if is_version_error {
             return Some(DecodedBody {
                 message,
@@ -231,20 +232,42 @@ fn decode_body(
 /// Tries to decode a response in its oldest version. A server uses that version, with the error UNSUPPORTED_VERSION, if it
 /// does not know the version of an ApiVersions request.
 ///
-/// Returns whether the response has that error and all its bytes match. If not, the reader and the tape are rewound.
-fn try_decode_version_error(api: &'static Api, reader: &mut ByteReader, pdu: &Pdu, tape: &mut Tape) -> bool {
+/// Returns whether the response has that error, and whether it fits that version better than the `requested` one. If
+/// not, the reader and the tape are rewound.
+fn try_decode_version_error(
+    api: &'static Api,
+    requested: i16,
+    reader: &mut ByteReader,
+    pdu: &Pdu,
+    tape: &mut Tape,
+) -> bool {
     let message = api.response;
     let tape_start = tape.len();
-    let reader_start = reader.pos();
+    let start = *reader;
+    let fits_requested = |tape: &mut Tape| {
+        let first_event = tape.len();
+        let mut attempt = start;
+        let fits = decode(message, requested, &mut attempt, tape).is_ok() && is_sound(&tape.events()[first_event..]);
+        tape.rewind(first_event);
+        fits
+    };
 
     let result = decode(message, message.versions.first, reader, tape);
-    let view = StructView::new(&tape.events()[tape_start..], pdu.captured, message.id);
+    let events = &tape.events()[tape_start..];
+    let view = StructView::new(events, pdu.captured, message.id);
     let error = schema::error_code_ord(message).and_then(|ord| view.int(ord));
-    if result.is_ok() && reader.remaining() == 0 && error == Some(UNSUPPORTED_VERSION) {
-        return true;
+    if result.is_ok() && error == Some(UNSUPPORTED_VERSION) {
+        let count = reader.remaining();
+        if count == 0 {
+            return true;
+        }
+        // The Java client falls back to the oldest version if the requested one fails, and ignores trailing bytes.
+        if message.versions.contains(requested) && is_sound(events) && !fits_requested(tape) {
+            tape.add_fault(header::UNDECODED, reader.pos(), count, Fault::TrailingBytes { count });
+            return true;
+        }
     }
-
     tape.rewind(tape_start);
-    reader.rewind(reader_start);
+    *reader = start;
     false
 }

@@ -64,7 +64,14 @@ impl Analysis {
             .streams
             .attach(&segment.header, &mut segment.tracked, connection, &state.ports);
         let stream = state.streams.get(segment.tracked.stream);
-        state.connection_mut(connection).has_proxy_header = stream.is_some_and(TcpStream::has_proxy_header);
+        let has_proxy_header = stream.is_some_and(TcpStream::has_proxy_header);
+        let sent = stream.map(|stream| stream.to_frame(&segment.tracked, &state.ports).sent);
+        let total_sent: u64 = sent.into_iter().flatten().flatten().map(u64::from).sum();
+
+        let connection = state.connection_mut(connection);
+        connection.has_proxy_header = has_proxy_header;
+        // The heuristics may only recognize a later request.
+        connection.gaps.lacks_start |= total_sent > u64::from(segment.header.payload_range().length());
         apply_to_connection(segment, state);
     }
 
@@ -143,8 +150,12 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
         return;
     }
 
-    // The network loses packets in one direction at a time. If both have a gap, the capture was not recording.
     let analysis = &tracked.analysis;
+    if analysis.follows_gap() {
+        connection.gaps.count_hole();
+    }
+
+    // The network loses packets in one direction at a time. If both have a gap, the capture was not recording.
     if analysis.payload.follows_hole && analysis.ack.acks_unseen {
         state.clock.on_interruption(tracked.previous_frame, tracked.frame);
     }

@@ -65,12 +65,20 @@ pub enum Fault {
         /// The number of extra bytes.
         count: u32,
     },
-    /// A tagged field that is larger than its value.
+    /// A known tagged field whose size is not that of its value. Kafka ignores the size, and goes on after the value.
     TagSize {
-        /// The number of extra bytes.
-        left: u32,
+        /// The size in the message, in bytes.
+        declared: u32,
+        /// The size of the value, in bytes.
+        actual: u32,
     },
-
+    /// A tag that the message has, but not in this version. Kafka does not skip it like an unknown one.
+    TagNotInVersion {
+        /// The tag.
+        tag: u32,
+        /// The first version that has the tag.
+        first: i16,
+    },
     /// An API version that the schema does not contain.
     UnknownVersion {
         /// The version in the message.
@@ -86,13 +94,24 @@ pub enum Fault {
     NotReassembled,
     /// Bytes that Wireshark passes in a later pass, but has not passed like this in the first one.
     NotInFirstPass,
-    /// A record batch that is cut off at the end of its field. This is normal: brokers fill a response up to a number
+    /// A record batch that is cut off at the end of a response's field. This is normal: brokers fill a response up to a number
     /// of bytes, not up to a whole batch.
     CutBatch,
     /// The checksum of a record batch does not match its bytes.
     WrongCrc {
         /// The checksum that the bytes really have.
         computed: u32,
+    },
+    /// A batch of magic 2 has the CRC-32 (IEEE) of its bytes, and not their CRC-32C.
+    WrongCrcAlgorithm,
+    /// A batch breaks a rule of the record format, or of Produce requests.
+    InvalidBatch(BatchDefect),
+    /// Bytes after the last field of a record, or after the last record of a batch, but within its length.
+    UnusedBytes {
+        /// The number of those bytes.
+        count: u32,
+        /// Whether they are inside a record.
+        is_in_record: bool,
     },
     /// An impossible batch length.
     BatchLength {
@@ -105,7 +124,10 @@ pub enum Fault {
         magic: i8,
     },
     /// Compressed bytes that cannot be decompressed.
-    Compression,
+    Compression {
+        /// The number of the codec in the attributes of the batch.
+        codec: u8,
+    },
     /// Compressed bytes that are larger than the plugin's limit when decompressed.
     CompressionBound {
         /// The number of decompressed bytes that are shown.
@@ -134,6 +156,111 @@ pub enum Fault {
     },
 }
 
+/// The reasons why Kafka does not accept a batch whose fields can be read, or why consumers lose records of it.
+///
+/// Sources: Kafka's `ProduceRequest`, `UnifiedLog`, `LogValidator`, `DefaultRecordBatch` and `DefaultRecord`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BatchDefect {
+    /// The first batch of a partition in a Produce request is longer than its field.
+    Incomplete {
+        /// The length that the batch declares, or 0 if it ends before that field.
+        declared: u32,
+        /// The number of bytes after the length field.
+        left: u32,
+    },
+    /// A partition in a Produce request has a second batch.
+    SecondBatch,
+    /// A Produce request from v3 on has a message of magic 0 or 1.
+    OldMagic,
+    /// A Produce request before v7 has a batch that is compressed with zstd (KIP-110).
+    ZstdTooEarly,
+    /// The LZ4 frame has blocks that depend on each other.
+    LinkedLz4Blocks,
+    /// The base offset of a produced batch is not 0.
+    BaseOffset,
+    /// A produced batch has no records.
+    Empty,
+    /// The last offset delta of a produced batch does not fit the number of its records.
+    LastOffsetDelta {
+        /// The last offset delta.
+        delta: i32,
+        /// The number of records.
+        count: u32,
+    },
+    /// A produced batch is a control batch.
+    ControlBit,
+    /// A produced batch has a producer id, but no sequence number.
+    NoSequence,
+    /// The offset delta of a produced record is not its index in the batch.
+    OffsetDelta {
+        /// The offset delta.
+        delta: i32,
+        /// The index of the record.
+        index: u32,
+    },
+    /// A batch ends before it has as many records as it declares.
+    MissingRecords {
+        /// The number in the header of the batch.
+        declared: u32,
+        /// The number of records that it has.
+        found: u32,
+    },
+    /// The length of a record, or the number of its headers, is negative.
+    NegativeSize {
+        /// The value.
+        size: i32,
+    },
+    /// The key of a record header is null.
+    NullHeaderKey,
+    /// A fetched batch starts before the end of the previous one.
+    Overlap,
+}
+
+impl fmt::Display for BatchDefect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            BatchDefect::Incomplete { declared: 0, .. } => f.write_str("the batch ends before its length field"),
+            BatchDefect::Incomplete { declared, left } => {
+                write!(f, "the batch length is {declared} bytes, but only {left} follow")
+            }
+            BatchDefect::SecondBatch => {
+                f.write_str("there is a second batch, but Produce allows exactly one for each partition")
+            }
+            BatchDefect::OldMagic => f.write_str("the magic is 0 or 1, but Produce requires 2 from v3 on"),
+            BatchDefect::ZstdTooEarly => f.write_str("the codec is zstd, which Produce allows only from v7 on"),
+            BatchDefect::LinkedLz4Blocks => {
+                f.write_str("the LZ4 frame has linked blocks, but Kafka reads only independent ones")
+            }
+            BatchDefect::BaseOffset => f.write_str("the base offset is not 0, as it must be in a Produce request"),
+            BatchDefect::Empty => f.write_str("the batch has no records"),
+            BatchDefect::LastOffsetDelta { delta, count } => {
+                write!(
+                    f,
+                    "the last offset delta is {delta}, but must be one less than the record count of {count}"
+                )
+            }
+            BatchDefect::ControlBit => {
+                f.write_str("the control bit is set, but only brokers may write control batches")
+            }
+            BatchDefect::NoSequence => f.write_str("the batch has a producer id, but a negative base sequence"),
+            BatchDefect::OffsetDelta { delta, index } => {
+                write!(
+                    f,
+                    "record {index} has the offset delta {delta}, but offset deltas must count up from 0"
+                )
+            }
+            BatchDefect::MissingRecords { declared, found } => {
+                write!(f, "the record count is {declared}, but the batch ends after {found}")
+            }
+            BatchDefect::NegativeSize { size } => {
+                write!(f, "the length or the header count of a record is negative ({size})")
+            }
+            BatchDefect::NullHeaderKey => f.write_str("a record header has a null key"),
+            BatchDefect::Overlap => f.write_str("the base offset lies before the end of the previous batch"),
+        }
+    }
+}
+
 /// Which part of a record batch a chunk of a snapshot contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BatchPart {
@@ -153,7 +280,7 @@ use ExpertGroup::{Malformed, Protocol, Undecoded};
 use Severity::{Chat, Error, Note, Warn};
 
 /// The expert items of all faults. [`Fault::expert_info`] selects one.
-pub static FAULT_EXPERT_INFOS: [ExpertInfo; 26] = [
+pub static FAULT_EXPERT_INFOS: [ExpertInfo; 29] = [
     ExpertInfo::new("truncated", Error, Malformed, "Value runs past the end of the message"),
     ExpertInfo::new(
         "count_too_large",
@@ -187,7 +314,12 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 26] = [
     ExpertInfo::new("varint_overflow", Note, Protocol, "Varint exceeds 32 bits"),
     ExpertInfo::new("tag_order", Note, Protocol, "Tags are out of order or repeated"),
     ExpertInfo::new("trailing_bytes", Note, Protocol, "Bytes after the end of the message"),
-    ExpertInfo::new("tag_size", Note, Protocol, "Tagged field is larger than its value"),
+    ExpertInfo::new(
+        "tag_size",
+        Note,
+        Protocol,
+        "Size of a tagged field is not that of its value",
+    ),
     ExpertInfo::new(
         "unknown_version",
         Warn,
@@ -230,6 +362,19 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 26] = [
         Undecoded,
         "Message has more values than are shown",
     ),
+    ExpertInfo::new(
+        "tag_not_in_version",
+        Error,
+        Malformed,
+        "Tagged field does not exist in this version",
+    ),
+    ExpertInfo::new("invalid_batch", Error, Malformed, "Record batch is invalid"),
+    ExpertInfo::new(
+        "unused_bytes",
+        Error,
+        Malformed,
+        "Record or batch is longer than its content",
+    ),
 ];
 
 impl Fault {
@@ -253,16 +398,25 @@ impl Fault {
             Fault::UnknownVersion { .. } => 14,
             Fault::Unframed | Fault::NotReassembled | Fault::NotInFirstPass => 15,
             Fault::CutBatch => 16,
-            Fault::WrongCrc { .. } => 17,
+            Fault::WrongCrc { .. } | Fault::WrongCrcAlgorithm => 17,
             Fault::BatchLength { .. } => 18,
             Fault::UnknownMagic { .. } => 19,
-            Fault::Compression => 20,
+            Fault::Compression { .. } => 20,
             Fault::CompressionBound { .. } => 21,
             Fault::UnknownRecord { .. } | Fault::NoMetadataRecord => 22,
             Fault::PartOfBatch { .. } => 23,
             Fault::OtherProtocol => 24,
             Fault::TooManyValues { .. } => 25,
+            Fault::TagNotInVersion { .. } => 26,
+            Fault::InvalidBatch(_) => 27,
+            Fault::UnusedBytes { .. } => 28,
         }
+    }
+
+    /// Whether Kafka and its clients reject bytes with this fault. They also reject a batch that cannot be decompressed
+    /// or has an unknown magic, which the tree only calls undecoded.
+    pub fn is_rejected(self) -> bool {
+        self.expert_info().severity == Error || matches!(self, Fault::Compression { .. } | Fault::UnknownMagic { .. })
     }
 
     /// The expert item under which Wireshark shows this fault.
@@ -278,7 +432,7 @@ impl fmt::Display for Fault {
             Fault::CountTooLarge { count, left } => {
                 write!(f, "declares {count} elements, but only {left} bytes are left in the message")
             }
-            Fault::VarintTooLong => f.write_str("varint continues after its fifth byte"),
+            Fault::VarintTooLong => f.write_str("has a varint that continues after its fifth byte"),
             Fault::NullNotAllowed => f.write_str("is null, which Kafka does not allow here"),
             Fault::StringTooLong { len } => write!(f, "is {len} bytes long, but Kafka allows at most 32767"),
             Fault::FrameLength { size } => write!(f, "size {size} is not plausible: framing is lost here"),
@@ -290,7 +444,14 @@ impl fmt::Display for Fault {
             Fault::TagOrder { tag, before } if tag == before => write!(f, "tag {tag} is repeated"),
             Fault::TagOrder { tag, before } => write!(f, "tag {tag} follows tag {before}"),
             Fault::TrailingBytes { count } => write!(f, "{count} bytes follow the end of the message"),
-            Fault::TagSize { left } => write!(f, "{left} bytes of the tagged field are not part of its value"),
+            Fault::TagSize { declared, actual } => {
+                write!(f, "has {actual} bytes, but its tagged field declares {declared}; Kafka ignores that size")
+            }
+            Fault::TagNotInVersion { tag, first } => write!(f, "{tag} is not valid in this version; it was added in v{first}"),
+            Fault::InvalidBatch(defect) => defect.fmt(f),
+            Fault::WrongCrcAlgorithm => f.write_str("the checksum is a CRC-32, but Kafka requires a CRC-32C"),
+            Fault::UnusedBytes { count, is_in_record: true } => write!(f, "{count} bytes are left after the fields of a record"),
+            Fault::UnusedBytes { count, .. } => write!(f, "{count} bytes are left after as many records as the batch counts"),
             Fault::UnknownVersion { version, first, last } => {
                 write!(f, "v{version} is unknown; this plugin decodes v{first} to v{last}")
             }
@@ -311,7 +472,7 @@ impl fmt::Display for Fault {
                                                        or was not written by Kafka"),
             Fault::BatchLength { length } => write!(f, "a length of {length} bytes is not possible"),
             Fault::UnknownMagic { magic } => write!(f, "format {magic} is unknown; Kafka uses 0 to 2"),
-            Fault::Compression => f.write_str("the compressed data is damaged or uses an unknown codec"),
+            Fault::Compression { codec } => write_compression_fault(codec, f),
             Fault::CompressionBound { bytes } => write!(f, "only the first {bytes} decompressed bytes are shown"),
             Fault::UnknownRecord { kind, version } => {
                 write!(f, "type {kind} in version {version} is unknown: the record is not decoded")
@@ -330,6 +491,18 @@ impl fmt::Display for Fault {
             Fault::TooManyValues { limit } => write!(f, "has more than {limit} values; the rest is not shown"),
         }
     }
+}
+
+/// Says which format the data of the codec with this number should have had.
+fn write_compression_fault(codec: u8, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    let format = match codec {
+        1 => "gzip",
+        2 => "Snappy, raw or in xerial framing",
+        3 => "an LZ4 frame",
+        4 => "zstd",
+        _ => return write!(f, "the compression codec {codec} does not exist"),
+    };
+    write!(f, "the records cannot be decompressed as {format}")
 }
 
 /// The reason why decoding stops.

@@ -135,6 +135,17 @@ pub struct DecodeStop {
     pub reason: StopReason,
 }
 
+/// A fault with its place in a PDU.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LocatedFault {
+    /// The field with the fault.
+    pub field: FieldId,
+    /// The faulty bytes.
+    pub range: ByteRange,
+    /// The kind of fault.
+    pub fault: Fault,
+}
+
 /// The events of one PDU. A tape is reused: clearing it keeps the allocated memory.
 #[derive(Debug)]
 pub struct Tape {
@@ -314,6 +325,32 @@ impl Tape {
     pub fn faults(&self) -> impl Iterator<Item = &TapeEvent> {
         let events: &[TapeEvent] = if self.fault_count > 0 { &self.events } else { &[] };
         events.iter().filter(|event| matches!(event, TapeEvent::Fault { .. }))
+    }
+
+    /// The first fault for which `is_wanted` holds, outside of the nodes of the fields for which `is_skipped` holds.
+    #[inline]
+    pub(crate) fn find_fault(
+        &self,
+        is_skipped: impl Fn(FieldId) -> bool,
+        is_wanted: impl Fn(Fault) -> bool,
+    ) -> Option<LocatedFault> {
+        if self.fault_count == 0 {
+            return None;
+        }
+        let mut position = 0;
+        loop {
+            match *self.events.get(position)? {
+                TapeEvent::Open { field, events, .. } if is_skipped(field) => position += events as usize,
+                TapeEvent::Fault { field, at, len, fault } if is_wanted(fault) => {
+                    return Some(LocatedFault {
+                        field,
+                        range: ByteRange { at, len },
+                        fault,
+                    });
+                }
+                _ => position += 1,
+            }
+        }
     }
 
     /// Where and why decoding stopped early, or `None` if it reached the end of the message.

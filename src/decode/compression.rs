@@ -209,13 +209,16 @@ impl BoundedOutput<'_> {
 }
 
 fn decompress_gzip(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
+    const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+
     let mut rest = input;
     loop {
         output.spend_parts(1)?;
         let member = output.copy_from(&mut flate2::bufread::GzDecoder::new(&mut rest))?;
         match member {
-            Ok(()) if rest.is_empty() => return Ok(()),
-            Ok(()) => {}
+            Ok(()) if rest.starts_with(&GZIP_MAGIC) => {}
+            // Java's `GZIPInputStream` ignores other bytes after a member.
+            Ok(()) => return Ok(()),
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Err(DecompressOutcome::Truncated),
             Err(_) => return Err(DecompressOutcome::Corrupt(input.len() - rest.len())),
         }
@@ -340,6 +343,11 @@ fn parse_lz4_header(input: &[u8], is_legacy: bool) -> Result<Lz4Header, Decompre
     })
 }
 
+/// Whether `input` is an LZ4 frame whose blocks may refer to each other. Kafka's `Lz4BlockInputStream` rejects those.
+pub(crate) fn has_linked_lz4_blocks(input: &[u8]) -> bool {
+    parse_lz4_header(input, true).is_ok_and(|header| header.are_blocks_linked)
+}
+
 fn decompress_lz4(input: &[u8], is_legacy: bool, output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
     const END_MARK: u32 = 0;
     const UNCOMPRESSED_BIT: u32 = 1 << 31;
@@ -373,8 +381,9 @@ fn decompress_lz4(input: &[u8], is_legacy: bool, output: &mut BoundedOutput) -> 
         at = end;
     }
 
-    if header.has_content_checksum && u32_le(input, at + 4)? != xxh32(output.bytes) {
-        return Err(DecompressOutcome::Corrupt(at + 4));
+    // Kafka reads the content checksum, but does not verify it.
+    if header.has_content_checksum {
+        u32_le(input, at + 4)?;
     }
     Ok(())
 }

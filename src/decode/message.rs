@@ -7,11 +7,11 @@
 pub use super::context::{ChunkStart, DecodeContext, ForwardedMessage, RecordsWanted, Stopped};
 use super::nested::NestedMessage;
 use super::plan::{DecodeStep, Encoding, LengthEncoding, plan};
-use super::records::BatchDecoder;
+use super::records::{BatchDecoder, BatchDepth, BatchOrigin};
 use super::{connect, secrets};
 use crate::bytes::fault::{BatchPart, Fault, StopReason};
 use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
-use crate::bytes::tape::{FieldId, FieldValue, Tape, is_sound};
+use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, is_sound};
 use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE;
 use crate::schema::{FieldContent, MessageSpec, header};
 
@@ -55,6 +55,7 @@ pub fn decode_with_context(
     context.may_contain_secrets |= message.secret;
     let mut decoder = MessageDecoder {
         message: message.id,
+        version,
         reader: *reader,
         tape,
         context,
@@ -81,6 +82,25 @@ pub fn decode_with_context(
     result
 }
 
+/// Checks the content of a `records` field, and returns its first fault for which Kafka or a consumer rejects it.
+/// `tape` is scratch space.
+pub(crate) fn check_batches(batches: &[u8], origin: BatchOrigin, depth: BatchDepth, tape: &mut Tape) -> Option<Fault> {
+    tape.clear();
+    let reader = ByteReader::new(batches, batches.len() as u32);
+    let mut decoder = BatchDecoder::new(reader, tape, RecordsWanted::Faults, false, decode_with_context);
+    decoder.origin = origin;
+    decoder.depth = depth;
+    decoder.decode_batches();
+
+    // The content of a control record may be newer than the schema.
+    tape.faults().find_map(|event| match *event {
+        TapeEvent::Fault { field, fault, .. } if header::is_record_structure(field.message) && fault.is_rejected() => {
+            Some(fault)
+        }
+        _ => None,
+    })
+}
+
 /// The length of a string or bytes, or the count of an array.
 #[derive(Clone, Copy)]
 struct DeclaredLength {
@@ -94,6 +114,7 @@ struct DeclaredLength {
 struct MessageDecoder<'w, 'a> {
     /// The id of the message.
     message: u16,
+    version: i16,
     /// A local copy, which is faster. The caller's reader is updated at the end.
     reader: ByteReader<'a>,
     tape: &'w mut Tape,
@@ -175,6 +196,8 @@ impl MessageDecoder<'_, '_> {
                 result
             }
             Encoding::Tags => self.decode_tagged_section(step),
+            // The tagged field section shows such a field as an unknown one.
+            Encoding::NotInVersion(_) => Ok(()),
         }
     }
 
@@ -290,6 +313,7 @@ impl MessageDecoder<'_, '_> {
         let node = self.tape.open(id, at, prefix, 0);
         let content = self.reader.limited(len);
         let mut batches = BatchDecoder::new(content, self.tape, wanted, self.is_metadata_log, decode_with_context);
+        batches.origin = BatchOrigin::of(self.message, self.version);
         if self.message == FETCH_SNAPSHOT_RESPONSE.id {
             // Without information about the chunk, assume that the start of the first batch is missing.
             let start = self
@@ -507,12 +531,17 @@ impl MessageDecoder<'_, '_> {
             let len = self.reader.pos() - at;
 
             // Only an unknown field gets a node for its tag, size and data.
-            let known = known_fields.iter().find(|step| step.tag == Some(tag));
+            let mut known = known_fields.iter().find(|step| step.tag == Some(tag));
+            let of_other_version = known.take_if(|step| matches!(step.encoding, Encoding::NotInVersion(_)));
             let node = match known {
                 Some(_) => None,
                 None => Some(self.tape.open(header::TAGGED_FIELD, at, 0, index)),
             };
             self.tape.leaf(header::TAG, at, len, FieldValue::Int(i64::from(tag)));
+            if let Some(Encoding::NotInVersion(first)) = of_other_version.map(|step| step.encoding) {
+                self.tape
+                    .add_fault(header::TAG, at, len, Fault::TagNotInVersion { tag, first });
+            }
             if let Some(before) = previous_tag {
                 if tag <= before {
                     self.tape
@@ -533,23 +562,24 @@ impl MessageDecoder<'_, '_> {
     /// Decodes size and value of a tagged field.
     fn decode_tagged_value(&mut self, known: Option<&DecodeStep>) -> Result<(), Stopped> {
         let size = self.decode_unsigned_varint(header::TAG_SIZE)?;
+        if let Some(step) = known {
+            return self.decode_known_tagged_field(step, size);
+        }
         if size > self.reader.remaining() {
             let reason = self.reader.shortage(u64::from(size));
             return self.stop(header::TAG_DATA, reason);
         }
-        self.with_limit(size, |decoder| match known {
-            Some(step) => decoder.decode_known_tagged_field(step),
-            None => decoder.add_rest(header::TAG_DATA),
-        })
+        self.with_limit(size, |decoder| decoder.add_rest(header::TAG_DATA))
     }
 
-    fn decode_known_tagged_field(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
+    /// Decodes the value of a known tag. Like Kafka's generated `read`, this does not rely on the `declared` size.
+    fn decode_known_tagged_field(&mut self, step: &DecodeStep, declared: u32) -> Result<(), Stopped> {
+        let at = self.reader.pos();
         self.decode_struct(std::slice::from_ref(step))?;
-        let left = self.reader.remaining();
-        if left > 0 {
+        let actual = self.reader.pos() - at;
+        if actual != declared {
             self.tape
-                .add_fault(step.id, self.reader.pos(), left, Fault::TagSize { left });
-            self.add_rest(header::UNDECODED)?;
+                .add_fault(step.id, at, actual, Fault::TagSize { declared, actual });
         }
         Ok(())
     }

@@ -56,6 +56,8 @@ pub(super) enum Encoding {
     NullableStruct,
     Array(LengthEncoding),
     Tags,
+    /// A tagged field that only other versions have, the first of which is this one.
+    NotInVersion(i16),
 }
 
 /// The encoding of the length before a value.
@@ -126,6 +128,11 @@ impl Planner {
             if field.versions.contains(self.version) {
                 let section = if field.tag.is_some() { &mut tagged } else { &mut steps };
                 section.push(self.plan_field(field, field_ord));
+            } else if field.tag.is_some() {
+                tagged.push(DecodeStep {
+                    encoding: Encoding::NotInVersion(field.versions.first),
+                    ..self.plan_field(field, field_ord)
+                });
             }
             field_ord += field.span;
         }

@@ -18,7 +18,7 @@ use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::library::Library;
 use crate::findings::problem::{Basis, ExplainedProblem, Explanation};
-use crate::findings::rule::Rule;
+use crate::findings::rule::{PeerReaction, Rule};
 use crate::findings::sentence::{Sentence, say};
 use crate::findings::subject::{Party, Subject, Who};
 use crate::schema::messages::{JOIN_GROUP_REQUEST, PRODUCE_REQUEST};
@@ -41,6 +41,10 @@ pub(super) enum CauseLink {
     AtServer(&'static str, ClientKey, Endpoint),
     /// The rule with this name has found something about a topic.
     OfTopic(&'static str, Name),
+    /// A violation of the protocol ends the connections between a client and a server.
+    Disconnect(ClientKey, Endpoint),
+    /// A violation of the protocol keeps the readers of a partition from making progress.
+    Stall(TopicPartition),
 }
 
 /// The links by which a finding can be found as a cause.
@@ -48,6 +52,10 @@ pub(super) fn links_of_finding(finding: &ExplainedProblem) -> SmallVec<[CauseLin
     let subject = finding.problem.subject;
     let Explanation { rule, basis, error, .. } = finding.explanation;
     let party = subject.who.party();
+    if let Some(violation) = rule.violation {
+        return links_of_violation(&subject, violation.reaction);
+    }
+
     let mut links = smallvec![CauseLink::OfParty(rule.name, party)];
     links.extend(
         subject
@@ -68,6 +76,19 @@ pub(super) fn links_of_finding(finding: &ExplainedProblem) -> SmallVec<[CauseLin
     links
 }
 
+/// The links to the symptoms that follow from a violation of the protocol.
+fn links_of_violation(subject: &Subject, reaction: PeerReaction) -> SmallVec<[CauseLink; 4]> {
+    match (reaction, subject.who, subject.api) {
+        (PeerReaction::Disconnects, Who::Client(client), _) => smallvec![CauseLink::Disconnect(client, subject.server)],
+        (PeerReaction::RespondsWith(codes), who, Some(api)) => codes
+            .iter()
+            .map(|code| CauseLink::Error(who.party(), api, *code))
+            .collect(),
+        (PeerReaction::Stalls, ..) => subject.target.map(CauseLink::Stall).into_iter().collect(),
+        _ => SmallVec::new(),
+    }
+}
+
 /// The links to the findings that can explain the symptom of `subject`.
 pub(super) fn links_of_symptom(subject: &Subject, symptom: Symptom) -> SmallVec<[CauseLink; 4]> {
     let party = subject.who.party();
@@ -78,6 +99,9 @@ pub(super) fn links_of_symptom(subject: &Subject, symptom: Symptom) -> SmallVec<
     if let Who::Client(client) = subject.who {
         let outcomes = outcomes_of(symptom).iter();
         links.extend(outcomes.map(|outcome| CauseLink::Path(client.host, subject.server, outcome)));
+        if is_lack_of_response(symptom) {
+            links.push(CauseLink::Disconnect(client, subject.server));
+        }
         let rules = server_rules_of(symptom).iter();
         links.extend(rules.map(|rule| CauseLink::AtServer(rule, client, subject.server)));
     }
@@ -98,6 +122,16 @@ pub(super) fn links_of_symptom(subject: &Subject, symptom: Symptom) -> SmallVec<
         (Symptom::ControllerError { api, code, server, .. }, _) => {
             links.push(CauseLink::Error(party, api, code.into()));
             links.extend(server.map(|server| CauseLink::ErrorOfController(server, code.into())));
+        }
+        (
+            Symptom::FetchStalled { .. }
+            | Symptom::RefetchLoop { .. }
+            | Symptom::GroupStuck { .. }
+            | Symptom::CommitsStopped { .. }
+            | Symptom::RestartLoop { .. },
+            _,
+        ) => {
+            links.extend(subject.target.map(CauseLink::Stall));
         }
         (Symptom::JoinRejected { code }, _) => links.push(CauseLink::Error(party, JOIN_GROUP_REQUEST.key, code)),
         _ => {}
@@ -170,6 +204,20 @@ const fn server_rules_of(symptom: Symptom) -> &'static [&'static str] {
     }
 }
 
+/// Whether a symptom is that a request gets no response that its client can use.
+const fn is_lack_of_response(symptom: Symptom) -> bool {
+    matches!(
+        symptom,
+        Symptom::ClosedEarly
+            | Symptom::Disconnected { .. }
+            | Symptom::NoFirstResponse
+            | Symptom::TransferIncomplete
+            | Symptom::NoResponse { .. }
+            | Symptom::SlowResponses { .. }
+            | Symptom::Abandoned { .. }
+    )
+}
+
 /// The outcomes of connections that fit a symptom.
 const fn outcomes_of(symptom: Symptom) -> &'static [&'static str] {
     match symptom {
@@ -192,12 +240,8 @@ const fn outcomes_of(symptom: Symptom) -> &'static [&'static str] {
 
 /// The causes that are looked up when a report is made.
 #[cfg(feature = "internals")]
-pub static RECORD_CAUSES: [&Rule; 3] = [&CORRUPT_BATCH, &MISSING_SCHEMA_PREFIX, &UNKNOWN_CODEC];
+pub static RECORD_CAUSES: [&Rule; 2] = [&MISSING_SCHEMA_PREFIX, &UNKNOWN_CODEC];
 
-static CORRUPT_BATCH: Rule = record_cause(
-    "stuck_at_corrupt_batch",
-    "Consumer is stuck at a batch with a wrong checksum",
-);
 static MISSING_SCHEMA_PREFIX: Rule = record_cause(
     "stuck_at_unknown_magic_byte",
     "Consumer is stuck at a record without the Schema Registry prefix",
@@ -262,11 +306,6 @@ impl<'a> RecordInspector<'a> {
 
         let knows_codecs = matches!(self.state.library_of(client), Library::Java | Library::Librdkafka);
         match defect {
-            RecordDefect::Corrupt => Some(RecordCause {
-                rule: &CORRUPT_BATCH,
-                text: say!("The batch at offset {at} of {target} has a wrong checksum", at, target),
-                remedy: "Check the disks of the leader, and let another replica lead. Or skip the batch".into(),
-            }),
             RecordDefect::NoSchema if !is_internal_topic(&self.state.names.bytes(target.topic)) => Some(RecordCause {
                 rule: &MISSING_SCHEMA_PREFIX,
                 text: say!("The record at offset {at}{producer} lacks the Schema Registry prefix that others have", at, producer = self.producer_of(target, at)).likely(),

@@ -12,7 +12,7 @@ use super::component::{Component, ComponentKind};
 use super::health::{Health, broker_component};
 use super::status::Status;
 use crate::bytes::expert::{ExpertGroup, Severity};
-use crate::bytes::pdu::{FrameRef, PduId};
+use crate::bytes::pdu::{Direction, FrameRef, PduId};
 use crate::findings::journal::Journal;
 use crate::findings::problem::{Basis, ExplainedProblem, Problem};
 use crate::findings::rule::Tier;
@@ -20,6 +20,7 @@ use crate::findings::sentence::Certainty;
 use crate::findings::subject::Who;
 use crate::rules::END_RULES;
 use crate::state::State;
+use crate::thresholds::RESPONSE_TIMEOUT;
 
 /// A problem of one component, with its cause if one is known.
 #[derive(Clone, Copy, Debug)]
@@ -36,12 +37,19 @@ pub(crate) struct Diagnosed<'a> {
     pub(crate) symptom: Option<ExplainedProblem<'a>>,
     /// The finding that explains or shows the problem, or else the symptom.
     pub(crate) headline: ExplainedProblem<'a>,
+    /// The [key](Problem::key) of the violation of the protocol from which the symptom follows, if there is one.
+    pub(crate) follows_from: Option<u64>,
 }
 
 /// Identifies a problem by its component and the name of its symptom. Its numbers, its cause and its words may change.
 pub(crate) type ProblemKey = (Component, &'static str);
 
 impl<'a> Diagnosed<'a> {
+    /// Whether the problem is a violation of the protocol.
+    pub(crate) const fn is_violation(&self) -> bool {
+        self.headline.explanation.rule.violation.is_some()
+    }
+
     /// The identity of the problem.
     fn key(&self) -> ProblemKey {
         (
@@ -125,7 +133,7 @@ impl<'a> Observations<'a> {
     /// Each problem of each component, before anything is grouped or folded.
     pub(crate) fn problems(&self) -> Vec<Diagnosed<'_>> {
         let (mut all, causes) = self.findings();
-        let mut causes = Causes::new(causes);
+        let mut causes = Causes::new(causes, &all);
         let mut worst_first: Vec<&Assessment> = self
             .assessments
             .iter()
@@ -162,6 +170,7 @@ impl<'a> Observations<'a> {
                 recovery: None,
                 symptom: None,
                 headline: finding,
+                follows_from: None,
             };
             match rule.tier {
                 Tier::Cause if !(is_one_way && is_failed_connection) => causes.push(note()),
@@ -248,12 +257,16 @@ fn drop_confirmed_guesses(findings: &mut Vec<Diagnosed>) {
 /// The component that a finding is about.
 fn component_of(finding: &ExplainedProblem, state: &State) -> Component {
     let subject = finding.problem.subject;
+    let is_about_server = match finding.explanation.rule.violation {
+        Some(violation) => violation.direction == Direction::Response,
+        None => matches!(finding.explanation.basis, Some(Basis::Event(_))),
+    };
     match subject.who {
         Who::Broker(cluster, id) => broker_component(Some(cluster), id, state),
         Who::Node(_, id) => node_component(subject.scope, id, state),
         Who::Quorum(cluster) => Component::Quorum(cluster),
         Who::Partition(target) => Component::Partition(target),
-        Who::Client(client) if matches!(finding.explanation.basis, Some(Basis::Event(_))) => Component::Endpoint {
+        Who::Client(client) if is_about_server => Component::Endpoint {
             client_host: client.host,
             server: subject.server,
         },
@@ -268,10 +281,22 @@ struct Causes<'a> {
     is_attached: Vec<bool>,
     /// The indexes of the findings that have each link.
     by_link: HashMap<CauseLink, Vec<usize>>,
+    /// The violations of the protocol that are problems, by their links. They are entries whether they explain anything or not.
+    violations: HashMap<CauseLink, Vec<&'a Problem>>,
 }
 
 impl<'a> Causes<'a> {
-    fn new(findings: Vec<Diagnosed<'a>>) -> Causes<'a> {
+    fn new(findings: Vec<Diagnosed<'a>>, marks: &[Diagnosed<'a>]) -> Causes<'a> {
+        let mut violations: HashMap<CauseLink, Vec<&Problem>> = HashMap::default();
+        for mark in marks
+            .iter()
+            .filter(|mark| mark.is_violation() && mark.status == Status::Failing)
+        {
+            for link in links_of_finding(&mark.headline) {
+                violations.entry(link).or_default().push(mark.headline.problem);
+            }
+        }
+
         let mut by_link: HashMap<CauseLink, Vec<usize>> = HashMap::default();
         for (index, finding) in findings.iter().enumerate() {
             for link in links_of_finding(&finding.headline) {
@@ -282,6 +307,7 @@ impl<'a> Causes<'a> {
             is_attached: vec![false; findings.len()],
             all: findings,
             by_link,
+            violations,
         }
     }
 
@@ -306,9 +332,21 @@ impl<'a> Causes<'a> {
             recovery: assessment.observed.resolved_at.map(|(at, _)| at),
             symptom: Some(symptom),
             headline,
+            follows_from: None,
         };
 
         let candidates = self.candidates(assessment);
+        if let Some(violation) = self.violation_behind(assessment) {
+            // The other findings would only guess at what the violation proves.
+            for (index, _) in candidates {
+                self.is_attached[index] = true;
+            }
+            problems.push(Diagnosed {
+                follows_from: Some(violation.key),
+                ..with_headline(symptom)
+            });
+            return;
+        }
         let Some(&(_, best)) = candidates.iter().min_by_key(|(_, finding)| rank(finding)) else {
             let record_cause = assessment
                 .record_cause
@@ -330,6 +368,16 @@ impl<'a> Causes<'a> {
         if problems.len() == count_before {
             problems.push(with_headline(best.headline));
         }
+    }
+
+    /// The violation of the protocol that has occurred during a symptom, or just before it began.
+    fn violation_behind(&self, assessment: &Assessment) -> Option<&'a Problem> {
+        let [first, last] = assessment.evidence.map(|sighting| sighting.at);
+        let linked = assessment.links.iter().filter_map(|link| self.violations.get(link));
+        linked.flatten().copied().find(|violation| {
+            let seen = violation.occurrences;
+            seen.first.frame <= last.frame && first.time - seen.last.time <= RESPONSE_TIMEOUT
+        })
     }
 
     /// The findings that are linked to a symptom and overlap with it in time.

@@ -35,6 +35,9 @@ pub(crate) struct Diagnosis<'a> {
 impl<'a> Diagnosis<'a> {
     /// Groups, folds and orders the result of [`Observations::problems`](super::correlate::Observations::problems).
     pub(crate) fn new(problems: &[Diagnosed<'a>], state: &State) -> Diagnosis<'a> {
+        let (independent, consequences): (Vec<&Diagnosed>, Vec<&Diagnosed>) =
+            problems.iter().partition(|problem| problem.follows_from.is_none());
+
         // A finding that explains several symptoms, or that a component has again and again, is told once, in its worst section.
         let mut told_findings = HashSet::default();
         let mut told_wordings = HashSet::default();
@@ -46,7 +49,11 @@ impl<'a> Diagnosis<'a> {
                     problem.headline.explanation.cause.wording(),
                 )
             };
-            let mut own: Vec<&Diagnosed> = problems.iter().filter(|problem| problem.status == status).collect();
+            let mut own: Vec<&Diagnosed> = independent
+                .iter()
+                .copied()
+                .filter(|problem| problem.status == status)
+                .collect();
             own.retain(|problem| {
                 !told_findings.contains(&finding(problem)) && !told_wordings.contains(&wording(problem))
             });
@@ -55,6 +62,7 @@ impl<'a> Diagnosis<'a> {
             group_by_cause(own.into_iter())
         };
         let mut open = section(Status::Failing);
+        add_consequences(&mut open, &consequences);
         open.extend(section(Status::Degraded));
         let resolved = section(Status::Recovered);
         let notes = section(Status::Unsure);
@@ -147,6 +155,21 @@ pub(crate) fn group_by_cause<'a: 'b, 'b>(problems: impl Iterator<Item = &'b Diag
     groups
 }
 
+/// Folds the symptoms that follow from a violation of the protocol under its entry.
+fn add_consequences<'a>(entries: &mut [EntryGroup<'a>], consequences: &[&Diagnosed<'a>]) {
+    let mut by_violation: HashMap<Option<u64>, Vec<&Diagnosed>> = HashMap::default();
+    for consequence in consequences {
+        by_violation
+            .entry(consequence.follows_from)
+            .or_default()
+            .push(consequence);
+    }
+    for entry in entries.iter_mut().filter(|entry| entry.main().is_violation()) {
+        let keys = entry.members.iter().map(|member| Some(member.headline.problem.key));
+        entry.related = group_by_cause(keys.filter_map(|key| by_violation.remove(&key)).flatten());
+    }
+}
+
 /// The position of a problem in the report: the culprit before its victims, and a cause before a symptom.
 pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
     let explanation = problem.headline.explanation;
@@ -159,6 +182,8 @@ pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
     let is_cause = explanation.certainty() != Certainty::Symptom;
     // The nodes of a cluster depend on each other, so among them a cause counts for more than the kind.
     let is_cause_in_cluster = is_cause && kind <= ComponentKind::Broker;
+    // A violation of the protocol follows from nothing else.
+    let is_root = is_cause_in_cluster || problem.is_violation();
     // A client whose requests are rejected for a proven reason also holds up its group.
     let is_rejected = explanation.certainty() == Certainty::Proven && explanation.rule.group == ExpertGroup::Response;
     let kind = if is_rejected {
@@ -168,7 +193,7 @@ pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
     };
     (
         problem.status,
-        if is_cause_in_cluster { None } else { Some(kind) },
+        if is_root { None } else { Some(kind) },
         Reverse(explanation.rule.severity),
         explanation.certainty(),
         problem.headline.found_at_end,
@@ -194,7 +219,7 @@ fn fold<'a>(mut groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a
         let may_follow_from = |index: &usize| {
             let overlaps =
                 culprit_frames[*index].start() <= frames.end() && frames.start() <= culprit_frames[*index].end();
-            overlaps && !group.is_peer_of(&culprits[*index])
+            overlaps && !group.is_peer_of(&culprits[*index]) && !group.main().is_violation()
         };
         let sharing = entities.iter().filter_map(|entity| by_entity.get(entity)).flatten();
         if let Some(index) = sharing.copied().filter(may_follow_from).min() {

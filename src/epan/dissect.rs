@@ -183,6 +183,7 @@ unsafe fn decode(packet: &mut sys::kraft_pdu, plugin: &mut Plugin) {
         Pass::Again(expected) => Pass::Again(expected.filter(|id| plugin.fingerprints.matches(*id, &pdu))),
     };
     analysis.state.assumed_timeout = Some(TimeDelta::from_millis(packet.session_timeout_ms.into()));
+    analysis.verify_all_records(packet.verifies_all_records != 0);
     analysis.is_reassembly_off = packet.is_reassembly_off != 0;
 
     panic_for_test(pdu.captured, b"panic at once");

@@ -46,7 +46,8 @@ const RESPONSE_FIELDS: FetchFields = FetchFields {
 /// Identifies a partition on one connection: a hash of the topic's id or name, and the partition index.
 pub(crate) type PartitionKey = (u64, i64);
 
-fn partition_key(topic: &FoundValue, index: i64) -> PartitionKey {
+/// The key of the partition with this index, in the topic that a field names.
+pub(super) fn partition_key(topic: &FoundValue, index: i64) -> PartitionKey {
     (FixedState::default().hash_one(topic.payload()), index)
 }
 
@@ -180,6 +181,13 @@ pub(crate) fn partitions<'a>(
             .structs(fields.partitions)
             .filter_map(move |partition| FetchPartition::read(id_or_name?, partition, fields))
     })
+}
+
+/// The topic ids in a Fetch request. Versions before 13 have none.
+pub(crate) fn requested_topic_ids<'a>(request: &StructView<'a>) -> impl Iterator<Item = FoundValue<'a>> + use<'a> {
+    request
+        .structs(REQUEST_FIELDS.topics)
+        .filter_map(|topic| topic.find(REQUEST_FIELDS.topic_id))
 }
 
 /// The partitions that a request removes from its fetch session (KIP-227).

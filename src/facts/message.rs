@@ -139,11 +139,13 @@ pub(crate) struct Facts<'a> {
     pub(crate) request: Option<PduId>,
     /// For a response: the data that was kept of its request.
     pub(crate) request_info: &'a RequestInfo,
+    /// For a response: whether its request has violated the protocol.
+    pub(crate) is_request_invalid: bool,
     /// For a response: the top-level error code, which is 0 for success, and its bytes in the PDU.
     pub(crate) error: Option<(i64, ByteRange)>,
     /// For a response to a client of brokers: its errors at any depth, and its throttle time.
     pub(crate) errors: &'a ResponseErrors<'a>,
-    /// For a request: its correlation id.
+    /// The correlation id.
     pub(crate) correlation_id: Option<i32>,
     /// The content that was read for the rules and the state.
     pub(crate) content: &'a MessageContent<'a>,

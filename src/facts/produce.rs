@@ -15,7 +15,8 @@ const LARGE_REQUEST: u32 = 10_000;
 /// Kafka's default of `retention.ms`.
 const DEFAULT_RETENTION: TimeDelta = TimeDelta::from_secs(7 * 24 * 3600);
 
-const TRANSACTIONAL_ID: u16 = REQUEST.ord("TransactionalId");
+/// The ordinal of the transactional id in a Produce request.
+pub(crate) const TRANSACTIONAL_ID: u16 = REQUEST.ord("TransactionalId");
 const ACKS: u16 = REQUEST.ord("Acks");
 const TOPICS: u16 = REQUEST.ord("TopicData");
 const PARTITIONS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData");
@@ -123,7 +124,7 @@ impl ProducerSettings {
             .and_then(|partition| batch_headers(partition.content(RECORDS)).next());
         Some(ProducerSettings {
             acks: view.int(ACKS)?.try_into().ok()?,
-            is_transactional: view.text(TRANSACTIONAL_ID).is_some_and(|id| !id.is_empty()),
+            is_transactional: has_transactional_id(view),
             first_batch: first_batch.and_then(SampledBatch::read),
         })
     }
@@ -137,6 +138,11 @@ impl SampledBatch {
             compressed: header.to_compressed(),
         })
     }
+}
+
+/// Whether a Produce request has a `transactional.id`.
+pub(crate) fn has_transactional_id(request: &StructView) -> bool {
+    request.text(TRANSACTIONAL_ID).is_some_and(|id| !id.is_empty())
 }
 
 /// Whether a Produce request gets a response, which it does unless it has `acks=0`.

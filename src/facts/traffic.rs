@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use hashlink::LinkedHashMap;
 use smallvec::SmallVec;
 
-use super::errors::ResponseErrors;
-use super::fetch::FetchConfig;
+use super::errors::{ResponseErrors, TopicPartition};
+use super::fetch::{FetchConfig, PartitionKey, partition_key};
 use super::group::GroupRequest;
-use super::metadata::{TopicLayout, topic_layouts};
+use super::metadata::{TopicLayout, resolve_topic, topic_layouts};
 use super::produce::ProducerSettings;
 use crate::bytes::name::{Name, NameKind, NameTable, truncate_name};
-use crate::bytes::tape::StructView;
+use crate::bytes::tape::{FoundValue, StructView};
 use crate::bytes::time::TimeDelta;
 use crate::decode::records::{batch_checksums, count_records};
 use crate::schema::MessageSpec;
@@ -97,16 +97,18 @@ pub(crate) struct CountedError {
 }
 
 impl MessageTraffic {
-    /// Reads a message. `is_complete` says whether it was decoded to its end.
+    /// Reads a message. `is_complete` says whether it was decoded to its end. `dropped` has the byte offsets of the
+    /// partitions whose records do not count, in ascending order.
     pub(crate) fn read(
         message: &'static MessageSpec,
         view: &StructView,
         is_complete: bool,
+        dropped: &[u32],
         names: &NameTable,
     ) -> MessageTraffic {
         let group = GroupRequest::read(message, view).map(|request| names.intern(NameKind::Group, request.group));
         let topics = match LAYOUTS.iter().find(|fields| fields.message == message.id) {
-            Some(fields) => fields.read_topics(view, names),
+            Some(fields) => fields.read_topics(view, dropped, names),
             None => SmallVec::new(),
         };
         let response_errors = ResponseErrors::read(message, view, names);
@@ -178,7 +180,7 @@ struct TrafficFields {
     error: Option<u16>,
 }
 
-const LAYOUTS: [TrafficFields; 4] = [
+static LAYOUTS: [TrafficFields; 4] = [
     TrafficFields {
         message: PRODUCE_REQUEST.id,
         usage: TopicUse::Produce,
@@ -225,16 +227,80 @@ const LAYOUTS: [TrafficFields; 4] = [
     },
 ];
 
+/// A partition in a Produce message, a Fetch response or a ShareFetch response.
+#[derive(Clone, Copy)]
+pub(crate) struct PartitionEntry<'a> {
+    /// The topic id, or in old versions the topic name.
+    pub(crate) topic: FoundValue<'a>,
+    /// All fields of the partition.
+    pub(crate) view: StructView<'a>,
+    fields: &'static TrafficFields,
+}
+
+/// The partitions in a message of the type with this id. Other types than those of [`PartitionEntry`] have none.
+pub(crate) fn partition_entries<'a>(
+    message: u16,
+    view: &StructView<'a>,
+) -> impl Iterator<Item = PartitionEntry<'a>> + use<'a> {
+    let view = *view;
+    let layout = LAYOUTS.iter().find(|fields| fields.message == message);
+    layout.into_iter().flat_map(move |fields| {
+        view.structs(fields.topics).flat_map(move |topic_view| {
+            let topic = topic_view
+                .find(fields.topic_id)
+                .or_else(|| topic_view.find(fields.topic_name?));
+            topic_view.structs(fields.partitions).filter_map(move |view| {
+                Some(PartitionEntry {
+                    topic: topic?,
+                    view,
+                    fields,
+                })
+            })
+        })
+    })
+}
+
+impl<'a> PartitionEntry<'a> {
+    /// The key of the partition on its connection.
+    pub(crate) fn key(&self) -> PartitionKey {
+        partition_key(&self.topic, self.view.int(self.fields.partition_index).unwrap_or(-1))
+    }
+
+    /// The topic and the partition index. Returns `None` if the index is missing.
+    pub(crate) fn target(&self, names: &NameTable) -> Option<TopicPartition> {
+        Some(TopicPartition {
+            topic: resolve_topic(&self.topic, names)?,
+            partition: Some(self.view.int(self.fields.partition_index)? as i32),
+        })
+    }
+
+    /// The captured bytes of the record batches. Empty if the records are null, or if the message has none.
+    pub(crate) fn batches(&self) -> &'a [u8] {
+        self.fields.records.map_or(&[], |ord| self.view.content(ord))
+    }
+
+    /// The field with the records, unless its batches are decoded. Null and empty records never are.
+    pub(crate) fn undecoded_records(&self) -> Option<FoundValue<'a>> {
+        self.view.find(self.fields.records?)
+    }
+
+    /// Whether the partition has an error code.
+    pub(crate) fn has_error(&self) -> bool {
+        let error = self.fields.error.and_then(|ord| self.view.int(ord));
+        error.is_some_and(|code| code != 0)
+    }
+}
+
 impl TrafficFields {
     /// Reads the topics that have records or errors.
-    fn read_topics(&self, view: &StructView, names: &NameTable) -> SmallVec<[TopicTraffic; 1]> {
+    fn read_topics(&self, view: &StructView, dropped: &[u32], names: &NameTable) -> SmallVec<[TopicTraffic; 1]> {
         view.structs(self.topics)
-            .map(|topic| self.read_topic(&topic, names))
+            .map(|topic| self.read_topic(&topic, dropped, names))
             .filter(|traffic| traffic.bytes > 0 || !traffic.failed_partitions.is_empty())
             .collect()
     }
 
-    fn read_topic(&self, topic: &StructView, names: &NameTable) -> TopicTraffic {
+    fn read_topic(&self, topic: &StructView, dropped: &[u32], names: &NameTable) -> TopicTraffic {
         let id = topic.uuid(self.topic_id);
         let name = match self.topic_name.and_then(|ord| topic.text(ord)) {
             Some(name) => Some(names.intern(NameKind::Topic, name)),
@@ -253,7 +319,9 @@ impl TrafficFields {
             batch_checksums: SmallVec::new(),
         };
         for partition in topic.structs(self.partitions) {
-            self.add_partition(&partition, &mut traffic);
+            if dropped.binary_search(&partition.range().at).is_err() {
+                self.add_partition(&partition, &mut traffic);
+            }
         }
         traffic
     }

@@ -7,7 +7,7 @@ use crate::schema::messages::{
     API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESPONSE as RESPONSE, BROKER_REGISTRATION_REQUEST, FETCH_REQUEST,
     METADATA_REQUEST,
 };
-use crate::schema::removed_in_kafka_4;
+use crate::schema::{Versions, removed_in_kafka_4};
 
 /// The maximum number of APIs that are read from a response. Kafka has about ninety.
 const MAX_APIS: usize = 200;
@@ -16,12 +16,12 @@ const MAX_APIS: usize = 200;
 pub(crate) const MAX_FEATURES: usize = 64;
 
 /// The APIs that a server supports.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct ApiVersions {
     /// The ApiVersions response.
     pub(crate) response: PduId,
-    /// The supported API keys, as a bit set.
-    pub(crate) keys: u128,
+    /// The supported API keys in ascending order, each with its versions.
+    apis: Box<[(i16, Versions)]>,
     /// Whether the server lacks the old versions that Kafka 4 has removed.
     pub(crate) is_kafka_4: bool,
     /// Whether the server is so old that it supports an API only in versions that Kafka 4 has removed.
@@ -38,16 +38,16 @@ impl ApiVersions {
 
         let mut versions = ApiVersions {
             response,
-            keys: 0,
+            apis: Box::default(),
             is_kafka_4: false,
             forces_removed_versions: false,
         };
+        let mut apis = Vec::new();
         for api in view.structs(APIS).take(MAX_APIS) {
-            let Some(key @ 0..128) = api.int(KEY) else { continue };
-            versions.keys |= 1 << key;
-            let (Some(min), Some(max)) = (api.int(MIN_VERSION), api.int(MAX_VERSION)) else {
+            let (Some(key), Some(min), Some(max)) = (api.int(KEY), api.int(MIN_VERSION), api.int(MAX_VERSION)) else {
                 continue;
             };
+            apis.push((key as i16, Versions::range(min as i16, max as i16)));
             let is_removed = |version: i64| removed_in_kafka_4((key as i16, version as i16)).is_some();
             versions.forces_removed_versions |= is_removed(max);
             // Produce does not tell: Kafka 4 still lists v0, because some clients need to see it there.
@@ -55,12 +55,28 @@ impl ApiVersions {
                 versions.is_kafka_4 = true;
             }
         }
+        apis.sort_unstable_by_key(|(key, _)| *key);
+        versions.apis = apis.into();
         versions
     }
 
     /// Whether the server supports the API with this key.
     pub(crate) fn supports(&self, key: i16) -> bool {
-        (0..128).contains(&key) && (self.keys >> key) & 1 == 1
+        self.versions_of(key).is_some()
+    }
+
+    /// The supported versions of the API with this key, or `None` if the server does not list it.
+    pub(crate) fn versions_of(&self, key: i16) -> Option<Versions> {
+        let index = self.apis.binary_search_by_key(&key, |(key, _)| *key).ok()?;
+        let (_, versions) = self.apis[index];
+        Some(versions)
+    }
+
+    /// Whether the server has said that it does not accept a request with this API key and version. It accepts
+    /// ApiVersions in any version.
+    pub(crate) fn rules_out(&self, (key, version): (i16, i16)) -> bool {
+        let is_offered = self.versions_of(key).is_some_and(|versions| versions.contains(version));
+        !is_offered && key != REQUEST.key && self.apis.len() < MAX_APIS
     }
 
     /// Whether these are the APIs of a controller listener.

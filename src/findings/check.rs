@@ -301,7 +301,9 @@ impl<'a> EventContext<'a> {
 
     /// Whether that is a request for brokers, sent to a controller. It closes the connection then.
     pub(crate) fn asks_controller_in_vain(&self) -> bool {
-        let offer = self.connection.and_then(|connection| connection.session.api_versions);
+        let offer = self
+            .connection
+            .and_then(|connection| connection.session.api_versions.as_ref());
         offer
             .zip(self.pending_request())
             .is_some_and(|(offer, call)| offer.is_controller_listener() && !offer.supports(call.api.0))

@@ -11,3 +11,4 @@ pub mod rule;
 pub mod sentence;
 mod settings;
 pub mod subject;
+pub(crate) mod violation;

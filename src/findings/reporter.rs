@@ -6,9 +6,10 @@ use smallvec::SmallVec;
 
 use super::journal::Journal;
 use super::problem::{Basis, EventLabel, Explanation, Finding, Problem, ProblemId, Site};
-use super::rule::{Rule, Until};
+use super::rule::{Rule, Shown, Until};
 use super::sentence::Sentence;
 use super::subject::{Goal, Subject, Who};
+use super::violation::Violation;
 use crate::bytes::expert::{ExpertGroup, Severity};
 use crate::bytes::name::Name;
 use crate::bytes::pdu::{FrameRef, PduId};
@@ -171,6 +172,28 @@ impl<'a> Reporter<'a> {
             self.explain(id, range, evidence, (cause, remedy));
         }
         self.show(id, range, evidence, false);
+    }
+
+    /// Adds a violation of the protocol. It is shown as its rule says.
+    pub(crate) fn violation(&mut self, violation: Violation) {
+        let Violation {
+            rule,
+            range,
+            target,
+            cause,
+            remedy,
+        } = violation;
+        self.check(rule);
+        self.about(target);
+        let (id, _, is_said) = self.count_key(self.key((self.subject.server, &cause)), &|_| true);
+        if !is_said {
+            self.explain(id, range, None, (cause, remedy));
+        }
+        match rule.violation.map(|kind| kind.shown) {
+            Some(Shown::EachTime) => self.show(id, range, None, false),
+            Some(Shown::Once) if !is_said => self.show(id, range, None, true),
+            _ => self.repeat(id),
+        }
     }
 
     /// Adds a finding that is shown once and then counted. `key` tells it from other causes of the same rule and party.

@@ -5,6 +5,7 @@ use std::ops::Deref;
 use super::sentence::Certainty;
 use super::subject::Subject;
 use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
+use crate::bytes::pdu::Direction;
 use crate::schema::generated;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
@@ -59,6 +60,39 @@ pub enum Tier {
     },
 }
 
+/// The places at which the findings of a rule are expert items.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shown {
+    /// Each occurrence has an expert item.
+    EachTime,
+    /// The first occurrence has an expert item, and counts the others. Their numbers may differ.
+    Once,
+    /// The decoder has marked the bytes with a fault, so the finding is only an entry of the report.
+    AsFault,
+}
+
+/// The properties of a rule that finds a violation of the protocol.
+#[derive(Clone, Copy, Debug)]
+pub struct ViolationKind {
+    /// The direction of the offending message.
+    pub(crate) direction: Direction,
+    /// The places at which the violation is an expert item.
+    pub shown: Shown,
+    /// The reaction of a real peer. The symptoms that it leads to are explained by the violation.
+    pub(crate) reaction: PeerReaction,
+}
+
+/// The reaction of Kafka, or of its Java client, to a violation of the protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PeerReaction {
+    /// The peer closes the connection, or leaves it without a response.
+    Disconnects,
+    /// The server responds with one of these error codes.
+    RespondsWith(&'static [i64]),
+    /// The client makes no progress in the partition.
+    Stalls,
+}
+
 /// A kind of finding.
 #[derive(Debug)]
 pub struct Rule {
@@ -78,6 +112,8 @@ pub struct Rule {
     pub(crate) is_about_log: bool,
     /// For a rule about failing connections, how they end: `refused`.
     pub(crate) outcome: Option<&'static str>,
+    /// For a rule that finds a violation of the protocol: the sender and the consequences.
+    pub violation: Option<ViolationKind>,
 }
 
 impl Deref for Rule {
@@ -113,7 +149,15 @@ impl Rule {
             certainty: Certainty::Proven,
             is_about_log: false,
             outcome: None,
+            violation: None,
         }
+    }
+
+    /// Creates a rule for a violation of the protocol. Each finding is a mark of damage on the sender.
+    pub(crate) const fn violation(name: &'static str, summary: &'static str, kind: ViolationKind) -> Rule {
+        let mut rule = Rule::new(name, Severity::Error, ExpertGroup::Protocol, summary).mark();
+        rule.violation = Some(kind);
+        rule
     }
 
     /// Sets the condition under which a finding is out of date.

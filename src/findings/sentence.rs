@@ -6,12 +6,14 @@
 
 use std::fmt::Write;
 use std::hash::{BuildHasher, Hash, Hasher};
+use std::mem::discriminant;
 use std::rc::Rc;
 
 use foldhash::quality::FixedState;
 use smallvec::SmallVec;
 
 use super::settings;
+use crate::bytes::fault::Fault;
 use crate::bytes::name::{Endpoint, Name, NameKind, NameTable, TextSink};
 use crate::bytes::text::kafka_uuid;
 use crate::bytes::time::{TimeDelta, Timestamp};
@@ -86,6 +88,8 @@ pub(crate) enum Argument {
     Size(i64),
     /// A day in UTC: `2026-01-01`.
     Day(Timestamp),
+    /// A fault in the bytes of a message. The cause is the same if its numbers are other ones next time.
+    Fault(Fault),
     /// A part of the sentence that has values of its own.
     Part(Rc<Sentence>),
 }
@@ -135,6 +139,7 @@ impl Argument {
                 1000..999_500 => write!(out.text(), "{:.0} kB", *bytes as f64 / 1e3),
                 _ => write!(out.text(), "{:.1} MB", *bytes as f64 / 1e6),
             },
+            Argument::Fault(fault) => write!(out.text(), "{fault}"),
             Argument::Day(time) => write!(out.text(), "{}", time.date_time().date()),
         };
     }
@@ -173,6 +178,8 @@ impl Hash for Argument {
             Argument::Uuid(id) | Argument::Process(id) => id.hash(hasher),
             Argument::Seconds(span) => span.hash(hasher),
             Argument::Day(time) => time.hash(hasher),
+            Argument::Fault(Fault::InvalidBatch(defect)) => discriminant(defect).hash(hasher),
+            Argument::Fault(fault) => discriminant(fault).hash(hasher),
             Argument::Part(part) => part.hash(hasher),
         }
     }
@@ -195,6 +202,7 @@ values_from!(
     u16 => |number: u16| Argument::Number(number.into()),
     u32 => |number: u32| Argument::Number(number.into()),
     usize => |number: usize| Argument::Number(number as i64),
+    Fault => Argument::Fault,
     Name => Argument::Name,
     ClientKey => |client: ClientKey| Argument::Party(client.id.unwrap_or(client.host)),
     Endpoint => Argument::Machine,

@@ -186,6 +186,16 @@ impl<F> InFlightRequests<F> {
         }
     }
 
+    /// The pending request with the lowest correlation id. Clients count upwards, so it is usually the oldest one.
+    pub(crate) fn first(&self) -> Option<&Exchange<F>> {
+        self.pending.values().next()
+    }
+
+    /// The correlation id of the last response that matched a request, if there was one.
+    pub(crate) fn last_correlation_id(&self) -> Option<i32> {
+        self.last_response.map(|last| last.correlation_id)
+    }
+
     /// Whether any response has matched a request.
     pub(crate) fn has_seen_response(&self) -> bool {
         self.last_response.is_some()

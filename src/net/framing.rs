@@ -347,7 +347,7 @@ impl Framer {
     }
 
     /// Whether a segment starts after the expected byte. Retransmitted and reassembled segments start before it.
-    fn follows_gap(&self, segment: &Segment) -> bool {
+    pub(crate) fn follows_gap(&self, segment: &Segment) -> bool {
         match (self.next_seq, segment.sequence) {
             (Some(expected), Some(range)) => seq_distance(range.start, expected) > 0,
             _ => false,

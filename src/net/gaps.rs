@@ -22,9 +22,34 @@ pub(crate) struct CaptureGaps {
     pub(crate) has_recent_gap: bool,
     /// Whether a snap length has truncated segments.
     pub(crate) is_truncated: bool,
+    /// Whether the first bytes of the connection were not read.
+    pub(crate) lacks_start: bool,
+    /// The number of signs so far that bytes were missing or out of order, even if they have arrived later.
+    pub(crate) holes: u16,
+    /// The value of `holes` during the last complete exchange. `None` if there was none.
+    pub(crate) holes_at_last_exchange: Option<u16>,
 }
 
 impl CaptureGaps {
+    /// Records a sign that bytes were missing or out of order.
+    pub(crate) fn count_hole(&mut self) {
+        self.holes = self.holes.saturating_add(1);
+    }
+
+    /// Whether any bytes after the first captured one may not have been read.
+    pub(crate) const fn has_holes(&self) -> bool {
+        self.holes > 0 || self.is_truncated
+    }
+
+    /// Whether messages are read from where they start, and responses are matched with the right requests. That holds
+    /// from the start of a connection, and again after an exchange without a hole. Only then is a malformed message the
+    /// fault of its sender.
+    pub(crate) fn is_in_step(&self) -> bool {
+        let is_whole = !self.lacks_start && self.holes == 0;
+        let has_recovered = self.holes < u16::MAX && self.holes_at_last_exchange == Some(self.holes);
+        !self.is_truncated && (is_whole || has_recovered)
+    }
+
     /// The number of places where data reached its receiver but is missing from the capture.
     pub(crate) fn missing(&self) -> u32 {
         self.stream.map_or(0, |stream| stream.missing_places)

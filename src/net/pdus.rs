@@ -91,6 +91,8 @@ pub struct PduIndex {
     broker_indexes: HashMap<i32, u16>,
     /// The header inside each Envelope request.
     forwarded: HashMap<PduId, ForwardedHeader>,
+    /// For each Produce request with acks=0 and invalid batches: the offsets of their partitions in the PDU.
+    dropped_partitions: HashMap<PduId, Vec<u32>>,
     /// The length of each stray PDU that is followed by another PDU in its segment. Only recorded for later passes.
     strays: HashMap<PduId, u32>,
 }
@@ -172,6 +174,17 @@ impl PduIndex {
     pub(crate) fn keep_only(&mut self, needed: &HashSet<PduId>) {
         self.records.retain(|id, _| needed.contains(&PduId(id)));
         self.forwarded.retain(|id, _| needed.contains(id));
+        self.dropped_partitions.clear();
+    }
+
+    /// Records that Kafka drops the records of the partition at this byte offset of a request, without a response.
+    pub(crate) fn add_dropped_partition(&mut self, request: PduId, at: u32) {
+        self.dropped_partitions.entry(request).or_default().push(at);
+    }
+
+    /// The byte offsets of the partitions in a request whose records Kafka drops without a response, in ascending order.
+    pub(crate) fn dropped_partitions(&self, request: PduId) -> &[u32] {
+        self.dropped_partitions.get(&request).map_or(&[], Vec::as_slice)
     }
 
     /// Records the header inside an Envelope request.

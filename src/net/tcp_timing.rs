@@ -226,6 +226,15 @@ impl TcpTiming {
     pub(crate) fn shrink(&mut self) {
         self.stalls.shrink_to_fit();
     }
+
+    /// The time since the last data of `sender`. Returns `None` if the receiver's window is closed.
+    pub(crate) fn pause_of(&self, sender: Side, now: Timestamp) -> Option<TimeDelta> {
+        let half = &self.halves[sender as usize];
+        if half.zero_window_since.is_some() {
+            return None;
+        }
+        Some(now - half.last_data_at)
+    }
 }
 
 /// A segment with fewer than [`LARGE_SEGMENT`] bytes.

@@ -104,6 +104,13 @@ impl<'a> Reader<'a> {
         self
     }
 
+    /// Decompresses and checks the records of every batch. By default, the header and the checksum of every batch are
+    /// checked, but the records only in the first 256 KiB of each connection, and again after a producer's error.
+    pub fn verify(mut self) -> Self {
+        self.analysis.verify_all_records(true);
+        self
+    }
+
     /// Masks the report and the problem updates, so that they can go into a ticket. Hosts, users, clients, groups,
     /// topics and ids become `host-1`, `topic-2` and so on, error messages from servers are omitted, and filters
     /// contain only frame numbers. [Messages](Reader::messages) are never masked.

@@ -231,7 +231,11 @@ impl<'a> EntryBuilder<'a> {
             text,
             cause,
             ongoing: group.members.iter().any(|member| member.is_ongoing),
-            remedy: self.remedy(&main.headline),
+            // The remedy of a symptom lists possible causes, so it would mislead next to the real one.
+            remedy: match main.follows_from {
+                Some(_) => RedactableText::default(),
+                None => self.remedy(&main.headline),
+            },
             who: affected_parties(&headlines)
                 .iter()
                 .map(|who| build_text(|out| write_who(*who, names, out)))

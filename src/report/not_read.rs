@@ -19,6 +19,7 @@ pub(super) fn collect(analysis: &Analysis) -> Vec<NotRead> {
     list.add_clock_faults();
     list.add_late_segments();
     list.add_unknown_apis();
+    list.add_doubtful_messages();
     list.add_oversized_batches();
 
     for (what, count) in analysis.state.evictions() {
@@ -208,6 +209,28 @@ impl NotReadList<'_> {
             version
         );
         let remedy = "Use a newer wireshark-kraft, or update its message definitions (docs/newer-kafka.md)";
+        self.push(NotReadReason::Undecoded, count, text, remedy);
+    }
+
+    /// Adds the messages that cannot be parsed, on connections of which the capture lacks a part.
+    fn add_doubtful_messages(&mut self) {
+        let Some((count, frame)) = self.state.coverage.doubtful_messages else {
+            return;
+        };
+        let frame = i64::from(frame);
+        let messages = match count {
+            1 => say!("A message in frame {frame}", frame),
+            _ => say!(
+                "{count} messages, the first one in frame {frame},",
+                count = count as i64,
+                frame
+            ),
+        };
+        let text = say!(
+            "{messages} cannot be parsed. The capture lacks a part of the connection, so the sender may not be at fault",
+            messages
+        );
+        let remedy = "Start the capture before the client connects, and use no snap length";
         self.push(NotReadReason::Undecoded, count, text, remedy);
     }
 

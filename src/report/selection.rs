@@ -208,16 +208,27 @@ impl TappedPdu {
     }
 }
 
-/// Reads the body of a PDU, or the response inside it if it is an Envelope. Returns `None` if that was not decoded.
+/// Reads the body of a PDU, or the response inside it if it is an Envelope. Returns `None` if that was not decoded,
+/// or if the PDU is malformed.
 fn read_traffic(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<MessageTraffic> {
+    let body = summary.evidence(pdu.captured, tape)?;
     let is_complete = tape.stop().is_none();
     if let (Direction::Response, Some(inner)) = (summary.direction, summary.inner) {
         let body = StructView::nested(tape.events(), pdu.captured, inner.message.id)?;
-        return Some(MessageTraffic::read(inner.message, &body, is_complete, &state.names));
+        return Some(MessageTraffic::read(
+            inner.message,
+            &body,
+            is_complete,
+            &[],
+            &state.names,
+        ));
     }
-    let message = summary.body?;
-    let body = StructView::new(tape.body(), pdu.captured, message.id);
-    Some(MessageTraffic::read(message, &body, is_complete, &state.names))
+    let dropped = state.pdus.dropped_partitions(summary.id?);
+    let mut traffic = MessageTraffic::read(summary.body?, &body, is_complete, dropped, &state.names);
+    if !summary.has_credible_throttle(tape, state.connection(pdu.connection)) {
+        traffic.throttle = TimeDelta::ZERO;
+    }
+    Some(traffic)
 }
 
 /// The records for one partition in a Produce request.

@@ -5,6 +5,7 @@ pub(crate) mod client;
 pub(crate) mod control;
 pub(crate) mod group;
 pub mod network;
+pub mod protocol;
 pub(crate) mod quorum;
 pub(crate) mod security;
 pub(crate) mod slow;
@@ -13,7 +14,7 @@ mod until;
 pub(crate) mod words;
 
 use crate::findings::check::{EndCheck, EventCheck, Rules};
-use crate::findings::rule::Rule;
+use crate::findings::rule::{Rule, Shown};
 use crate::schema::MESSAGES;
 
 /// The rules for messages.
@@ -36,7 +37,6 @@ pub static RULES: &[&Rules] = &[
     &security::sasl::ASKED,
     &network::listener::ANSWERED,
     &broker::metadata_log::FETCHED,
-    &network::listener::TAKEN,
     &quorum::election::VOTED,
     &quorum::election::ENDED,
     &quorum::election::LED,
@@ -66,6 +66,8 @@ pub static RULES: &[&Rules] = &[
 pub static EVENT_RULES: &[&EventCheck] = &[
     &network::protocol::FOREIGN,
     &network::proxy_header::UNEXPECTED,
+    &protocol::closing::WRONG_SIZE,
+    &protocol::closing::AFTER_VIOLATION,
     &security::tls::FAILS,
     &security::tls::HIDES,
     &security::undecrypted::LOGIN,
@@ -128,7 +130,14 @@ pub fn rules() -> impl Iterator<Item = &'static Rule> {
         .iter()
         .flat_map(|rules| rules.checks)
         .map(|check| &check.rule)
+        .chain(shown_violations())
         .chain(of_events)
+}
+
+/// The rules for violations in messages that have an expert item of their own.
+fn shown_violations() -> impl Iterator<Item = &'static Rule> {
+    let is_shown = |rule: &&Rule| rule.violation.is_some_and(|kind| kind.shown != Shown::AsFault);
+    protocol::VIOLATIONS.iter().copied().filter(is_shown)
 }
 
 /// The rules whose findings can be shown at a message. A response in another protocol takes the place of one.
@@ -136,6 +145,7 @@ pub(crate) fn message_rules() -> impl Iterator<Item = &'static Rule> {
     let checks = RULES.iter().flat_map(|rules| rules.checks);
     checks
         .map(|check| &check.rule)
+        .chain(shown_violations())
         .chain(network::protocol::FOREIGN.rules.iter().copied())
 }
 

@@ -153,3 +153,15 @@ pub(crate) const RESPONSE_IDS: [u16; APIS.len()] = {
     }
     ids
 };
+
+/// The keys of the APIs that only controllers support.
+pub(crate) const CONTROLLER_APIS: [i16; 8] = [
+    messages::VOTE_REQUEST.key,
+    messages::BEGIN_QUORUM_EPOCH_REQUEST.key,
+    messages::END_QUORUM_EPOCH_REQUEST.key,
+    messages::FETCH_SNAPSHOT_REQUEST.key,
+    messages::BROKER_REGISTRATION_REQUEST.key,
+    messages::BROKER_HEARTBEAT_REQUEST.key,
+    messages::ALLOCATE_PRODUCER_IDS_REQUEST.key,
+    messages::CONTROLLER_REGISTRATION_REQUEST.key,
+];

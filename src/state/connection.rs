@@ -159,6 +159,50 @@ pub(crate) struct PendingRequest {
     pub(crate) shares_segment: bool,
     /// The hash of the request, if a proxy may be forwarding it.
     pub(crate) hash: Option<MessageHash>,
+    /// Whether the request violates the protocol. Faults in its batches do not count, because they are not always sought.
+    pub(crate) is_invalid: bool,
+    /// The number of [holes](CaptureGaps::holes) in the connection before the request.
+    pub(crate) holes: u16,
+    /// The partitions that the response must have. Empty unless the request is Produce or a full Fetch.
+    pub(crate) partitions: RequestedPartitions,
+}
+
+/// The partitions of a request, in its order.
+pub(crate) type RequestedPartitions = SmallVec<[PartitionKey; 1]>;
+
+/// A violation of the protocol after which the connection has not worked again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LastViolation {
+    /// A message in this direction makes its receiver give up the connection, and was reported.
+    Reported(Direction),
+    /// A size prefix is negative or above the limit. The receiver may have a higher limit, so it is only reported if
+    /// that closes the connection.
+    ImplausibleSize(Direction, i32),
+}
+
+/// The doubt about throttle times in responses with trailing bytes. Those may have been misread.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) enum ThrottleDoubt {
+    /// Nothing has confirmed them.
+    #[default]
+    Unconfirmed,
+    /// The next request confirms the last one if it is not sent before this time.
+    Until(Timestamp),
+    /// The client has paused before this request, so later throttle times count.
+    ConfirmedBy(PduId),
+}
+
+impl ThrottleDoubt {
+    /// Processes the next request on the connection.
+    pub(crate) fn on_request(&mut self, request: PduId, sent_at: Timestamp) {
+        if let ThrottleDoubt::Until(end) = *self {
+            *self = if sent_at >= end {
+                ThrottleDoubt::ConfirmedBy(request)
+            } else {
+                ThrottleDoubt::Unconfirmed
+            };
+        }
+    }
 }
 
 /// A TCP connection on which Kafka messages or TLS records were seen.
@@ -230,6 +274,12 @@ pub struct Connection {
     pub(crate) fetch_config: FetchConfig,
     /// Whether the last request gets no response (Produce with `acks=0`).
     pub(crate) is_one_way: bool,
+    /// The violation of the protocol that the connection has not recovered from.
+    pub(crate) last_violation: Option<LastViolation>,
+    /// Whether throttle times count although their response has trailing bytes.
+    pub(crate) throttle_doubt: ThrottleDoubt,
+    /// The number of bytes of batches whose records were checked, since the start or the last error of a producer.
+    pub(crate) sampled_bytes: u32,
     /// The time of the first request.
     pub(crate) first_request_at: Option<Timestamp>,
     /// The last fetch offset of each partition. In a fetch session, a client omits unchanged offsets (KIP-227).
@@ -273,6 +323,9 @@ impl Connection {
             latency: LatencyTracker::default(),
             fetch_config: FetchConfig::default(),
             is_one_way: false,
+            last_violation: None,
+            throttle_doubt: ThrottleDoubt::Unconfirmed,
+            sampled_bytes: 0,
             first_request_at: None,
             fetch_offsets: BoundedMap::default(),
         }
@@ -312,6 +365,9 @@ impl Connection {
         if segment.sequence.is_none() {
             self.inside_tls = true;
             self.decryption[sender as usize] = DecryptionStatus::Working;
+        }
+        if self.flows[sender as usize].follows_gap(segment) {
+            self.gaps.count_hole();
         }
         self.flows[sender as usize].advance(segment, from_client, |id| self.exchanges.contains(id))
     }
@@ -446,6 +502,9 @@ impl Connection {
     ///
     /// Returns the number of evicted requests whose response could still have been captured.
     pub(crate) fn evict_history(&mut self, max_requests: usize) -> usize {
+        if self.exchanges.len() > max_requests {
+            self.gaps.count_hole();
+        }
         let evicted = self.exchanges.evict_oldest(max_requests);
         self.exchanges.shrink();
         self.latency.wire.shrink();
@@ -479,6 +538,12 @@ impl Connection {
         !self.gaps.may_hide_response()
             && !self.has_stopped_decrypting()
             && self.flows.iter().all(|flow| !flow.has_skipped)
+    }
+
+    /// Whether the TCP headers show that each request on the connection was read.
+    pub(crate) fn is_captured_whole(&self) -> bool {
+        let has_both_sides = self.gaps.stream.is_some() && !self.gaps.is_one_sided() && self.first_request_at.is_some();
+        has_both_sides && !self.gaps.lacks_start && !self.gaps.has_holes() && self.is_complete()
     }
 
     /// Whether only segments from the client were captured.

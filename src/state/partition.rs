@@ -161,8 +161,6 @@ impl LastFetch {
 /// A property of a record that may make a consumer fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordDefect {
-    /// The CRC of the record's batch is wrong.
-    Corrupt,
     /// The value lacks the Schema Registry prefix, although other values have it.
     NoSchema,
     /// The batch uses a compression codec that not every client library supports.
@@ -346,9 +344,6 @@ impl ConsumedPartition {
 
     /// The offset of a record on which the consumer may fail, and its most serious defect; `None` if there is none.
     pub(crate) fn defect(&self) -> Option<(i64, RecordDefect)> {
-        if matches!(self.defective_batch, Some((_, RecordDefect::Corrupt))) {
-            return self.defective_batch;
-        }
         match self.first_without_schema {
             Some(offset) if self.has_schemas => Some((offset, RecordDefect::NoSchema)),
             _ => self.defective_batch,
@@ -379,15 +374,11 @@ impl ConsumedPartition {
     }
 }
 
-/// Returns the first corrupt batch, or else the first batch if not every client library can decompress it.
+/// Returns the fetch offset and the codec of the first batch, if not every client library can decompress it.
 fn find_defective_batch(fetched: &FetchedPartition) -> Option<(i64, RecordDefect)> {
     let fetch_offset = fetched.fetch_offset;
-    let batches = || records::batch_headers(fetched.batches).filter(|batch| batch.next_offset > fetch_offset);
-    if let Some(corrupt) = batches().find(|batch| batch.is_corrupt()) {
-        return Some((corrupt.base_offset.max(fetch_offset), RecordDefect::Corrupt));
-    }
-
-    let codec = batches().next()?.codec()?;
+    let first = records::batch_headers(fetched.batches).find(|batch| batch.next_offset > fetch_offset)?;
+    let codec = first.codec()?;
     if codec == Codec::Gzip {
         return None;
     }

@@ -185,6 +185,13 @@ pub struct ReportOptions {
     #[arg(long, value_name = "LEVEL", num_args = 0..=1, require_equals = true, default_missing_value = "problems")]
     pub check: Option<CheckLevel>,
 
+    /// Decompress and check the records of every batch
+    ///
+    /// By default, the header and the checksum of every batch are checked, but the records only in the first 256 KiB
+    /// of each connection, and again after a producer gets an error.
+    #[arg(long)]
+    pub verify: bool,
+
     /// A broker port, in addition to 9092
     ///
     /// Unencrypted Kafka is recognized on any port by its first request. Give the port if connections were opened

@@ -169,6 +169,9 @@ fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> 
     if options.mask {
         reader = reader.mask();
     }
+    if options.verify {
+        reader = reader.verify();
+    }
     for &port in &options.port {
         reader = reader.port(port);
     }

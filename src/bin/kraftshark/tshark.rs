@@ -250,6 +250,9 @@ fn tshark_options(more_ports: &[u16], arguments: &ReportArguments) -> Vec<OsStri
     if let Some(millis) = options.session_timeout {
         add("-o", format!("kraft.session_timeout:{millis}").into());
     }
+    if options.verify {
+        add("-o", "kraft.verify:TRUE".into());
+    }
     if let Some(keys) = &arguments.keys {
         let mut preference = OsString::from("tls.keylog_file:");
         preference.push(keys);

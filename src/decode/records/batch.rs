@@ -1,6 +1,6 @@
 //! Splits a `records` field into batches, and decodes batch headers (magic 2) and legacy messages (magic 0 and 1).
 
-use super::decoder::BatchDecoder;
+use super::decoder::{BatchDecoder, BatchDepth, BatchOrigin};
 use super::fields;
 use super::header::starts_with_valid_batch;
 use super::layout::{
@@ -8,9 +8,10 @@ use super::layout::{
     MIN_BATCH_LENGTH, MIN_MESSAGE_LENGTH, TRANSACTIONAL_BIT, batch_size, declared_length,
 };
 use super::record::BatchInfo;
-use crate::bytes::fault::{BatchPart, Fault, StopReason};
+use crate::bytes::fault::{BatchDefect, BatchPart, Fault, StopReason};
 use crate::bytes::reader::HasReader;
 use crate::bytes::tape::{FieldId, FieldValue};
+use crate::decode::compression::Codec;
 use crate::decode::context::ChunkStart;
 use crate::decode::crc;
 
@@ -18,6 +19,11 @@ use crate::decode::crc;
 const CHECKSUM_BAD: i64 = 0;
 const CHECKSUM_GOOD: i64 = 1;
 const CHECKSUM_UNVERIFIED: i64 = 2;
+
+/// The first version of Produce that requires exactly one batch of magic 2 for each partition (KIP-98).
+const PRODUCE_WITH_BATCHES: i16 = 3;
+/// The first version of Produce that allows zstd (KIP-110).
+const PRODUCE_WITH_ZSTD: i16 = 7;
 
 /// The format of an entry in a `records` field.
 #[derive(Clone, Copy)]
@@ -109,7 +115,7 @@ impl BatchDecoder<'_, '_> {
         let node = self.tape.open(fields::RECORD_BATCH, self.reader.pos(), 0, 0);
         self.with_buffer(buffer, |decoder| {
             let result = decoder.decode_v2_batch(false);
-            decoder.add_final_fault(result);
+            decoder.add_final_fault(result, false);
         });
         // Skip the bytes that were decoded from the buffer.
         let _ = self.reader.bytes(u64::from(bytes_in_chunk));
@@ -143,6 +149,7 @@ impl BatchDecoder<'_, '_> {
             None => u64::MAX,
         };
         let is_cut = size > u64::from(remaining);
+        self.is_cut = is_cut;
         let limit = if is_cut { remaining } else { size as u32 };
         let (entry_id, rest_id) = match format {
             BatchFormat::Legacy => (fields::SET_ENTRY, fields::SET_REST),
@@ -151,48 +158,85 @@ impl BatchDecoder<'_, '_> {
 
         self.with_limit(limit, |decoder| {
             let node = decoder.tape.open(entry_id, at, 0, index);
+            let declared = declared_length(decoder.reader.rest());
+            if let (false, Some(defect)) = (is_cut, decoder.misplaced_entry(format, index)) {
+                decoder.tape.add_fault(entry_id, at, limit, Fault::InvalidBatch(defect));
+            }
             let result = match format {
                 BatchFormat::Legacy => decoder.decode_legacy_message(is_cut),
                 BatchFormat::V2 => decoder.decode_v2_batch(is_cut),
                 BatchFormat::Unknown => decoder.decode_unknown_batch(),
             };
             if is_cut {
-                decoder.tape.add_fault(entry_id, at, remaining, Fault::CutBatch);
+                let fault = decoder.cut_fault(index, declared, remaining);
+                decoder.tape.add_fault(entry_id, at, remaining, fault);
             } else {
-                decoder.add_final_fault(result);
+                decoder.add_final_fault(result, false);
             }
             decoder.add_rest(rest_id);
             decoder.tape.close(node, decoder.reader.pos());
         });
     }
 
+    /// The reason why a Produce request must not have a complete entry of this format at this index, if there is one.
+    fn misplaced_entry(&self, format: BatchFormat, index: u32) -> Option<BatchDefect> {
+        if self.produce_version()? < PRODUCE_WITH_BATCHES {
+            return None;
+        }
+        match (index, format) {
+            (0, BatchFormat::Legacy) => Some(BatchDefect::OldMagic),
+            (1, _) => Some(BatchDefect::SecondBatch),
+            _ => None,
+        }
+    }
+
+    /// The fault for an entry of which only `size` bytes are there. Kafka ignores one that follows a complete batch.
+    fn cut_fault(&self, index: u32, declared_length: Option<i32>, size: u32) -> Fault {
+        match (self.produce_version(), index) {
+            (None, _) => Fault::CutBatch,
+            (Some(_), 0) => Fault::InvalidBatch(BatchDefect::Incomplete {
+                declared: declared_length.unwrap_or(0) as u32,
+                left: size.saturating_sub(LOG_OVERHEAD as u32),
+            }),
+            (Some(_), _) => Fault::TrailingBytes { count: size },
+        }
+    }
+
     fn decode_v2_batch(&mut self, is_cut: bool) -> Result<(), StopReason> {
         let bytes = self.reader.rest();
+        // Kafka does not look into a batch that is cut off.
+        let produce_version = if is_cut { None } else { self.produce_version() };
+        let is_produced = produce_version.is_some();
+
         let base_offset = self.decode_int(fields::BASE_OFFSET, i64::from_be_bytes)?;
+        if is_produced && base_offset != 0 {
+            self.add_defect(fields::BASE_OFFSET, 8, BatchDefect::BaseOffset);
+        } else if !is_cut && self.origin == BatchOrigin::Log && Some(base_offset) < self.next_offset {
+            self.add_defect(fields::BASE_OFFSET, 8, BatchDefect::Overlap);
+        }
         self.decode_int(fields::BATCH_LENGTH, i32::from_be_bytes)?;
         self.decode_int(fields::LEADER_EPOCH, i32::from_be_bytes)?;
         self.decode_int(fields::MAGIC, i8::from_be_bytes)?;
-
-        let computed = if is_cut {
-            None
-        } else {
-            bytes.get(ATTRIBUTES_AT..).map(crc::castagnoli)
-        };
-        self.decode_checksum(fields::CRC, fields::CRC_STATUS, computed)?;
-
-        let attributes = self.decode_attributes()?;
-        self.decode_int(fields::LAST_OFFSET_DELTA, i32::from_be_bytes)?;
+        let checked = if is_cut { None } else { bytes.get(ATTRIBUTES_AT..) };
+        self.decode_checksum(fields::CRC, fields::CRC_STATUS, checked, crc::castagnoli)?;
+        let attributes = self.decode_attributes(produce_version)?;
+        let last_offset_delta = self.decode_int(fields::LAST_OFFSET_DELTA, i32::from_be_bytes)?;
+        self.next_offset = Some(base_offset.saturating_add(last_offset_delta + 1));
         let base_timestamp = self.decode_int(fields::BASE_TIMESTAMP, i64::from_be_bytes)?;
         let max_timestamp = self.decode_int(fields::MAX_TIMESTAMP, i64::from_be_bytes)?;
-        self.decode_int(fields::PRODUCER_ID, i64::from_be_bytes)?;
+        let producer_id = self.decode_int(fields::PRODUCER_ID, i64::from_be_bytes)?;
         self.decode_int(fields::PRODUCER_EPOCH, i16::from_be_bytes)?;
-        self.decode_int(fields::BASE_SEQUENCE, i32::from_be_bytes)?;
-
+        let base_sequence = self.decode_int(fields::BASE_SEQUENCE, i32::from_be_bytes)?;
+        if is_produced && producer_id >= 0 && base_sequence < 0 {
+            self.add_defect(fields::BASE_SEQUENCE, 4, BatchDefect::NoSequence);
+        }
         self.decode_record_array(&BatchInfo {
             base_offset,
+            last_offset_delta: last_offset_delta as i32,
             base_timestamp,
             max_timestamp,
             attributes,
+            is_produced,
         })
     }
 
@@ -209,25 +253,39 @@ impl BatchDecoder<'_, '_> {
         Ok(())
     }
 
-    /// Decodes a checksum and compares it with `computed`, which is `None` if the batch is incomplete.
-    fn decode_checksum(&mut self, id: FieldId, status_id: FieldId, computed: Option<u32>) -> Result<(), StopReason> {
+    /// Decodes a checksum and compares it with that of the `checked` bytes, which are `None` if the batch is incomplete.
+    fn decode_checksum(
+        &mut self,
+        id: FieldId,
+        status_id: FieldId,
+        checked: Option<&[u8]>,
+        algorithm: fn(&[u8]) -> u32,
+    ) -> Result<(), StopReason> {
         let at = self.reader.pos();
-        let declared = self.decode_int(id, u32::from_be_bytes)?;
-        match computed {
-            None => self.add_derived(status_id, FieldValue::Int(CHECKSUM_UNVERIFIED)),
-            Some(computed) if i64::from(computed) == declared => {
-                self.add_derived(status_id, FieldValue::Int(CHECKSUM_GOOD));
-            }
-            Some(computed) => {
-                self.add_derived(status_id, FieldValue::Int(CHECKSUM_BAD));
-                self.tape.add_fault(id, at, 4, Fault::WrongCrc { computed });
-            }
+        let declared = self.decode_int(id, u32::from_be_bytes)? as u32;
+        let Some(checked) = checked else {
+            self.add_derived(status_id, FieldValue::Int(CHECKSUM_UNVERIFIED));
+            return Ok(());
+        };
+        let computed = algorithm(checked);
+        if computed == declared {
+            self.add_derived(status_id, FieldValue::Int(CHECKSUM_GOOD));
+            return Ok(());
         }
+
+        self.add_derived(status_id, FieldValue::Int(CHECKSUM_BAD));
+        let fault = if crc::ieee(checked) == declared {
+            Fault::WrongCrcAlgorithm
+        } else {
+            Fault::WrongCrc { computed }
+        };
+        self.tape.add_fault(id, at, 4, fault);
         Ok(())
     }
 
-    /// Decodes the attributes of a batch, adds a field for each group of bits, and returns them.
-    fn decode_attributes(&mut self) -> Result<i64, StopReason> {
+    /// Decodes the attributes of a batch, adds a field for each group of bits, and returns them. `produce_version`
+    /// is that of the request, if the rules for producers apply.
+    fn decode_attributes(&mut self, produce_version: Option<i16>) -> Result<i64, StopReason> {
         let attributes = self.decode_int(fields::ATTRIBUTES, i16::from_be_bytes)?;
         let flag = |bit: i64| u8::from(attributes & bit != 0);
         self.add_derived(fields::COMPRESSION, FieldValue::Int(attributes & CODEC_BITS));
@@ -238,6 +296,15 @@ impl BatchDecoder<'_, '_> {
         self.add_derived(fields::IS_TRANSACTIONAL, FieldValue::Bool(flag(TRANSACTIONAL_BIT)));
         self.add_derived(fields::IS_CONTROL, FieldValue::Bool(flag(CONTROL_BIT)));
         self.add_derived(fields::HAS_DELETE_HORIZON, FieldValue::Bool(flag(DELETE_HORIZON_BIT)));
+
+        if let Some(version) = produce_version {
+            if version < PRODUCE_WITH_ZSTD && Codec::from_attributes(attributes as u16) == Some(Codec::Zstd) {
+                self.add_defect(fields::ATTRIBUTES, 2, BatchDefect::ZstdTooEarly);
+            }
+            if attributes & CONTROL_BIT != 0 {
+                self.add_defect(fields::ATTRIBUTES, 2, BatchDefect::ControlBit);
+            }
+        }
         Ok(attributes)
     }
 
@@ -246,7 +313,17 @@ impl BatchDecoder<'_, '_> {
         let at = self.reader.pos();
         let count = u32::from_be_bytes(self.reader.array()?);
         let node = self.tape.open(fields::RECORDS, at, 4, count);
+        let delta = batch.last_offset_delta;
+        if batch.is_produced && count == 0 {
+            self.add_defect(fields::RECORDS, 4, BatchDefect::Empty);
+        } else if batch.is_produced && i64::from(delta) + 1 != i64::from(count) {
+            self.add_defect(fields::RECORDS, 4, BatchDefect::LastOffsetDelta { delta, count });
+        }
         let result = match batch.attributes & CODEC_BITS {
+            _ if self.depth == BatchDepth::Header => {
+                self.add_rest(fields::REST);
+                Ok(())
+            }
             0 => self.decode_records(batch, count),
             codec => self.decode_compressed(codec, false, |decoder| decoder.decode_records(batch, count)),
         };
@@ -260,13 +337,8 @@ impl BatchDecoder<'_, '_> {
         self.decode_int(fields::SET_OFFSET, i64::from_be_bytes)?;
         self.decode_int(fields::SET_SIZE, i32::from_be_bytes)?;
 
-        let computed = if is_cut {
-            None
-        } else {
-            bytes.get(MAGIC_AT..).map(crc::ieee)
-        };
-        self.decode_checksum(fields::SET_CRC, fields::SET_CRC_STATUS, computed)?;
-
+        let checked = if is_cut { None } else { bytes.get(MAGIC_AT..) };
+        self.decode_checksum(fields::SET_CRC, fields::SET_CRC_STATUS, checked, crc::ieee)?;
         let magic = self.decode_int(fields::SET_MAGIC, i8::from_be_bytes)?;
         let codec = self.decode_int(fields::SET_ATTRIBUTES, i8::from_be_bytes)? & CODEC_BITS;
         self.add_derived(fields::SET_COMPRESSION, FieldValue::Int(codec));
@@ -281,12 +353,14 @@ impl BatchDecoder<'_, '_> {
             return Ok(());
         };
         // Only one level is decompressed.
-        if codec == 0 || self.compressed_at.is_some() || value.content_len > self.reader.remaining() {
+        let is_skipped = self.compressed_at.is_some() || self.depth == BatchDepth::Header;
+        if codec == 0 || is_skipped || value.content_len > self.reader.remaining() {
             return self.decode_bytes(fields::SET_VALUE, value);
         }
         let node = self.tape.open(fields::SET_VALUE, value.at, value.size, 0);
         let result = self.with_limit(value.content_len, |decoder| {
             decoder.decode_compressed(codec, true, |wrapped| {
+                wrapped.origin = BatchOrigin::Wrapper;
                 wrapped.decode_batches();
                 Ok(())
             })

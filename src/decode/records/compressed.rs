@@ -1,9 +1,9 @@
 //! Decompresses the records of a batch into a buffer of the tape, within the budget of the PDU.
 
-use super::decoder::BatchDecoder;
+use super::decoder::{BatchDecoder, BatchDepth};
 use super::fields;
-use crate::bytes::fault::{Fault, StopReason};
-use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
+use crate::bytes::fault::{BatchDefect, Fault, StopReason};
+use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress, has_linked_lz4_blocks};
 use crate::decode::context::RecordsWanted;
 
 /// The maximum number of decompressed bytes per PDU.
@@ -23,12 +23,17 @@ impl BatchDecoder<'_, '_> {
     ) -> Result<(), StopReason> {
         let at = self.reader.pos();
         let input = self.reader.rest();
+        if Codec::from_attributes(codec as u16) == Some(Codec::Lz4) && has_linked_lz4_blocks(input) {
+            let fault = Fault::InvalidBatch(BatchDefect::LinkedLz4Blocks);
+            self.tape
+                .add_fault(fields::COMPRESSED_RECORDS, at, input.len() as u32, fault);
+        }
         let (buffer, outcome) = match self.decompress_to_buffer(codec, is_legacy, input) {
             Ok(decompressed) => decompressed,
             Err(fault) => {
                 // The lower limit of a scan is not worth reporting: a user who opens the packet sees more.
                 let is_scan_limit = self.is_only_scanning() && matches!(fault, Fault::CompressionBound { .. });
-                if !is_scan_limit {
+                if !is_scan_limit && !self.is_cut {
                     self.tape
                         .add_fault(fields::COMPRESSED_RECORDS, at, input.len() as u32, fault);
                 }
@@ -38,6 +43,7 @@ impl BatchDecoder<'_, '_> {
         };
 
         let compressed_at = self.compressed_at.unwrap_or(at);
+        let is_cut = self.is_cut;
         self.with_buffer(buffer, |decoder| {
             decoder.compressed_at = Some(compressed_at);
             let decompressed_len = decoder.reader.remaining();
@@ -48,15 +54,17 @@ impl BatchDecoder<'_, '_> {
                         bytes: decompressed_len,
                     });
                 }
+                DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated if is_cut => {}
                 DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated => {
-                    decoder
-                        .tape
-                        .add_fault(fields::REST, decoder.reader.pos(), 0, Fault::Compression);
+                    decoder.tape.add_fault(
+                        fields::REST,
+                        decoder.reader.pos(),
+                        0,
+                        Fault::Compression { codec: codec as u8 },
+                    );
                 }
                 DecompressOutcome::Complete => {
-                    if let Err(StopReason::Fault(fault)) = result {
-                        decoder.add_fault_to_rest(fault);
-                    }
+                    decoder.add_final_fault(result, false);
                 }
             }
         });
@@ -73,7 +81,8 @@ impl BatchDecoder<'_, '_> {
         is_legacy: bool,
         input: &[u8],
     ) -> Result<(u32, DecompressOutcome), Fault> {
-        let codec = Codec::from_attributes(codec as u16).ok_or(Fault::Compression)?;
+        let undecodable = Fault::Compression { codec: codec as u8 };
+        let codec = Codec::from_attributes(codec as u16).ok_or(undecodable)?;
         let mut limits = self.decompress_limits(input.len());
         let parts_allowed = limits.parts;
 
@@ -90,7 +99,7 @@ impl BatchDecoder<'_, '_> {
             DecompressOutcome::LimitReached(_) if is_empty || self.is_only_scanning() => {
                 Err(Fault::CompressionBound { bytes: 0 })
             }
-            DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated if is_empty => Err(Fault::Compression),
+            DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated if is_empty => Err(undecodable),
             _ => Ok((buffer, outcome)),
         }
     }
@@ -117,6 +126,6 @@ impl BatchDecoder<'_, '_> {
 
     /// Whether the records are only scanned for faults, and neither displayed nor read by rules.
     fn is_only_scanning(&self) -> bool {
-        self.wanted == RecordsWanted::Faults && !self.is_metadata_log
+        self.wanted == RecordsWanted::Faults && self.depth != BatchDepth::Full && !self.is_metadata_log
     }
 }

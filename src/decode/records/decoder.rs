@@ -2,11 +2,45 @@
 //! batches, records and their contents.
 
 use super::fields;
-use crate::bytes::fault::{Fault, StopReason};
+use crate::bytes::fault::{BatchDefect, Fault, StopReason};
 use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
 use crate::bytes::tape::{FieldId, FieldValue, Tape};
 use crate::decode::context::{DecodeContext, DecodeMessageFn, RecordsWanted};
 use crate::schema::MessageSpec;
+use crate::schema::messages::PRODUCE_REQUEST;
+
+/// The writer of a `records` field. Kafka has stricter rules for producers than for its own log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BatchOrigin {
+    /// A client has sent the field in a Produce request of this version.
+    Producer(i16),
+    /// A server has read the field from a log.
+    Log,
+    /// The field is the value of a compressed message of magic 0 or 1.
+    Wrapper,
+}
+
+impl BatchOrigin {
+    /// The origin of the records in the message with this id and version.
+    pub(crate) fn of(message: u16, version: i16) -> BatchOrigin {
+        if message == PRODUCE_REQUEST.id {
+            BatchOrigin::Producer(version)
+        } else {
+            BatchOrigin::Log
+        }
+    }
+}
+
+/// How much of a batch is searched for faults if its records are not displayed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BatchDepth {
+    /// Only the header and the checksum.
+    Header,
+    /// Also the records. Compressed ones are only read as far as the work is proportional to their size on the wire.
+    Scan,
+    /// Also the records, with the same limits of decompression as for the protocol tree.
+    Full,
+}
 
 /// Decodes the content of one `records` field onto a tape. All bytes of the field must have been captured.
 pub(crate) struct BatchDecoder<'t, 'a> {
@@ -17,6 +51,14 @@ pub(crate) struct BatchDecoder<'t, 'a> {
     pub(super) is_metadata_log: bool,
     /// While reading decompressed bytes: the offset of the compressed bytes in the PDU.
     pub(super) compressed_at: Option<u32>,
+    /// The writer of the batches.
+    pub(crate) origin: BatchOrigin,
+    /// The depth of the search for faults.
+    pub(crate) depth: BatchDepth,
+    /// Whether the current batch is cut off, so that its compressed data cannot be complete.
+    pub(super) is_cut: bool,
+    /// The offset after the previous batch of magic 2.
+    pub(super) next_offset: Option<i64>,
     decode_message: DecodeMessageFn,
 }
 
@@ -59,6 +101,10 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
             wanted,
             is_metadata_log,
             compressed_at: None,
+            origin: BatchOrigin::Log,
+            depth: BatchDepth::Scan,
+            is_cut: false,
+            next_offset: None,
             decode_message,
         }
     }
@@ -82,6 +128,8 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
             self.is_metadata_log,
             self.decode_message,
         );
+        decoder.origin = self.origin;
+        decoder.depth = self.depth;
         decode(&mut decoder);
         decoder.add_rest(fields::REST);
 
@@ -131,13 +179,27 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
             .add_fault(fields::REST, self.reader.pos(), self.reader.remaining(), fault);
     }
 
-    /// At the end of a batch or record: adds the fault that stopped decoding, or else one for trailing bytes.
-    pub(super) fn add_final_fault(&mut self, result: Result<(), StopReason>) {
+    /// At the end of a batch or record: adds the fault that stopped decoding, or else one for the bytes that are left.
+    pub(super) fn add_final_fault(&mut self, result: Result<(), StopReason>, is_in_record: bool) {
         let count = self.reader.remaining();
         if let Err(StopReason::Fault(fault)) = result {
             self.add_fault_to_rest(fault);
         } else if count > 0 {
-            self.add_fault_to_rest(Fault::TrailingBytes { count });
+            self.add_fault_to_rest(Fault::UnusedBytes { count, is_in_record });
+        }
+    }
+
+    /// Adds a defect of the `len` bytes that were read last, which are the field `id`.
+    pub(super) fn add_defect(&mut self, id: FieldId, len: u32, defect: BatchDefect) {
+        self.tape
+            .add_fault(id, self.reader.pos() - len, len, Fault::InvalidBatch(defect));
+    }
+
+    /// The version of the Produce request that contains the batches. Returns `None` if they come from a log.
+    pub(super) const fn produce_version(&self) -> Option<i16> {
+        match self.origin {
+            BatchOrigin::Producer(version) => Some(version),
+            BatchOrigin::Log | BatchOrigin::Wrapper => None,
         }
     }
 

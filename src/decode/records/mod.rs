@@ -1,8 +1,8 @@
 //! Decodes record batches (magic 2) and message sets (magic 0 and 1) in fields of type `records`, and the metadata
 //! records and control records inside them.
 //!
-//! Each batch starts with its length, so a fault in one batch does not affect the next one. The last batch may be
-//! incomplete, because brokers fill a response up to a number of bytes; this is not a fault. Compressed records are
+//! Each batch starts with its length, so a fault in one batch does not affect the next one. The last batch of a
+//! response may be incomplete, because brokers fill a response up to a number of bytes; this is not a fault. Compressed records are
 //! decompressed into a buffer of the tape, whose size is limited.
 //!
 //! Sources: Kafka's `DefaultRecordBatch`, `DefaultRecord`, `LegacyRecord`, `AbstractLegacyRecordBatch`,
@@ -21,6 +21,7 @@ mod record;
 #[cfg(feature = "plugin")]
 pub(crate) use self::control::CONTROL_VALUES;
 pub(super) use self::decoder::BatchDecoder;
+pub(crate) use self::decoder::{BatchDepth, BatchOrigin};
 pub(crate) use self::fields::{
     COMPRESSED_RECORDS, CONTROL_RECORD, DELTAS, LEADER_EPOCH, METADATA_RECORD, RECORD_HEADER_VALUE, RECORD_KEY,
     RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,

@@ -3,7 +3,7 @@
 use super::decoder::{BatchDecoder, LengthPrefix, read_varint};
 use super::fields;
 use super::layout::{CONTROL_BIT, LOG_APPEND_TIME_BIT};
-use crate::bytes::fault::{Fault, StopReason};
+use crate::bytes::fault::{BatchDefect, Fault, StopReason};
 use crate::bytes::reader::HasReader;
 use crate::bytes::tape::{FieldValue, is_sound};
 use crate::decode::context::RecordsWanted;
@@ -12,9 +12,12 @@ use crate::decode::context::RecordsWanted;
 #[derive(Clone, Copy)]
 pub(super) struct BatchInfo {
     pub(super) base_offset: i64,
+    pub(super) last_offset_delta: i32,
     pub(super) base_timestamp: i64,
     pub(super) max_timestamp: i64,
     pub(super) attributes: i64,
+    /// Whether the rules for producers apply to the batch.
+    pub(super) is_produced: bool,
 }
 
 impl BatchInfo {
@@ -48,13 +51,19 @@ impl BatchDecoder<'_, '_> {
         let may_discard = self.wanted != RecordsWanted::All && !batch.is_control();
         for index in 0..count {
             self.check_event_limit().map_err(StopReason::Fault)?;
+            if self.reader.remaining() == 0 {
+                return Err(invalid(BatchDefect::MissingRecords {
+                    declared: count,
+                    found: index,
+                }));
+            }
             if may_skip && self.try_skip_metadata_record() {
                 continue;
             }
 
             let first_event = self.tape.len();
             let node = self.tape.open(fields::RECORD, self.reader.pos(), 0, index);
-            let result = self.decode_record(batch);
+            let result = self.decode_record(batch, index);
             self.tape.close(node, self.reader.pos());
             result?;
 
@@ -66,25 +75,28 @@ impl BatchDecoder<'_, '_> {
     }
 
     /// Decodes one record. It starts with its length, so a fault after that does not affect the next record.
-    fn decode_record(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
+    fn decode_record(&mut self, batch: &BatchInfo, index: u32) -> Result<(), StopReason> {
         let length = self.decode_varint(fields::RECORD_LENGTH)?;
         let left = self.reader.remaining();
-        if length < 0 || length as u32 > left {
+        if length < 0 {
+            return Err(invalid(BatchDefect::NegativeSize { size: length }));
+        }
+        if length as u32 > left {
             return Err(StopReason::Fault(Fault::Truncated {
-                needs: length.max(0) as u64,
+                needs: length as u64,
                 left,
             }));
         }
 
         self.with_limit(length as u32, |decoder| {
-            let result = decoder.decode_record_body(batch);
-            decoder.add_final_fault(result);
+            let result = decoder.decode_record_body(batch, index);
+            decoder.add_final_fault(result, true);
             decoder.add_rest(fields::REST);
         });
         Ok(())
     }
 
-    fn decode_record_body(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
+    fn decode_record_body(&mut self, batch: &BatchInfo, index: u32) -> Result<(), StopReason> {
         self.decode_int(fields::RECORD_ATTRIBUTES, i8::from_be_bytes)?;
 
         let timestamp_delta = self.decode_varlong(fields::TIMESTAMP_DELTA)?;
@@ -93,9 +105,17 @@ impl BatchDecoder<'_, '_> {
             FieldValue::Int(batch.timestamp(timestamp_delta)),
         );
 
+        let delta_at = self.reader.pos();
         let offset_delta = self.decode_varint(fields::OFFSET_DELTA)?;
         let offset = batch.base_offset.wrapping_add(offset_delta.into());
         self.add_derived(fields::RECORD_OFFSET, FieldValue::Int(offset));
+        if batch.is_produced && offset_delta as u32 != index {
+            let defect = BatchDefect::OffsetDelta {
+                delta: offset_delta,
+                index,
+            };
+            self.add_defect(fields::OFFSET_DELTA, self.reader.pos() - delta_at, defect);
+        }
 
         let control_type = self.decode_key(batch.is_control())?;
         self.decode_value(control_type)?;
@@ -179,7 +199,11 @@ impl BatchDecoder<'_, '_> {
         let prefix = (self.reader.pos() - at) as u8;
         let left = self.reader.remaining();
         let count = declared as u32;
-        if declared < 0 || count > left {
+        if declared < 0 {
+            self.reader.rewind(at);
+            return Err(invalid(BatchDefect::NegativeSize { size: declared }));
+        }
+        if count > left {
             self.reader.rewind(at);
             return Err(StopReason::Fault(Fault::CountTooLarge {
                 count: count.into(),
@@ -203,7 +227,7 @@ impl BatchDecoder<'_, '_> {
 
     fn decode_header(&mut self) -> Result<(), StopReason> {
         let Some(key) = self.read_varint_length(fields::RECORD_HEADER_KEY)? else {
-            return Err(StopReason::Fault(Fault::NullNotAllowed));
+            return Err(invalid(BatchDefect::NullHeaderKey));
         };
         let text = self.read_content(key)?;
         let key_value = if self.is_metadata_log {
@@ -224,4 +248,8 @@ impl BatchDecoder<'_, '_> {
         }
         Ok(())
     }
+}
+
+const fn invalid(defect: BatchDefect) -> StopReason {
+    StopReason::Fault(Fault::InvalidBatch(defect))
 }

@@ -30,6 +30,7 @@ use crate::facts::errors::{ResponseErrors, TopicPartition};
 use crate::findings::check::{EventContext, RuleContext};
 use crate::findings::subject::Who;
 use crate::net::correlation::Exchange;
+use crate::rules::protocol::batches::BatchChecker;
 use crate::schema::MessageSpec;
 use crate::schema::messages::{FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_RESPONSE, SHARE_FETCH_RESPONSE};
 use crate::state::State;
@@ -64,6 +65,8 @@ pub(crate) struct SeenMessage<'a> {
 pub struct Health {
     /// Whether nobody will ask for a report, so that nothing is recorded.
     pub(crate) is_skipped: bool,
+    /// The checker of record batches, whose violations only a report shows.
+    pub(crate) batches: BatchChecker,
     pub(super) marks: Marks,
     /// The frames without a PDU in which a connection has failed, in capture order.
     failed_frames: Vec<u32>,

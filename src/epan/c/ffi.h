@@ -45,6 +45,7 @@ typedef struct {
     gboolean sender_is_b;                  /* sides are ordered by port, then by address: A is the lower one */
     gint server;                           /* the server according to its port: 0 is A, 1 is B, -1 unknown */
     guint32 session_timeout_ms;            /* from the preference */
+    gboolean verifies_all_records;         /* from the preference */
     gboolean first_pass;
     guint32 ordinal;                       /* index of the PDU in its frame */
     guint32 first_id;                      /* in later passes: id of the first PDU in the frame, plus 1; 0 if unknown */

@@ -28,6 +28,7 @@ static int kraft_tap;
 static kraft_bool desegment = TRUE;
 static guint max_message_size = 100 * 1024 * 1024;
 static guint session_timeout_ms = 9000;
+static kraft_bool verifies_all_records = FALSE;
 
 /* The TCP preference for reassembly. Read once per file, because Wireshark reloads the file when preferences change. */
 static gboolean tcp_desegments;
@@ -177,6 +178,7 @@ pdu_of_segment(packet_info *pinfo, proto_tree *tree)
     kraft_fill_connection(&pdu);
     pdu.time_ns = (gint64)pinfo->abs_ts.secs * 1000000000 + pinfo->abs_ts.nsecs;
     pdu.session_timeout_ms = session_timeout_ms;
+    pdu.verifies_all_records = verifies_all_records;
     pdu.is_reassembly_off = !desegment || !tcp_desegments;
     pdu.first_pass = !PINFO_FD_VISITED(pinfo);
     return pdu;
@@ -421,6 +423,10 @@ register_preferences(module_t *module)
         "Set this to broker.session.timeout.ms of your controllers (Kafka's default is 9000). A controller fences a broker that "
         "sends no heartbeat for that long. If the metadata log in the capture shows another timeout, that one is used.",
         10, &session_timeout_ms);
+    prefs_register_bool_preference(module, "verify", "Check the records of every batch for the report",
+        "By default, a report checks the header and the checksum of every batch, but the records only in the first 256 KiB of "
+        "each connection, and again after a producer gets an error. The protocol tree always checks the batches that it shows.",
+        &verifies_all_records);
 }
 
 /* Registers the protocol. This is the first of two calls from Wireshark. */

@@ -9,7 +9,8 @@ use crate::schema::RESPONSE_IDS;
 /// Rules for all responses that refuse something to a client.
 pub(crate) static REFUSED: Rules = Rules::of_each(&RESPONSE_IDS)
     .on_errors()
-    .only_if(is_of_clients)
+    // The protocol checks know better why an invalid request fails.
+    .only_if(|context| is_of_clients(context) && !context.is_request_invalid)
     .checks(CHECKS);
 
 const CHECKS: &[Check] = &[

@@ -55,7 +55,7 @@ pub(crate) static OLD_MEMBERS: Rules = Rules::of(&HEARTBEAT_REQUEST)
 
 /// A consumer fetches as soon as it knows its offsets. If it has no version in common with the broker, it only stays in its group.
 fn no_common_version(context: &RuleContext, report: &mut Reporter) {
-    let offer = context.session.api_versions;
+    let offer = context.session.api_versions.as_ref();
     let Some(offer) = offer.filter(|offer| offer.is_kafka_4) else {
         return;
     };

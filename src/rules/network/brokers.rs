@@ -117,7 +117,7 @@ fn hangs(context: &EventContext, report: &mut Reporter) -> Option<()> {
 fn is_kafka_4(context: &EventContext) -> bool {
     match context
         .connection
-        .and_then(|connection| connection.session.api_versions)
+        .and_then(|connection| connection.session.api_versions.as_ref())
     {
         Some(versions) => versions.is_kafka_4,
         None => context.known_server().is_kafka_4,

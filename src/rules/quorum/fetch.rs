@@ -205,7 +205,7 @@ fn wrong_listener(context: &RuleContext, report: &mut Reporter) {
 
 /// The ApiVersions response that proves that the client is connected to a broker. Only brokers support Produce.
 fn brokers_listener(context: &RuleContext) -> Option<PduId> {
-    let offer = context.session.api_versions?;
+    let offer = context.session.api_versions.as_ref()?;
     if offer.supports(PRODUCE_REQUEST.key) {
         Some(offer.response)
     } else {

@@ -168,6 +168,7 @@ fn needs_log(context: &RuleContext) -> bool {
         && context
             .session
             .api_versions
+            .as_ref()
             .is_some_and(|offer| !offer.supports(PRODUCE_REQUEST.key))
 }
 
@@ -239,7 +240,12 @@ fn repeated_nonce(context: &RuleContext) -> (Sentence, &'static str) {
         .session
         .user
         .map_or(say!("The client"), |user| say!("SASL user {user}", user));
-    if context.session.api_versions.is_some_and(|offer| offer.is_kafka_4) {
+    if context
+        .session
+        .api_versions
+        .as_ref()
+        .is_some_and(|offer| offer.is_kafka_4)
+    {
         (
             say!(
                 "{who} failed to authenticate because its librdkafka repeats the SCRAM nonce",

@@ -44,7 +44,7 @@ pub(crate) fn on_api_versions_response(facts: &Facts, api_versions: &ApiVersions
     if !facts.is_complete || facts.error_code() != Some(0) {
         return;
     }
-    session.api_versions = Some(*api_versions);
+    session.api_versions = Some(api_versions.clone());
     state.servers.all.entry(facts.server).is_kafka_4 = api_versions.is_kafka_4;
 
     let Some(client) = state.clients.all.get_mut(&facts.client) else {

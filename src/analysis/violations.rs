@@ -1,0 +1,229 @@
+//! Applies the protocol checks to a new PDU, and reports their violations.
+
+use super::conversation::NewPdu;
+use super::pdu::{Pdu, Summary, first_fatal_fault};
+use crate::bytes::fault::Fault;
+use crate::bytes::tape::{StructView, Tape};
+use crate::decode::records::BatchOrigin;
+use crate::facts::traffic::partition_entries;
+use crate::findings::journal::Journal;
+use crate::findings::problem::Site;
+use crate::findings::reporter::{Reporter, Trigger};
+use crate::findings::rule::PeerReaction;
+use crate::findings::subject::{Subject, Who};
+use crate::findings::violation::Violation;
+use crate::net::pdus::PduKind;
+use crate::rules::protocol::batches::BatchChecker;
+use crate::rules::protocol::context::CheckedPdu;
+use crate::rules::protocol::{encoding, metadata, order, partitions, values, versions};
+use crate::schema::Direction;
+use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE};
+use crate::state::State;
+use crate::state::connection::{LastViolation, PendingRequest};
+
+/// By default, the records are checked in this many bytes of batches on each connection. A bug shows in the first
+/// batches, and checking all would take longer than the rest of the analysis.
+const SAMPLE_BYTES: u32 = 256 << 10;
+
+/// A PDU that the first pass has just decoded.
+#[derive(Clone, Copy)]
+pub(super) struct DecodedPdu<'a> {
+    pub(super) summary: &'a Summary,
+    pub(super) new_pdu: &'a NewPdu,
+    pub(super) pdu: &'a Pdu<'a>,
+    pub(super) tape: &'a Tape,
+}
+
+impl DecodedPdu<'_> {
+    /// Checks everything but the batches. For a request, fills in what the check of its response needs.
+    pub(super) fn check(&self, pending: &mut PendingRequest, state: &mut State, journal: &mut Journal) {
+        self.track_framing(pending, state);
+        if self.summary.is_malformed && !self.may_blame_sender(state) {
+            return;
+        }
+
+        let checked = self.context(state);
+        let violation = match self.summary.direction {
+            Direction::Request => self.check_request(&checked, pending),
+            Direction::Response => self.check_response(&checked),
+        };
+        let Some(violation) = violation else { return };
+        pending.is_invalid = true;
+        let reaction = violation.rule.violation.map(|kind| kind.reaction);
+        self.report(violation, &checked, journal);
+        if reaction == Some(PeerReaction::Disconnects) {
+            let connection = state.connection_mut(self.pdu.connection);
+            connection.last_violation = Some(LastViolation::Reported(self.summary.direction));
+        }
+    }
+
+    /// Records whether the connection is still read correctly, and whether it has recovered from a violation.
+    fn track_framing(&self, pending: &mut PendingRequest, state: &mut State) {
+        let connection = state.connection_mut(self.pdu.connection);
+        if self.summary.kind == PduKind::Stray {
+            connection.gaps.count_hole();
+        }
+        pending.holes = connection.gaps.holes;
+        if let (Some(exchange), false) = (&self.new_pdu.exchange, self.summary.is_malformed) {
+            connection.last_violation = None;
+            if exchange.fact.is_complete && pending.is_complete {
+                connection.gaps.holes_at_last_exchange = Some(exchange.fact.holes);
+            }
+        }
+    }
+
+    /// Whether a malformed message is to be reported now. If not, records why.
+    fn may_blame_sender(&self, state: &mut State) -> bool {
+        let connection = state.connection_mut(self.pdu.connection);
+        // After a wrong size prefix, the next message is read from the wrong place.
+        if connection.last_violation.is_some() && self.new_pdu.exchange.is_none() {
+            return false;
+        }
+        // If nothing on the connection has looked like Kafka, the client may speak another protocol.
+        let is_kafka = connection.client.is_some() || connection.first_request_at.is_some();
+        if !connection.gaps.is_in_step() {
+            state.coverage.count_doubtful_message(self.pdu.frame.frame);
+            return false;
+        }
+        if let Some(Fault::FrameLength { size }) = first_fatal_fault(self.tape).map(|first| first.fault) {
+            if is_kafka {
+                connection.last_violation = Some(LastViolation::ImplausibleSize(self.summary.direction, size));
+            }
+            return false;
+        }
+        is_kafka
+    }
+
+    fn check_request(&self, request: &CheckedPdu, pending: &mut PendingRequest) -> Option<Violation> {
+        let connection = request.connection;
+        if connection.gaps.is_in_step() && connection.last_violation.is_none() {
+            if self.summary.kind == PduKind::SaslToken && !connection.sasl_tokens {
+                return Some(encoding::bare_token(request));
+            }
+            if let Some(violation) = versions::check(request) {
+                return Some(violation);
+            }
+        }
+        if self.summary.is_malformed {
+            return Some(encoding::malformed(request, first_fatal_fault(self.tape)?));
+        }
+
+        let (message, view) = self.complete_body()?;
+        let in_partitions = match message {
+            id if id == PRODUCE_REQUEST.id => {
+                partitions::check_produce_request(request, &view, &mut pending.partitions)
+            }
+            id if id == FETCH_REQUEST.id => partitions::check_fetch_request(request, &view, &mut pending.partitions),
+            _ => None,
+        };
+        values::check(request, message, &view).or(in_partitions)
+    }
+
+    fn check_response(&self, response: &CheckedPdu) -> Option<Violation> {
+        if self.summary.is_malformed {
+            return Some(encoding::malformed(response, first_fatal_fault(self.tape)?));
+        }
+        let exchange = self.new_pdu.exchange.as_ref();
+        let request = exchange.map(|exchange| exchange.request);
+        if let Some(violation) = order::check(response, self.new_pdu.correlation_id?, request) {
+            return Some(violation);
+        }
+
+        let requested = &exchange?.fact.partitions;
+        let (message, view) = self.complete_body()?;
+        match message {
+            _ if !response.connection.gaps.is_in_step() => None,
+            id if id == PRODUCE_RESPONSE.id => partitions::check_same_partitions(response, id, &view, requested),
+            id if id == FETCH_RESPONSE.id => partitions::check_same_partitions(response, id, &view, requested)
+                .or_else(|| partitions::check_fetched_records(response, &view)),
+            id if id == METADATA_RESPONSE.id => metadata::check(response, &view),
+            _ => None,
+        }
+    }
+
+    /// Checks the batches in the message, if it has any. Only a report needs this.
+    pub(super) fn check_batches(&self, checker: &mut BatchChecker, state: &mut State, journal: &mut Journal) {
+        let Some((message, view)) = self.complete_body() else {
+            return;
+        };
+        if message == PRODUCE_RESPONSE.id {
+            // The next batches may have the mistake that the error is about.
+            if view.has_error_or_throttle() && partition_entries(message, &view).any(|partition| partition.has_error())
+            {
+                state.connection_mut(self.pdu.connection).sampled_bytes = 0;
+            }
+            return;
+        }
+
+        let origin = BatchOrigin::of(message, self.summary.body_version);
+        for partition in partition_entries(message, &view) {
+            let size = partition.batches().len() as u32;
+            if size == 0 {
+                continue;
+            }
+            let sampled_bytes = &mut state.connection_mut(self.pdu.connection).sampled_bytes;
+            let in_sample = *sampled_bytes < SAMPLE_BYTES;
+            *sampled_bytes = sampled_bytes.saturating_add(size);
+
+            let checked = self.context(state);
+            let verdict = checker.check(&checked, origin, &partition, in_sample);
+            if let Some(violation) = verdict.violation {
+                self.report(violation, &checked, journal);
+            }
+            if verdict.is_dropped_silently {
+                state
+                    .pdus
+                    .add_dropped_partition(self.new_pdu.id, partition.view.range().at);
+            }
+            // Those that the tape of the PDU has are already counted.
+            if self.tape.oversized_batches() == 0 {
+                state
+                    .coverage
+                    .count_oversized_batches(verdict.oversized_batches, self.pdu.frame.frame);
+            }
+        }
+    }
+
+    /// The id of the message type and the fields of the body. Returns `None` unless it was decoded to its end.
+    fn complete_body(&self) -> Option<(u16, StructView<'_>)> {
+        if self.tape.stop().is_some() {
+            return None;
+        }
+        Some((
+            self.summary.body?.id,
+            self.summary.evidence(self.pdu.captured, self.tape)?,
+        ))
+    }
+
+    fn context<'s>(&self, state: &'s State) -> CheckedPdu<'s> {
+        let connection = state.connection(self.pdu.connection);
+        let client_side = self.summary.client_side(self.pdu.sender);
+        CheckedPdu {
+            direction: self.summary.direction,
+            api: self.summary.api,
+            client: connection.client_key(client_side, self.summary.request.unwrap_or(self.new_pdu.id)),
+            server: connection.endpoints[client_side.other() as usize],
+            connection,
+            state,
+        }
+    }
+
+    #[cold]
+    fn report(&self, violation: Violation, checked: &CheckedPdu, journal: &mut Journal) {
+        let trigger = Trigger {
+            at: self.pdu.frame,
+            site: Site::Pdu(self.new_pdu.id),
+            event: None,
+            subject: Subject {
+                who: Who::Client(checked.client),
+                scope: None,
+                target: None,
+                server: checked.server,
+                api: checked.api.map(|(key, _)| key),
+            },
+            group_or_transaction: None,
+            library: checked.state.library_of(checked.client),
+        };
+        Reporter::new(journal, trigger).violation(violation);
+    }
+}

@@ -1,0 +1,45 @@
+//! A violation of Kafka's protocol, as a check returns it.
+
+use super::rule::Rule;
+use super::sentence::Sentence;
+use crate::bytes::tape::ByteRange;
+use crate::facts::errors::TopicPartition;
+
+/// A message that Kafka or its Java client rejects, or that loses data.
+#[derive(Clone, Debug)]
+pub(crate) struct Violation {
+    /// The rule, which has a [`ViolationKind`](super::rule::ViolationKind).
+    pub(crate) rule: &'static Rule,
+    /// The offending bytes.
+    pub(crate) range: ByteRange,
+    /// The partition that the bytes are about.
+    pub(crate) target: Option<TopicPartition>,
+    /// The sender, the API and the mistake.
+    pub(crate) cause: Sentence,
+    /// The reaction of a real peer, and the way to avoid it.
+    pub(crate) remedy: Sentence,
+}
+
+impl Violation {
+    /// Creates a violation that is not about a partition.
+    pub(crate) fn new(
+        rule: &'static Rule,
+        range: ByteRange,
+        cause: Sentence,
+        remedy: impl Into<Sentence>,
+    ) -> Violation {
+        Violation {
+            rule,
+            range,
+            target: None,
+            cause,
+            remedy: remedy.into(),
+        }
+    }
+
+    /// Sets the partition that the violation is about.
+    pub(crate) const fn about(mut self, target: Option<TopicPartition>) -> Violation {
+        self.target = target;
+        self
+    }
+}

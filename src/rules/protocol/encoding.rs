@@ -1,0 +1,86 @@
+//! Checks that a message can be parsed: Kafka's `RequestHeader`, `RequestContext`, `SaslServerAuthenticator` and the
+//! generated `read` of each message.
+
+use super::context::{CheckedPdu, in_request, in_response};
+use crate::bytes::pdu::Direction;
+use crate::bytes::tape::{ByteRange, LocatedFault};
+use crate::findings::rule::{PeerReaction, Rule, Shown};
+use crate::findings::sentence::{Argument, say};
+use crate::findings::violation::Violation;
+use crate::rules::words::the_client;
+use crate::schema::{self, FieldSpec, header};
+
+/// The rule for a request that Kafka cannot parse.
+pub(super) static MALFORMED_REQUEST: Rule = Rule::violation(
+    "malformed_request",
+    "Request cannot be parsed",
+    in_request(Shown::AsFault, PeerReaction::Disconnects),
+);
+/// The rule for a response that clients cannot parse.
+pub(super) static MALFORMED_RESPONSE: Rule = Rule::violation(
+    "malformed_response",
+    "Response cannot be parsed",
+    in_response(Shown::AsFault, PeerReaction::Disconnects),
+);
+/// The rule for a SASL token in the wrong framing.
+pub(super) static BARE_TOKEN: Rule = Rule::violation(
+    "bare_sasl_token",
+    "SASL token is not inside SaslAuthenticate",
+    in_request(Shown::EachTime, PeerReaction::Disconnects),
+);
+
+/// Describes a message whose first fatal fault is `first`.
+pub(crate) fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Violation {
+    let title = schema::field(first.field).map_or("", FieldSpec::title);
+    let field = match first.field {
+        header::TAG_DATA => say!("an unknown tagged field"),
+        header::TAG => say!("tag"),
+        id if header::is_header(id.message) => say!("{title} in its header", title),
+        _ => say!("{title}", title),
+    };
+    let message = pdu.api_words();
+    let fault = first.fault;
+    let byte = Argument::Measure(first.range.at.into());
+
+    let (rule, cause, reaction) = match pdu.direction {
+        Direction::Request => (
+            &MALFORMED_REQUEST,
+            say!(
+                "{who} sent a malformed {message} request: {field} {fault}",
+                who = the_client(pdu.client),
+                message,
+                field,
+                fault
+            ),
+            "Kafka closes the connection without a response",
+        ),
+        Direction::Response => (
+            &MALFORMED_RESPONSE,
+            say!(
+                "{server} sent {client} a malformed {message} response: {field} {fault}",
+                server = pdu.server,
+                client = pdu.client,
+                message,
+                field,
+                fault
+            ),
+            "The Java client throws an exception, and other clients may crash",
+        ),
+    };
+    let remedy = say!(
+        "{reaction}. The mistake is at or before byte {byte} of the message, counted from its size prefix",
+        reaction,
+        byte
+    );
+    Violation::new(rule, first.range, cause, remedy)
+}
+
+/// Describes a token that follows SaslHandshake v1 without a request header (KIP-152).
+pub(crate) fn bare_token(pdu: &CheckedPdu) -> Violation {
+    let cause = say!(
+        "{who} sent a bare SASL token, but after SaslHandshake v1 it must be inside SaslAuthenticate",
+        who = the_client(pdu.client)
+    );
+    let remedy = "Kafka closes the connection without a response. Bare tokens only follow SaslHandshake v0";
+    Violation::new(&BARE_TOKEN, ByteRange::WHOLE_PDU, cause, remedy)
+}

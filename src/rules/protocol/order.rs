@@ -1,0 +1,66 @@
+//! Checks that each response belongs to the oldest request in flight: the Java client's `NetworkClient` and
+//! `InFlightRequests`. This is only known if the capture has the whole connection.
+
+use super::context::{CheckedPdu, in_response};
+use crate::bytes::pdu::PduId;
+use crate::bytes::tape::ByteRange;
+use crate::findings::rule::{PeerReaction, Rule, Shown};
+use crate::findings::sentence::{Argument, say};
+use crate::findings::violation::Violation;
+
+/// The rule for responses that are repeated, unsolicited or out of order.
+pub(super) static UNEXPECTED: Rule = Rule::violation(
+    "unexpected_response",
+    "Response does not belong to the oldest request in flight",
+    in_response(Shown::Once, PeerReaction::Disconnects),
+);
+
+/// The bytes of the correlation id in a response.
+const CORRELATION_ID_RANGE: ByteRange = ByteRange { at: 4, len: 4 };
+
+/// Checks a response with this correlation id. `request` is the request that has the same id, if one was in flight.
+pub(crate) fn check(response: &CheckedPdu, correlation_id: i32, request: Option<PduId>) -> Option<Violation> {
+    let connection = response.connection;
+    let exchanges = &connection.exchanges;
+    // A request that was not decoded to its end may have acks=0.
+    let awaited = exchanges.first().filter(|exchange| exchange.fact.is_complete);
+    let is_in_order = request.is_some_and(|request| awaited.is_none_or(|awaited| awaited.request > request));
+    if is_in_order || !connection.is_captured_whole() {
+        return None;
+    }
+
+    let server = response.server;
+    let client = response.client;
+    let id = Argument::Measure(correlation_id.into());
+    let cause = if request.is_some() {
+        say!(
+            "{sent} out of order: an earlier request than that with correlation id {id} has no response yet",
+            sent = response.sent(),
+            id
+        )
+    } else if exchanges.last_correlation_id() == Some(correlation_id) {
+        say!(
+            "{server} responded twice to the request of {client} with correlation id {id}",
+            server,
+            client,
+            id
+        )
+    } else if connection.is_one_way {
+        say!(
+            "{server} sent {client} a response with correlation id {id}, but no request awaits it: Produce with acks=0 gets none",
+            server,
+            client,
+            id
+        )
+    } else {
+        say!(
+            "{server} sent {client} a response with correlation id {id}, which no request in flight has",
+            server,
+            client,
+            id
+        )
+    };
+    let remedy =
+        "The Java client throws an exception. A server must respond once to each request, in the order of the requests";
+    Some(Violation::new(&UNEXPECTED, CORRELATION_ID_RANGE, cause, remedy))
+}

@@ -1,0 +1,225 @@
+//! Checks the partitions in Produce and Fetch: Kafka's `ProduceRequest` and `KafkaApis` for requests, and the Java
+//! client's `Sender`, `FetchSessionHandler` and `CompletedFetch` for responses.
+
+use foldhash::HashSet;
+
+use super::context::{CheckedPdu, in_request, in_response};
+use super::values;
+use crate::bytes::tape::{ByteRange, FieldValue, StructView};
+use crate::decode::records::batch_headers;
+use crate::facts::errors::TopicPartition;
+use crate::facts::fetch::{self, PartitionKey};
+use crate::facts::library::Library;
+use crate::facts::produce;
+use crate::facts::traffic::{PartitionEntry, partition_entries};
+use crate::findings::rule::{PeerReaction, Rule, Shown, Tier};
+use crate::findings::sentence::{Argument, say};
+use crate::findings::violation::Violation;
+use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_REQUEST};
+use crate::state::connection::RequestedPartitions;
+
+/// The rule for null records in a Produce request.
+pub(super) static NULL_PRODUCED: Rule = Rule::violation(
+    "null_records_produced",
+    "Produce request has null records",
+    in_request(Shown::EachTime, PeerReaction::Disconnects),
+);
+/// The rule for null records in a Fetch response. It is only a warning, because the Java client tolerates them.
+pub(super) static NULL_FETCHED: Rule = Rule::violation(
+    "null_records_fetched",
+    "Fetch response has null records, which librdkafka cannot parse",
+    in_response(Shown::Once, PeerReaction::Stalls),
+)
+.tier(Tier::Mark { may_be_intended: true });
+/// The rule for a response that has other partitions than its request.
+pub(super) static MISMATCH: Rule = Rule::violation(
+    "partitions_mismatch",
+    "Response does not have the partitions of its request",
+    in_response(Shown::Once, PeerReaction::Stalls),
+);
+/// The rule for fetched batches that a consumer has already had.
+pub(super) static BEFORE_FETCH_OFFSET: Rule = Rule::violation(
+    "batches_before_fetch_offset",
+    "Fetched batches end before the fetch offset",
+    in_response(Shown::Once, PeerReaction::Stalls),
+);
+
+/// Checks the partitions of a Produce request, and adds them to `requested`.
+pub(crate) fn check_produce_request(
+    request: &CheckedPdu,
+    view: &StructView,
+    requested: &mut RequestedPartitions,
+) -> Option<Violation> {
+    let mut violation = None;
+    for partition in partition_entries(PRODUCE_REQUEST.id, view) {
+        requested.push(partition.key());
+        if violation.is_none() {
+            violation = check_produced_partition(request, view, &partition);
+        }
+    }
+    violation
+}
+
+fn check_produced_partition(request: &CheckedPdu, view: &StructView, partition: &PartitionEntry) -> Option<Violation> {
+    if let Some(violation) = values::check_topic_id(request, partition.topic) {
+        return Some(violation);
+    }
+    let batches = partition.batches();
+    let target = || partition.target(&request.state.names);
+    if !batches.is_empty() {
+        if !batch_headers(batches).next()?.is_transactional || produce::has_transactional_id(view) {
+            return None;
+        }
+        let mistake = say!("a transactional batch, but no transactional id");
+        return Some(values::invalid(
+            request,
+            view.find(produce::TRANSACTIONAL_ID)?,
+            mistake,
+            values::NO_TRANSACTIONAL_ID,
+        ));
+    }
+
+    let records = partition.undecoded_records()?;
+    if records.value == FieldValue::Null {
+        let cause = say!(
+            "{sent} with null records for {target}",
+            sent = request.sent(),
+            target = target()?
+        );
+        let remedy =
+            "Kafka fails with a NullPointerException, and never responds. Send one batch, or leave the partition out";
+        return Some(Violation::new(&NULL_PRODUCED, records.range(), cause, remedy).about(target()));
+    }
+    // Before v3, the records are a message set, which may be empty.
+    if request.version() < 3 {
+        return None;
+    }
+    let mistake = say!(
+        "empty records for {target}, where exactly one batch is required",
+        target = target()?
+    );
+    Some(values::invalid(request, records, mistake, values::INVALID_RECORD).about(target()))
+}
+
+/// Checks the topics of a Fetch request. If it is a consumer's full fetch (KIP-227), adds its partitions to `requested`.
+pub(crate) fn check_fetch_request(
+    request: &CheckedPdu,
+    view: &StructView,
+    requested: &mut RequestedPartitions,
+) -> Option<Violation> {
+    const SESSION_EPOCH: u16 = FETCH_REQUEST.ord("SessionEpoch");
+
+    if request.connection.fetch_config.replica_id.is_some() {
+        return None;
+    }
+    if view.int(SESSION_EPOCH).is_none_or(|epoch| epoch <= 0) {
+        requested.extend(fetch::partitions(FETCH_REQUEST.id, view).map(|partition| partition.key()));
+    }
+    fetch::requested_topic_ids(view).find_map(|id| values::check_topic_id(request, id))
+}
+
+/// Checks that a Produce or Fetch response has exactly the `requested` partitions. `message` is the id of its type.
+pub(crate) fn check_same_partitions(
+    response: &CheckedPdu,
+    message: u16,
+    view: &StructView,
+    requested: &[PartitionKey],
+) -> Option<Violation> {
+    let partitions = || partition_entries(message, view);
+    if requested.is_empty()
+        || partitions()
+            .map(|partition| partition.key())
+            .eq(requested.iter().copied())
+    {
+        return None;
+    }
+    // A Fetch response has no partitions if it fails as a whole, or if it throttles the client (KIP-219).
+    if message == FETCH_RESPONSE.id && view.has_error_or_throttle() && partitions().next().is_none() {
+        return None;
+    }
+
+    let names = &response.state.names;
+    let sent = response.sent();
+    let remedy = if message == FETCH_RESPONSE.id {
+        "The Java client drops the whole response, and consumes nothing. A full fetch must get exactly its partitions"
+    } else {
+        "The Java client needs one result for each partition of the request, or its records never complete"
+    };
+    let wanted: HashSet<PartitionKey> = requested.iter().copied().collect();
+    if let Some(extra) = partitions().find(|partition| !wanted.contains(&partition.key())) {
+        let cause = say!(
+            "{sent} with partition {target}, which was not requested",
+            sent,
+            target = extra.target(names)?
+        );
+        return Some(Violation::new(&MISMATCH, extra.view.range(), cause, remedy));
+    }
+
+    let present: HashSet<PartitionKey> = partitions().map(|partition| partition.key()).collect();
+    let &(topic, index) = requested.iter().find(|key| !present.contains(key))?;
+    // Only a hash of the topic is kept, so its name has to come from the response.
+    let sibling = partitions().find(|partition| partition.key().0 == topic);
+    let target = sibling
+        .and_then(|sibling| sibling.target(names))
+        .map(|sibling| TopicPartition {
+            partition: index.try_into().ok(),
+            ..sibling
+        });
+    let cause = match target {
+        Some(target) => say!("{sent} that lacks the requested partition {target}", sent, target),
+        None => say!("{sent} that lacks all partitions of a requested topic", sent),
+    };
+    Some(Violation::new(&MISMATCH, ByteRange::WHOLE_PDU, cause, remedy).about(target))
+}
+
+/// Checks the records of each partition without an error in a Fetch response.
+pub(crate) fn check_fetched_records(response: &CheckedPdu, view: &StructView) -> Option<Violation> {
+    partition_entries(FETCH_RESPONSE.id, view).find_map(|partition| {
+        if partition.batches().is_empty() {
+            check_null_records(response, &partition)
+        } else {
+            check_fetch_offset(response, &partition)
+        }
+    })
+}
+
+fn check_null_records(response: &CheckedPdu, partition: &PartitionEntry) -> Option<Violation> {
+    let records = partition.undecoded_records()?;
+    if records.value != FieldValue::Null || partition.has_error() {
+        return None;
+    }
+    if response.state.library_of(response.client) != Library::Librdkafka {
+        return None;
+    }
+    let target = partition.target(&response.state.names)?;
+    let cause = say!("{sent} with null records for {target}", sent = response.sent(), target);
+    let remedy = "librdkafka drops the response with \"invalid MessageSetSize -1\". Send records of length 0 instead";
+    Some(Violation::new(&NULL_FETCHED, records.range(), cause, remedy).about(Some(target)))
+}
+
+fn check_fetch_offset(response: &CheckedPdu, partition: &PartitionEntry) -> Option<Violation> {
+    // The connection only has the offsets of its newest request.
+    let connection = response.connection;
+    if !connection.exchanges.is_empty() || connection.gaps.has_holes() {
+        return None;
+    }
+    let fetch_offset = *connection.fetch_offsets.get(&partition.key())?;
+    let mut end = None;
+    for batch in batch_headers(partition.batches()) {
+        if batch.next_offset > fetch_offset || batch.is_corrupt() {
+            return None;
+        }
+        end = end.max(Some(batch.next_offset));
+    }
+
+    let target = partition.target(&response.state.names)?;
+    let cause = say!(
+        "{sent} whose batches for {target} end at offset {last}, before the fetch offset {offset}",
+        sent = response.sent(),
+        target,
+        last = Argument::Measure(end?.saturating_sub(1)),
+        offset = Argument::Measure(fetch_offset)
+    );
+    let remedy = "The Java client fetches the same offset again and again. A server must set the base offset of each batch that it stores";
+    Some(Violation::new(&BEFORE_FETCH_OFFSET, partition.view.range(), cause, remedy).about(Some(target)))
+}
