@@ -5,11 +5,13 @@ use std::io::{self, ErrorKind};
 use super::guess::{self, PREFIX_LENGTH};
 use crate::analysis::{Analysis, Pass, Pdu, Summary};
 use crate::bytes::expert::Severity;
+use crate::bytes::name::{Endpoint, NameKind};
 use crate::bytes::pdu::{ConnectionId, FrameRef};
 use crate::bytes::tape::{ByteRange, Tape, TapeEvent};
 use crate::bytes::time::Timestamp;
 use crate::decode::message::RecordsWanted;
 use crate::decode::sasl;
+use crate::findings::journal::Journal;
 use crate::net::framing::MAX_SIZE;
 use crate::net::recognize::Side;
 use crate::report::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic, TREE_BUDGET};
@@ -156,6 +158,14 @@ impl PastedConversation {
         analysis.health.is_skipped = true;
         let connection = analysis.state.add_connection(None);
         analysis.set_client(connection, CLIENT);
+        // The texts of violations name the parties.
+        let party = |name: &[u8]| Endpoint::host_only(analysis.state.names.intern(NameKind::Host, name));
+        let client = party(b"its host");
+        let server = party(b"the server");
+        let endpoints = &mut analysis.state.connection_mut(connection).endpoints;
+        endpoints[CLIENT as usize] = client;
+        endpoints[SERVER as usize] = server;
+
         let guess = || guess::has_size_prefixes(input, options.response_api);
         PastedConversation {
             options,
@@ -278,6 +288,8 @@ impl PastedConversation {
         let mut pdu = self.next_pdu(bytes, length, if is_response { SERVER } else { CLIENT });
         pdu.is_stray = next == NextMessage::Unknown;
         self.analysis.state.connection_mut(self.connection).sasl_tokens = next == NextMessage::SaslToken;
+        // Each message gets its own findings, even if an earlier one has had the same.
+        self.analysis.journal = Journal::default();
         let summary = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
         hide_undecoded(&mut self.tape);
 
@@ -287,7 +299,18 @@ impl PastedConversation {
         let mut message =
             DecodedMessage::with_budget(&summary, &pdu, &self.tape, self.has_size_prefixes, &mut self.budget);
         self.explain_undecoded(&summary, bytes, &mut message);
+        self.add_violations(&summary, &mut message);
         message
+    }
+
+    /// Adds the violations of the protocol that are no faults of the decoder.
+    fn add_violations(&self, summary: &Summary, message: &mut DecodedMessage) {
+        let findings = summary.id.map_or(&[][..], |id| self.analysis.journal.findings_of(id));
+        for finding in findings.iter().filter(|finding| finding.rule.violation.is_some()) {
+            let mut text = String::new();
+            self.analysis.write_finding(finding, &mut text);
+            message.add(Diagnostic::new(Severity::Error, finding.rule.name, finding.range, text));
+        }
     }
 
     fn next_pdu<'a>(&mut self, captured: &'a [u8], length: usize, sender: Side) -> Pdu<'a> {
