@@ -249,10 +249,12 @@ fn is_bare_token(pdu: &Pdu, connection: &Connection) -> bool {
     if connection.session.sasl_turn != Some(SaslTurn::Client) {
         return false;
     }
-    let is_authenticate =
-        i32_at(pdu.captured, REQUEST_API_AT).is_some_and(|api| (api >> 16) as i16 == SASL_AUTHENTICATE_REQUEST.key);
-    let is_captured = pdu.captured.len() >= pdu.length as usize;
-    is_captured && !is_authenticate && request_likelihood(pdu.captured, pdu.length) == RequestLikelihood::None
+    let Some(&[key_high, key_low, version_high, _]) = pdu.captured.get(REQUEST_API_AT..REQUEST_API_AT + 4) else {
+        return pdu.captured.len() >= pdu.length as usize;
+    };
+    // A PLAIN token for a user such as `$ConnectionString` starts with the same key, but not with a possible version.
+    let is_authenticate = i16::from_be_bytes([key_high, key_low]) == SASL_AUTHENTICATE_REQUEST.key && version_high == 0;
+    !is_authenticate && request_likelihood(pdu.captured, pdu.length) == RequestLikelihood::None
 }
 
 /// Determines the direction of a PDU. The first unmistakable request also determines the client of the connection.

@@ -29,7 +29,7 @@ pub(super) static PRODUCED: Rule = Rule::violation(
         PeerReaction::RespondsWith(&[INVALID_RECORD, CORRUPT_MESSAGE, SERVER_ERROR, UNSUPPORTED_CODEC]),
     ),
 );
-/// The same rule for a request with acks=0.
+/// The rule for a batch in a request with acks=0. It has the same name.
 static PRODUCED_WITHOUT_ACKS: Rule = Rule::violation(
     PRODUCED_NAME,
     PRODUCED_SUMMARY,

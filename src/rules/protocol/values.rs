@@ -60,10 +60,14 @@ pub(crate) fn check(request: &CheckedPdu, message: u16, view: &StructView) -> Op
 #[cold]
 pub(super) fn invalid(request: &CheckedPdu, value: FoundValue, mistake: Sentence, error: i64) -> Violation {
     let cause = say!("{sent} with {mistake}", sent = request.sent(), mistake);
-    let remedy = say!(
-        "Kafka responds with {error}, and no retry can succeed",
-        error = Argument::Error(error)
-    );
+    let remedy = if request.connection.is_one_way {
+        say!("With acks=0, Kafka drops the records and closes the connection")
+    } else {
+        say!(
+            "Kafka responds with {error}, and no retry can succeed",
+            error = Argument::Error(error)
+        )
+    };
     Violation::new(&INVALID_VALUE, value.range(), cause, remedy)
 }
 
