@@ -20,6 +20,7 @@ mod mask;
 mod messages;
 mod old_clients;
 mod overview;
+pub(crate) mod protocol;
 mod rebalances;
 mod report;
 mod tcp;

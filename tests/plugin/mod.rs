@@ -22,6 +22,7 @@ mod odd_names;
 mod options;
 mod packaging;
 mod payloads;
+mod protocol;
 mod report;
 mod scripts;
 mod secrets;
