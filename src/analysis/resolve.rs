@@ -62,6 +62,9 @@ pub(crate) fn on_response(
             resolve(Goal::Connects(server));
             resolve(Goal::Kafka);
         }
+        if is_own_connection {
+            resolve(Goal::Accepts(exchange.api));
+        }
         if is_new_connection {
             resolve(Goal::Admits(server));
         }

@@ -17,7 +17,9 @@ use crate::rules::protocol::batches::BatchChecker;
 use crate::rules::protocol::context::CheckedPdu;
 use crate::rules::protocol::{encoding, metadata, order, partitions, values, versions};
 use crate::schema::Direction;
-use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE};
+use crate::schema::messages::{
+    FETCH_REQUEST, FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SASL_AUTHENTICATE_REQUEST,
+};
 use crate::state::State;
 use crate::state::connection::{LastViolation, PendingRequest};
 
@@ -48,10 +50,10 @@ impl DecodedPdu<'_> {
             Direction::Response => self.check_response(&checked),
         };
         let Some(violation) = violation else { return };
-        pending.is_invalid = true;
-        let reaction = violation.rule.violation.map(|kind| kind.reaction);
+        let kind = violation.rule.violation;
+        pending.is_invalid = kind.is_some_and(|kind| !kind.needs_reaction);
         self.report(violation, &checked, journal);
-        if reaction == Some(PeerReaction::Disconnects) {
+        if kind.is_some_and(|kind| kind.reaction == PeerReaction::Disconnects) {
             let connection = state.connection_mut(self.pdu.connection);
             connection.last_violation = Some(LastViolation::Reported(self.summary.direction));
         }
@@ -114,6 +116,7 @@ impl DecodedPdu<'_> {
                 partitions::check_produce_request(request, &view, &mut pending.partitions)
             }
             id if id == FETCH_REQUEST.id => partitions::check_fetch_request(request, &view, &mut pending.partitions),
+            id if id == SASL_AUTHENTICATE_REQUEST.id => return encoding::check_sasl_authenticate(request),
             _ => None,
         };
         values::check(request, message, &view).or(in_partitions)

@@ -428,7 +428,11 @@ impl Fault {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Fault::Truncated { needs, left } => write!(f, "needs {needs} bytes, but only {left} are left in the message"),
+            Fault::Truncated { needs, left } => {
+                let unit = if needs == 1 { "byte" } else { "bytes" };
+                let verb = if left == 1 { "is" } else { "are" };
+                write!(f, "needs {needs} {unit}, but only {left} {verb} left in the message")
+            }
             Fault::CountTooLarge { count, left } => {
                 write!(f, "declares {count} elements, but only {left} bytes are left in the message")
             }

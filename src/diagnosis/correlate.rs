@@ -143,6 +143,7 @@ impl<'a> Observations<'a> {
         for assessment in worst_first {
             causes.explain(assessment, &mut all);
         }
+        drop_tolerated_violations(&mut all);
         all.extend(causes.notes());
         all.sort_by_key(|problem| problem.headline.problem.occurrences.first.frame);
         all
@@ -236,6 +237,16 @@ impl<'a> Observations<'a> {
     }
 }
 
+/// Drops the violations of the protocol that only count if the peer reacts to them, unless a symptom follows from them.
+fn drop_tolerated_violations(problems: &mut Vec<Diagnosed>) {
+    let with_reaction: HashSet<u64> = problems.iter().filter_map(|problem| problem.follows_from).collect();
+    problems.retain(|problem| {
+        let violation = problem.headline.explanation.rule.violation;
+        let has_reaction = problem.is_ongoing && with_reaction.contains(&problem.headline.problem.key);
+        has_reaction || violation.is_none_or(|violation| !violation.needs_reaction)
+    });
+}
+
 /// Drops each guess that its rule has also proven for the same component: they are one problem.
 fn drop_confirmed_guesses(findings: &mut Vec<Diagnosed>) {
     let certainty = |finding: &Diagnosed| finding.headline.explanation.certainty();
@@ -290,7 +301,7 @@ impl<'a> Causes<'a> {
         let mut violations: HashMap<CauseLink, Vec<&Problem>> = HashMap::default();
         for mark in marks
             .iter()
-            .filter(|mark| mark.is_violation() && mark.status == Status::Failing)
+            .filter(|mark| mark.is_violation() && mark.is_ongoing && mark.status == Status::Failing)
         {
             for link in links_of_finding(&mark.headline) {
                 violations.entry(link).or_default().push(mark.headline.problem);

@@ -213,13 +213,14 @@ fn fold<'a>(mut groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a
     for group in groups {
         let frames = group.frames();
         let mut entities = HashSet::default();
-        for member in &group.members {
+        // A violation of the protocol already has its consequences, and follows from nothing else.
+        for member in group.members.iter().filter(|member| !member.is_violation()) {
             add_entities(member, has_several_clusters, state, &mut entities);
         }
         let may_follow_from = |index: &usize| {
             let overlaps =
                 culprit_frames[*index].start() <= frames.end() && frames.start() <= culprit_frames[*index].end();
-            overlaps && !group.is_peer_of(&culprits[*index]) && !group.main().is_violation()
+            overlaps && !group.is_peer_of(&culprits[*index])
         };
         let sharing = entities.iter().filter_map(|entity| by_entity.get(entity)).flatten();
         if let Some(index) = sharing.copied().filter(may_follow_from).min() {

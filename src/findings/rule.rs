@@ -80,6 +80,16 @@ pub struct ViolationKind {
     pub shown: Shown,
     /// The reaction of a real peer. The symptoms that it leads to are explained by the violation.
     pub(crate) reaction: PeerReaction,
+    /// Whether the violation is only a problem if the capture shows that reaction.
+    pub(crate) needs_reaction: bool,
+}
+
+impl ViolationKind {
+    /// Makes the violation a problem only if the peer reacts to it. Otherwise, it is just an expert item.
+    pub(crate) const fn if_peer_reacts(mut self) -> ViolationKind {
+        self.needs_reaction = true;
+        self
+    }
 }
 
 /// The reaction of Kafka, or of its Java client, to a violation of the protocol.

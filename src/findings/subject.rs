@@ -94,6 +94,8 @@ pub(crate) enum Goal {
     SucceedsFor(i16, Name),
     /// A request of this API succeeds for a topic or partition, at any server.
     Uses(i16, TopicPartition),
+    /// Any server responds to a request with this API key and version, even with an error.
+    Accepts((i16, i16)),
     /// This server accepts a connection.
     Connects(Endpoint),
     /// A TLS handshake with this server works.

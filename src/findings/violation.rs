@@ -2,6 +2,7 @@
 
 use super::rule::Rule;
 use super::sentence::Sentence;
+use super::subject::Goal;
 use crate::bytes::tape::ByteRange;
 use crate::facts::errors::TopicPartition;
 
@@ -18,6 +19,8 @@ pub(crate) struct Violation {
     pub(crate) cause: Sentence,
     /// The reaction of a real peer, and the way to avoid it.
     pub(crate) remedy: Sentence,
+    /// The success that shows that the peer tolerates the message after all.
+    pub(crate) refuted_by: Option<Goal>,
 }
 
 impl Violation {
@@ -34,7 +37,14 @@ impl Violation {
             target: None,
             cause,
             remedy: remedy.into(),
+            refuted_by: None,
         }
+    }
+
+    /// Sets the success that shows that the peer tolerates the message after all.
+    pub(crate) const fn unless(mut self, goal: Goal) -> Violation {
+        self.refuted_by = Some(goal);
+        self
     }
 
     /// Sets the partition that the violation is about.

@@ -65,3 +65,12 @@ pub(crate) fn consumer(client: ClientKey) -> Sentence {
 pub(crate) fn api_name(key: i16) -> &'static str {
     schema::api(key).map_or("its", |api| api.name)
 }
+
+/// `client shop`, for the middle of a sentence.
+pub(crate) fn a_client(client: ClientKey) -> Sentence {
+    if client.id.is_some() {
+        say!("client {client}", client)
+    } else {
+        say!("a client on {client}", client)
+    }
+}

@@ -2,6 +2,7 @@
 
 use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::Error;
+use crate::bytes::time::TimeDelta;
 use crate::facts::errors::ResponseError;
 use crate::facts::library::Library;
 use crate::findings::check::{Check, RuleContext};
@@ -31,6 +32,7 @@ pub(crate) const FEW_REPLICAS: Check = Check::new(
 const TOO_LARGE: i64 = code("MESSAGE_TOO_LARGE");
 const TOO_MANY: i64 = code("RECORD_LIST_TOO_LARGE");
 const INVALID: i64 = code("INVALID_RECORD");
+const INVALID_TIMESTAMP: i64 = code("INVALID_TIMESTAMP");
 
 /// The errors after which the records are lost.
 const CODES: [i64; 8] = [
@@ -38,7 +40,7 @@ const CODES: [i64; 8] = [
     TOO_MANY,
     INVALID,
     code("CORRUPT_MESSAGE"),
-    code("INVALID_TIMESTAMP"),
+    INVALID_TIMESTAMP,
     code("INVALID_REQUIRED_ACKS"),
     code("UNSUPPORTED_COMPRESSION_TYPE"),
     code("POLICY_VIOLATION"),
@@ -108,6 +110,14 @@ fn cause_and_remedy(context: &RuleContext, rejection: &ResponseError) -> (Senten
             )
         }
 
+        INVALID_TIMESTAMP if is_in_future(context) => (
+            say!(
+                "Records of {client} for {topic} have timestamps more than an hour in the future",
+                client,
+                topic
+            ),
+            "Kafka rejects them with INVALID_TIMESTAMP (32). Check the unit (milliseconds), the clock of the producer, and message.timestamp.after.max.ms",
+        ),
         code => (
             say!(
                 "Records of {client} for {topic} are rejected: {error}",
@@ -126,6 +136,17 @@ fn cause_and_remedy(context: &RuleContext, rejection: &ResponseError) -> (Senten
         None => remedy.into(),
     };
     (cause, remedy)
+}
+
+/// Whether the first record of the request is further ahead of the capture than Kafka 4 allows by default. That alone is
+/// no violation: older releases and some topics accept any timestamp.
+fn is_in_future(context: &RuleContext) -> bool {
+    const DEFAULT_LIMIT: TimeDelta = TimeDelta::from_secs(3600);
+    let first = context
+        .request_info
+        .produce()
+        .and_then(|request| request.first_timestamp);
+    first.is_some_and(|timestamp| timestamp - context.now > DEFAULT_LIMIT)
 }
 
 /// The server's message for the first invalid record, or else for the error. Often there is none.

@@ -11,7 +11,7 @@ use crate::findings::sentence::{Argument, Sentence, say};
 use crate::net::framing::{MAX_SIZE, PduProgress};
 use crate::net::recognize::Side;
 use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
-use crate::rules::words::the_client;
+use crate::rules::words::{a_client, the_client};
 use crate::state::connection::{Connection, LastViolation};
 
 /// Finds size prefixes that are wrong.
@@ -108,7 +108,7 @@ fn wrong_size(context: &EventContext, report: &mut Reporter) -> Option<()> {
             say!(
                 "{server} announced to {client} a response of {mistake}",
                 server = context.server,
-                client = context.client,
+                client = a_client(context.client),
                 mistake
             ),
         ),

@@ -5,7 +5,7 @@ use crate::bytes::pdu::Direction;
 use crate::facts::client::ClientKey;
 use crate::findings::rule::{PeerReaction, Shown, ViolationKind};
 use crate::findings::sentence::{Sentence, say};
-use crate::rules::words::the_client;
+use crate::rules::words::{a_client, the_client};
 use crate::schema;
 use crate::state::State;
 use crate::state::connection::Connection;
@@ -44,7 +44,7 @@ impl CheckedPdu<'_> {
         }
     }
 
-    /// `Client shop sent Produce v7`, or `10.0.0.1:9092 sent shop a Fetch v11 response`.
+    /// `Client shop sent Produce v7`, or `10.0.0.1:9092 sent client shop a Fetch v11 response`.
     pub(super) fn sent(&self) -> Sentence {
         let message = self.api_words();
         match self.direction {
@@ -52,7 +52,7 @@ impl CheckedPdu<'_> {
             Direction::Response => say!(
                 "{server} sent {client} a {message} response",
                 server = self.server,
-                client = self.client,
+                client = a_client(self.client),
                 message
             ),
         }
@@ -65,6 +65,7 @@ pub(super) const fn in_request(shown: Shown, reaction: PeerReaction) -> Violatio
         direction: Direction::Request,
         shown,
         reaction,
+        needs_reaction: false,
     }
 }
 
@@ -74,5 +75,6 @@ pub(super) const fn in_response(shown: Shown, reaction: PeerReaction) -> Violati
         direction: Direction::Response,
         shown,
         reaction,
+        needs_reaction: false,
     }
 }

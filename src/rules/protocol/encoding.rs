@@ -7,7 +7,7 @@ use crate::bytes::tape::{ByteRange, LocatedFault};
 use crate::findings::rule::{PeerReaction, Rule, Shown};
 use crate::findings::sentence::{Argument, say};
 use crate::findings::violation::Violation;
-use crate::rules::words::the_client;
+use crate::rules::words::{a_client, the_client};
 use crate::schema::{self, FieldSpec, header};
 
 /// The rule for a request that Kafka cannot parse.
@@ -22,10 +22,10 @@ pub(super) static MALFORMED_RESPONSE: Rule = Rule::violation(
     "Response cannot be parsed",
     in_response(Shown::AsFault, PeerReaction::Disconnects),
 );
-/// The rule for a SASL token in the wrong framing.
-pub(super) static BARE_TOKEN: Rule = Rule::violation(
-    "bare_sasl_token",
-    "SASL token is not inside SaslAuthenticate",
+/// The rule for a SASL token in the wrong framing: bare after SaslHandshake v1, or in a request without one.
+pub(super) static SASL_FRAMING: Rule = Rule::violation(
+    "wrong_sasl_framing",
+    "SASL token is not framed as its handshake demands",
     in_request(Shown::EachTime, PeerReaction::Disconnects),
 );
 
@@ -59,7 +59,7 @@ pub(crate) fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Violation {
             say!(
                 "{server} sent {client} a malformed {message} response: {field} {fault}",
                 server = pdu.server,
-                client = pdu.client,
+                client = a_client(pdu.client),
                 message,
                 field,
                 fault
@@ -82,5 +82,20 @@ pub(crate) fn bare_token(pdu: &CheckedPdu) -> Violation {
         who = the_client(pdu.client)
     );
     let remedy = "Kafka closes the connection without a response. Bare tokens only follow SaslHandshake v0";
-    Violation::new(&BARE_TOKEN, ByteRange::WHOLE_PDU, cause, remedy)
+    Violation::new(&SASL_FRAMING, ByteRange::WHOLE_PDU, cause, remedy)
+}
+
+/// Checks that a SaslAuthenticate request follows SaslHandshake v1.
+pub(crate) fn check_sasl_authenticate(request: &CheckedPdu) -> Option<Violation> {
+    let connection = request.connection;
+    let mistake = if connection.has_had_sasl_tokens {
+        "after SaslHandshake v0, where the token must be bare"
+    } else if connection.session.mechanism.is_none() && connection.is_captured_whole() {
+        "without a SaslHandshake before it"
+    } else {
+        return None;
+    };
+    let cause = say!("{sent} {mistake}", sent = request.sent(), mistake);
+    let remedy = "A SASL listener of Kafka closes the connection. Send SaslHandshake v1 first";
+    Some(Violation::new(&SASL_FRAMING, ByteRange::WHOLE_PDU, cause, remedy))
 }

@@ -7,6 +7,7 @@ use crate::bytes::tape::ByteRange;
 use crate::findings::rule::{PeerReaction, Rule, Shown};
 use crate::findings::sentence::{Argument, say};
 use crate::findings::violation::Violation;
+use crate::rules::words::a_client;
 
 /// The rule for responses that are repeated, unsolicited or out of order.
 pub(super) static UNEXPECTED: Rule = Rule::violation(
@@ -30,12 +31,14 @@ pub(crate) fn check(response: &CheckedPdu, correlation_id: i32, request: Option<
     }
 
     let server = response.server;
-    let client = response.client;
+    let client = a_client(response.client);
     let id = Argument::Measure(correlation_id.into());
     let cause = if request.is_some() {
         say!(
-            "{sent} out of order: an earlier request than that with correlation id {id} has no response yet",
-            sent = response.sent(),
+            "{server} responded out of order to the {message} request of {client} with correlation id {id}: an earlier request has no response yet",
+            server,
+            message = response.api_words(),
+            client,
             id
         )
     } else if exchanges.last_correlation_id() == Some(correlation_id) {

@@ -24,6 +24,12 @@ pub(super) static NULL_PRODUCED: Rule = Rule::violation(
     "Produce request has null records",
     in_request(Shown::EachTime, PeerReaction::Disconnects),
 );
+/// The rule for a partition without a batch in a Produce request. No records are lost, so only its error is a problem.
+pub(super) static EMPTY_PRODUCED: Rule = Rule::violation(
+    "empty_records_produced",
+    "Produce request has a partition without a batch",
+    in_request(Shown::EachTime, PeerReaction::RespondsWith(&[values::INVALID_RECORD])).if_peer_reacts(),
+);
 /// The rule for null records in a Fetch response. It is only a warning, because the Java client tolerates them.
 pub(super) static NULL_FETCHED: Rule = Rule::violation(
     "null_records_fetched",
@@ -94,11 +100,13 @@ fn check_produced_partition(request: &CheckedPdu, view: &StructView, partition: 
     if request.version() < 3 {
         return None;
     }
-    let mistake = say!(
-        "empty records for {target}, where exactly one batch is required",
+    let cause = say!(
+        "{sent} with empty records for {target}",
+        sent = request.sent(),
         target = target()?
     );
-    Some(values::invalid(request, records, mistake, values::INVALID_RECORD).about(target()))
+    let remedy = "Kafka responds with INVALID_RECORD (87). Send exactly one batch, or leave the partition out";
+    Some(Violation::new(&EMPTY_PRODUCED, records.range(), cause, remedy).about(target()))
 }
 
 /// Checks the topics of a Fetch request. If it is a consumer's full fetch (KIP-227), adds its partitions to `requested`.

@@ -33,7 +33,6 @@ pub(super) static INVALID_VALUE: Rule = Rule::violation(
             SERVER_ERROR,
             UNKNOWN_TOPIC_ID,
             NO_TRANSACTIONAL_ID,
-            INVALID_RECORD,
         ]),
     ),
 );

@@ -2,19 +2,19 @@
 
 use super::context::{CheckedPdu, in_request};
 use crate::bytes::tape::ByteRange;
-use crate::findings::rule::{PeerReaction, Rule, Shown, Until};
+use crate::findings::rule::{PeerReaction, Rule, Shown};
 use crate::findings::sentence::say;
+use crate::findings::subject::Goal;
 use crate::findings::violation::Violation;
 use crate::schema::messages::PRODUCE_REQUEST;
 use crate::schema::{self, removed_in_kafka_4};
 
-/// The rule. A client that goes on with another version, or at another server, has solved the problem.
+/// The rule. Some servers accept more than they list, such as a broker whose controller supports less.
 pub(super) static NOT_OFFERED: Rule = Rule::violation(
     "api_not_offered",
     "Server does not offer this API or version",
-    in_request(Shown::EachTime, PeerReaction::Disconnects),
-)
-.until(Until::Succeeds);
+    in_request(Shown::EachTime, PeerReaction::Disconnects).if_peer_reacts(),
+);
 
 /// The bytes of the API key and of the version in a request.
 const KEY_RANGE: ByteRange = ByteRange { at: 4, len: 2 };
@@ -43,7 +43,7 @@ pub(crate) fn check(request: &CheckedPdu) -> Option<Violation> {
             last = versions.last
         );
         let remedy = "Kafka closes the connection without a response. Choose the version from the ApiVersions response";
-        return Some(Violation::new(&NOT_OFFERED, VERSION_RANGE, cause, remedy));
+        return Some(Violation::new(&NOT_OFFERED, VERSION_RANGE, cause, remedy).unless(Goal::Accepts(api)));
     }
     let listener = match schema::api(key) {
         Some(_) if schema::CONTROLLER_APIS.contains(&key) && offer.supports(PRODUCE_REQUEST.key) => {
@@ -59,5 +59,5 @@ pub(crate) fn check(request: &CheckedPdu) -> Option<Violation> {
         listener
     );
     let remedy = "Kafka closes the connection without a response. Check the API key, and the listener that the client connects to";
-    Some(Violation::new(&NOT_OFFERED, KEY_RANGE, cause, remedy))
+    Some(Violation::new(&NOT_OFFERED, KEY_RANGE, cause, remedy).unless(Goal::Accepts(api)))
 }
