@@ -39,6 +39,9 @@ pub(super) struct DecodedPdu<'a> {
 impl DecodedPdu<'_> {
     /// Checks everything but the batches. For a request, fills in what the check of its response needs.
     pub(super) fn check(&self, pending: &mut PendingRequest, state: &mut State, journal: &mut Journal) {
+        if self.summary.kind == PduKind::Stray {
+            return self.check_stray_bytes(state, journal);
+        }
         self.track_framing(pending, state);
         if self.summary.is_malformed && !self.may_blame_sender(state) {
             return;
@@ -50,6 +53,11 @@ impl DecodedPdu<'_> {
             Direction::Response => self.check_response(&checked),
         };
         let Some(violation) = violation else { return };
+        // In the middle of a stream, the payload of a record may be taken for a message.
+        if !checked.connection.gaps.is_in_step() {
+            state.coverage.count_doubtful_message(self.pdu.frame.frame);
+            return;
+        }
         let kind = violation.rule.violation;
         pending.is_invalid = kind.is_some_and(|kind| !kind.needs_reaction);
         self.report(violation, &checked, journal);
@@ -59,12 +67,25 @@ impl DecodedPdu<'_> {
         }
     }
 
+    /// Checks bytes that start no message. Unless they are a message without its size prefix, the framing is lost.
+    fn check_stray_bytes(&self, state: &mut State, journal: &mut Journal) {
+        let checked = self.context(state);
+        let violation = encoding::check_missing_size(&checked, self.pdu.captured);
+        let is_reported = violation.is_some();
+        if let Some(violation) = violation {
+            self.report(violation, &checked, journal);
+        }
+
+        let connection = state.connection_mut(self.pdu.connection);
+        connection.gaps.count_hole();
+        if is_reported {
+            connection.last_violation = Some(LastViolation::Reported(self.summary.direction));
+        }
+    }
+
     /// Records whether the connection is still read correctly, and whether it has recovered from a violation.
     fn track_framing(&self, pending: &mut PendingRequest, state: &mut State) {
         let connection = state.connection_mut(self.pdu.connection);
-        if self.summary.kind == PduKind::Stray {
-            connection.gaps.count_hole();
-        }
         pending.holes = connection.gaps.holes;
         if let (Some(exchange), false) = (&self.new_pdu.exchange, self.summary.is_malformed) {
             connection.last_violation = None;
@@ -170,8 +191,10 @@ impl DecodedPdu<'_> {
 
             let checked = self.context(state);
             let verdict = checker.check(&checked, origin, &partition, in_sample);
-            if let Some(violation) = verdict.violation {
-                self.report(violation, &checked, journal);
+            match verdict.violation {
+                Some(violation) if checked.connection.gaps.is_in_step() => self.report(violation, &checked, journal),
+                Some(_) => return state.coverage.count_doubtful_message(self.pdu.frame.frame),
+                None => {}
             }
             if verdict.is_dropped_silently {
                 state

@@ -205,7 +205,7 @@ pub enum BatchDefect {
         /// The number of records that it has.
         found: u32,
     },
-    /// The length of a record, or the number of its headers, is negative.
+    /// The number of records, the length of one, or the number of its headers is negative.
     NegativeSize {
         /// The value.
         size: i32,
@@ -253,7 +253,7 @@ impl fmt::Display for BatchDefect {
                 write!(f, "the record count is {declared}, but the batch ends after {found}")
             }
             BatchDefect::NegativeSize { size } => {
-                write!(f, "the length or the header count of a record is negative ({size})")
+                write!(f, "a record length, record count or header count is negative ({size})")
             }
             BatchDefect::NullHeaderKey => f.write_str("a record header has a null key"),
             BatchDefect::Overlap => f.write_str("the base offset lies before the end of the previous batch"),
@@ -428,11 +428,7 @@ impl Fault {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Fault::Truncated { needs, left } => {
-                let unit = if needs == 1 { "byte" } else { "bytes" };
-                let verb = if left == 1 { "is" } else { "are" };
-                write!(f, "needs {needs} {unit}, but only {left} {verb} left in the message")
-            }
+            Fault::Truncated { needs, left } => write_truncated(needs, left, f),
             Fault::CountTooLarge { count, left } => {
                 write!(f, "declares {count} elements, but only {left} bytes are left in the message")
             }
@@ -485,16 +481,28 @@ impl fmt::Display for Fault {
                 f.write_str("does not begin with 1 like a metadata record: the record is not decoded")
             }
             Fault::OtherProtocol => f.write_str("is not Kafka's protocol"),
-            Fault::PartOfBatch { part } => f.write_str(match part {
-                BatchPart::Start => "the beginning of a batch that a later response completes",
-                BatchPart::RepeatedEnd => "was sent before: an earlier response shows the batch that ends here",
-                BatchPart::Middle => "the middle of a batch that began in an earlier response and ends in a later one",
-                BatchPart::Unknown => "part of a batch whose beginning was not captured",
-                BatchPart::TooLarge => "part of a batch that is too large to reassemble",
-            }),
+            Fault::PartOfBatch { part } => part.fmt(f),
             Fault::TooManyValues { limit } => write!(f, "has more than {limit} values; the rest is not shown"),
         }
     }
+}
+
+impl fmt::Display for BatchPart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            BatchPart::Start => "the beginning of a batch that a later response completes",
+            BatchPart::RepeatedEnd => "was sent before: an earlier response shows the batch that ends here",
+            BatchPart::Middle => "the middle of a batch that began in an earlier response and ends in a later one",
+            BatchPart::Unknown => "part of a batch whose beginning was not captured",
+            BatchPart::TooLarge => "part of a batch that is too large to reassemble",
+        })
+    }
+}
+
+fn write_truncated(needs: u64, left: u32, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    let unit = if needs == 1 { "byte" } else { "bytes" };
+    let verb = if left == 1 { "is" } else { "are" };
+    write!(f, "needs {needs} {unit}, but only {left} {verb} left in the message")
 }
 
 /// Says which format the data of the codec with this number should have had.

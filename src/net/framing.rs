@@ -264,6 +264,10 @@ impl Framer {
         if !matches!(self.state, FramingState::New | FramingState::MidStream) {
             return false;
         }
+        // A client that gets the size prefix wrong still sends a valid header.
+        if from_client && request_likelihood(segment.captured, segment.length) == RequestLikelihood::Strong {
+            return false;
+        }
         segment.has_implausible_size() || (from_client && !has_possible_api(segment.captured))
     }
 

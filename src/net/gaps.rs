@@ -47,7 +47,7 @@ impl CaptureGaps {
     pub(crate) fn is_in_step(&self) -> bool {
         let is_whole = !self.lacks_start && self.holes == 0;
         let has_recovered = self.holes < u16::MAX && self.holes_at_last_exchange == Some(self.holes);
-        !self.is_truncated && (is_whole || has_recovered)
+        !self.is_truncated && !self.is_one_sided() && (is_whole || has_recovered)
     }
 
     /// The number of places where data reached its receiver but is missing from the capture.

@@ -260,10 +260,14 @@ impl PastedConversation {
 
         let is_request = guess::looks_like_request(content);
         let Some(api) = self.api_of_response(content) else {
-            let has_pending = !self.analysis.state.connection(self.connection).exchanges.is_empty();
-            return match (is_request, has_pending && content[0] == 0) {
-                (true, _) => NextMessage::Request,
-                (false, true) => NextMessage::Response,
+            // After a first message, bytes that only resemble a request are more likely a response that nobody awaits.
+            let may_be_response = self.frame > 0 && content[0] == 0;
+            let is_certain_request =
+                guess::has_client_id(content) || guess::request_length(content) == Some(content.len());
+            return match (is_request, may_be_response) {
+                (true, false) => NextMessage::Request,
+                (true, true) if is_certain_request => NextMessage::Request,
+                (_, true) => NextMessage::Response,
                 (false, false) => NextMessage::Unknown,
             };
         };

@@ -212,7 +212,7 @@ impl NotReadList<'_> {
         self.push(NotReadReason::Undecoded, count, text, remedy);
     }
 
-    /// Adds the messages that cannot be parsed, on connections of which the capture lacks a part.
+    /// Adds the messages that are malformed or invalid, on connections of which the capture lacks a part.
     fn add_doubtful_messages(&mut self) {
         let Some((count, frame)) = self.state.coverage.doubtful_messages else {
             return;
@@ -227,7 +227,7 @@ impl NotReadList<'_> {
             ),
         };
         let text = say!(
-            "{messages} cannot be parsed. The capture lacks a part of the connection, so the sender may not be at fault",
+            "{messages} could not be read as valid Kafka. The capture lacks a part of the connection, so the sender may not be at fault",
             messages
         );
         let remedy = "Start the capture before the client connects, and use no snap length";

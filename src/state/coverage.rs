@@ -17,7 +17,7 @@ pub(crate) struct Coverage {
     pub(crate) unknown_apis: Option<(u64, (i16, i16))>,
     /// The number of batches that exceed the limits of decompression, and the frame of the first one.
     pub(crate) oversized_batches: Option<(u64, u32)>,
-    /// The number of messages that cannot be parsed, perhaps only because earlier bytes are missing, and the frame of the
+    /// The number of messages that are malformed or invalid, perhaps only because earlier bytes are missing, and the frame of the
     /// first one.
     pub(crate) doubtful_messages: Option<(u64, u32)>,
     /// The number of segments that were captured after their acknowledgment, and the frame of the first one.
@@ -100,7 +100,7 @@ impl Coverage {
         }
     }
 
-    /// Counts a message that cannot be parsed, but whose sender may not be at fault.
+    /// Counts a message that is malformed or invalid, but whose sender may not be at fault.
     pub(crate) fn count_doubtful_message(&mut self, frame: u32) {
         count_with_example(&mut self.doubtful_messages, frame);
     }

@@ -60,7 +60,7 @@ pub(crate) const MISTAKES: [Mistake; 25] = [
     mistake("null-records", "null_records_produced", "null_records_produced", "null records for orders-0"),
     mistake("acks-2", "invalid_value", "invalid_value", "acks=2"),
     mistake("software-version", "invalid_value", "invalid_value", "software version \"(devel)\""),
-    mistake("sasl-bare-token", "bare_sasl_token", "bare_sasl_token", "inside SaslAuthenticate"),
+    mistake("sasl-bare-token", "wrong_sasl_framing", "wrong_sasl_framing", "inside SaslAuthenticate"),
     mistake("resp-answered-twice", "unexpected_response", "unexpected_response", "responded twice"),
     mistake("resp-leader-not-listed", "inconsistent_metadata", "inconsistent_metadata", "not in its list of brokers"),
     mistake("resp-fetch-null-records", "null_records_fetched", "null_records_fetched", "null records for events-1"),
@@ -708,7 +708,7 @@ fn decode_fails_for_what_kafka_rejects() {
 fn a_bare_token_is_recognized_and_never_shown() {
     for user in USERS {
         let report = report_of(&bare_token_capture(user));
-        assert_only_problem(&report, "bare_sasl_token", "Client app");
+        assert_only_problem(&report, "wrong_sasl_framing", "Client app");
         assert!(!to_json(&report).contains(PASSWORD), "{report}");
     }
 }

@@ -15,9 +15,10 @@ use kraft::internals::bytes::fault;
 use kraft::internals::diagnosis::causes::RECORD_CAUSES;
 use kraft::internals::diagnosis::data_causes::DATA_CAUSES;
 use kraft::internals::diagnosis::symptom::SYMPTOMS;
-use kraft::internals::findings::rule::Rule;
+use kraft::internals::findings::rule::{Rule, Shown};
 use kraft::internals::report::entry::{Entry, strip_prefixes};
 use kraft::internals::rules::END_RULES;
+use kraft::internals::rules::protocol::VIOLATIONS;
 use kraft::internals::schema::model::FilterSpec;
 use kraft::internals::schema::{self, FilterType, MessageSpec, Versions, header};
 
@@ -500,7 +501,9 @@ fn conclusions(out: &mut String) {
 /// The findings that no packet has.
 fn end_rules() -> impl Iterator<Item = &'static Rule> {
     let of_checks = END_RULES.iter().map(|check| &check.rule);
-    of_checks.chain(RECORD_CAUSES).chain(DATA_CAUSES)
+    let is_only_in_report = |rule: &&Rule| rule.violation.is_some_and(|kind| kind.shown == Shown::AsFault);
+    let violations = VIOLATIONS.iter().copied().filter(is_only_in_report);
+    of_checks.chain(RECORD_CAUSES).chain(DATA_CAUSES).chain(violations)
 }
 
 /// The names that the `rule` of an entry can have.

@@ -535,7 +535,7 @@ const API_VERSIONS: &[Pair] = &[
         does_not_trigger: |scenario| api_versions_with_error(scenario, 0),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "The server does not support this version of ApiVersions and responds in v0; the client has to retry with a \
+        text: "The server does not support this version of ApiVersions; the client has to retry with a \
                supported version (KIP-511)",
     },
     Pair {

@@ -311,7 +311,13 @@ impl BatchDecoder<'_, '_> {
     /// Decodes the number of records and the records, which may be compressed.
     fn decode_record_array(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
         let at = self.reader.pos();
-        let count = u32::from_be_bytes(self.reader.array()?);
+        let size = i32::from_be_bytes(self.reader.array()?);
+        let Ok(count) = u32::try_from(size) else {
+            self.reader.rewind(at);
+            return Err(StopReason::Fault(Fault::InvalidBatch(BatchDefect::NegativeSize {
+                size,
+            })));
+        };
         let node = self.tape.open(fields::RECORDS, at, 4, count);
         let delta = batch.last_offset_delta;
         if batch.is_produced && count == 0 {

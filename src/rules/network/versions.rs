@@ -45,7 +45,7 @@ fn version_refused(context: &RuleContext, report: &mut Reporter) {
     report.find_once(
         context.server, context.error_range(),
         None,
-        "The server does not support this version of ApiVersions and responds in v0; the client has to retry with a supported version (KIP-511)", "",
+        "The server does not support this version of ApiVersions; the client has to retry with a supported version (KIP-511)", "",
     );
 }
 

@@ -24,7 +24,8 @@ pub(crate) fn given_up(context: &EventContext) -> Option<u32> {
     let is_kafka = connection.session.has_sent_api_versions || connection.exchanges.has_seen_response();
     let is_late =
         context.at.time - call.sent_at >= HANG + connection.max_wait_of(call.api.0) && !call.waits_for_group();
-    if !is_kafka || !is_late || context.may_lack_answer() {
+    let has_begun_response = !connection.flows[context.side.other() as usize].is_between_messages();
+    if !is_kafka || !is_late || has_begun_response || context.may_lack_answer() {
         return None;
     }
     tcp.unacknowledged[context.side as usize]

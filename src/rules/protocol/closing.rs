@@ -9,8 +9,8 @@ use crate::findings::reporter::Reporter;
 use crate::findings::rule::{PeerReaction, Rule, Shown, Tier};
 use crate::findings::sentence::{Argument, Sentence, say};
 use crate::net::framing::{MAX_SIZE, PduProgress};
-use crate::net::recognize::Side;
-use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
+use crate::net::recognize::{HEADER_TO_CLIENT_ID, Side};
+use crate::net::tcp::{LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
 use crate::rules::words::{a_client, the_client};
 use crate::state::connection::{Connection, LastViolation};
 
@@ -146,7 +146,7 @@ fn describe_unfinished(progress: PduProgress) -> (Sentence, &'static str) {
     );
     (
         mistake,
-        "The peer waits for the rest, and logs nothing. The size prefix counts the bytes after it, without its own 4",
+        "The peer waits for the rest, and logs nothing. Each message starts with its size, which does not count its own 4 bytes",
     )
 }
 
@@ -165,9 +165,11 @@ fn unfinished_message(connection: &Connection, sender: Side, tcp: &TcpFrame) -> 
 
     let has_arrived = tcp.unacknowledged[index]? <= fin_length && connection.gaps.is_in_step();
     let has_paused = connection.latency.wire.pause_of(sender, tcp.frame_ref.time)? >= LOSS_TIMEOUT;
-    // A server that hangs or is killed also stops in the middle of a response.
+    // A sender that hangs or is killed also stops in the middle of a message, but after a full segment, or after the
+    // size prefix if it writes that by itself.
+    let is_one_short_write = (HEADER_TO_CLIENT_ID..LARGE_SEGMENT).contains(&progress.sent);
     let is_client = connection.client == Some(sender);
-    let is_miscounted = missing <= MAX_MISCOUNTED || (has_sent_fin && is_client);
+    let is_miscounted = missing <= MAX_MISCOUNTED || (has_sent_fin && is_client && is_one_short_write);
     if has_arrived && has_paused && is_miscounted {
         Some(progress)
     } else {

@@ -7,6 +7,7 @@ use crate::bytes::tape::{ByteRange, LocatedFault};
 use crate::findings::rule::{PeerReaction, Rule, Shown};
 use crate::findings::sentence::{Argument, say};
 use crate::findings::violation::Violation;
+use crate::net::recognize::{RequestLikelihood, request_likelihood};
 use crate::rules::words::{a_client, the_client};
 use crate::schema::{self, FieldSpec, header};
 
@@ -28,6 +29,58 @@ pub(super) static SASL_FRAMING: Rule = Rule::violation(
     "SASL token is not framed as its handshake demands",
     in_request(Shown::EachTime, PeerReaction::Disconnects),
 );
+
+/// The rule for a request that starts with its header.
+pub(super) static UNSIZED_REQUEST: Rule = Rule::violation(
+    "request_without_size",
+    "Request has no size prefix",
+    in_request(Shown::EachTime, PeerReaction::Disconnects),
+);
+/// The rule for a response that starts with its correlation id.
+pub(super) static UNSIZED_RESPONSE: Rule = Rule::violation(
+    "response_without_size",
+    "Response has no size prefix",
+    in_response(Shown::EachTime, PeerReaction::Disconnects),
+);
+
+/// Checks whether the first bytes of a direction, which start no message, are a message without its size prefix.
+pub(crate) fn check_missing_size(pdu: &CheckedPdu, bytes: &[u8]) -> Option<Violation> {
+    const REMEDY: &str = "Each message starts with its size, as a big-endian int32. Without it, the peer takes the next 4 bytes for the size";
+    /// Enough for a header with a long client id.
+    const MAX_HEADER: usize = 300;
+
+    let connection = pdu.connection;
+    if !connection.gaps.is_in_step() {
+        return None;
+    }
+    let (rule, cause) = match pdu.direction {
+        Direction::Request => {
+            let with_size = [&[0; 4], &bytes[..bytes.len().min(MAX_HEADER)]].concat();
+            if request_likelihood(&with_size, with_size.len() as u32) != RequestLikelihood::Strong {
+                return None;
+            }
+            (
+                &UNSIZED_REQUEST,
+                say!(
+                    "{who} sent a request without a size prefix",
+                    who = the_client(pdu.client)
+                ),
+            )
+        }
+        Direction::Response => {
+            if !connection.exchanges.contains(i32::from_be_bytes(*bytes.first_chunk()?)) {
+                return None;
+            }
+            let cause = say!(
+                "{server} sent {client} a response without a size prefix",
+                server = pdu.server,
+                client = a_client(pdu.client)
+            );
+            (&UNSIZED_RESPONSE, cause)
+        }
+    };
+    Some(Violation::new(rule, ByteRange::WHOLE_PDU, cause, REMEDY))
+}
 
 /// Describes a message whose first fatal fault is `first`.
 pub(crate) fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Violation {

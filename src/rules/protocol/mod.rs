@@ -20,6 +20,8 @@ pub static VIOLATIONS: &[&Rule] = &[
     &encoding::MALFORMED_REQUEST,
     &encoding::MALFORMED_RESPONSE,
     &encoding::SASL_FRAMING,
+    &encoding::UNSIZED_REQUEST,
+    &encoding::UNSIZED_RESPONSE,
     &versions::NOT_OFFERED,
     &batches::PRODUCED,
     &batches::FETCHED,
