@@ -92,6 +92,10 @@ impl DecodedPdu<'_> {
             if exchange.fact.is_complete && pending.is_complete {
                 connection.gaps.holes_at_last_exchange = Some(exchange.fact.holes);
             }
+            if exchange.fact.is_unlisted {
+                let server = connection.endpoints[self.pdu.sender as usize];
+                state.servers.all.entry(server).accepts_unlisted = true;
+            }
         }
     }
 
@@ -124,6 +128,7 @@ impl DecodedPdu<'_> {
                 return Some(encoding::bare_token(request));
             }
             if let Some(violation) = versions::check(request) {
+                pending.is_unlisted = true;
                 return Some(violation);
             }
         }

@@ -368,7 +368,7 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 29] = [
         Malformed,
         "Tagged field does not exist in this version",
     ),
-    ExpertInfo::new("invalid_batch", Error, Malformed, "Record batch is invalid"),
+    ExpertInfo::new("invalid_batch", Error, Protocol, "Record batch is invalid"),
     ExpertInfo::new(
         "unused_bytes",
         Error,
@@ -445,7 +445,7 @@ impl fmt::Display for Fault {
             Fault::TagOrder { tag, before } => write!(f, "tag {tag} follows tag {before}"),
             Fault::TrailingBytes { count } => write!(f, "{count} bytes follow the end of the message"),
             Fault::TagSize { declared, actual } => {
-                write!(f, "has {actual} bytes, but its tagged field declares {declared}; Kafka ignores that size")
+                write!(f, "has the size {actual}, but its tagged field declares {declared}; Kafka ignores that size")
             }
             Fault::TagNotInVersion { tag, first } => write!(f, "{tag} is not valid in this version; it was added in v{first}"),
             Fault::InvalidBatch(defect) => defect.fmt(f),

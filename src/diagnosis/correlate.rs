@@ -42,7 +42,8 @@ pub(crate) struct Diagnosed<'a> {
 }
 
 /// Identifies a problem by its component and the name of its symptom. Its numbers, its cause and its words may change.
-pub(crate) type ProblemKey = (Component, &'static str);
+/// Each violation of the protocol is a problem of its own, so those also have their wording.
+pub(crate) type ProblemKey = (Component, &'static str, Option<u64>);
 
 impl<'a> Diagnosed<'a> {
     /// Whether the problem is a violation of the protocol.
@@ -50,11 +51,21 @@ impl<'a> Diagnosed<'a> {
         self.headline.explanation.rule.violation.is_some()
     }
 
+    /// The hash of the words of a violation of the protocol. Returns `None` for other problems.
+    fn violation_wording(&self) -> Option<u64> {
+        if self.is_violation() {
+            Some(self.headline.explanation.cause.wording())
+        } else {
+            None
+        }
+    }
+
     /// The identity of the problem.
     fn key(&self) -> ProblemKey {
         (
             self.component,
             self.symptom.unwrap_or(self.headline).explanation.rule.name,
+            self.violation_wording(),
         )
     }
 
@@ -63,7 +74,11 @@ impl<'a> Diagnosed<'a> {
     pub(crate) fn keys(&self) -> [ProblemKey; 2] {
         [
             self.key(),
-            (self.component.as_counted(), self.headline.explanation.rule.name),
+            (
+                self.component.as_counted(),
+                self.headline.explanation.rule.name,
+                self.violation_wording(),
+            ),
         ]
     }
 

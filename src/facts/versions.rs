@@ -76,7 +76,8 @@ impl ApiVersions {
     /// ApiVersions in any version.
     pub(crate) fn rules_out(&self, (key, version): (i16, i16)) -> bool {
         let is_offered = self.versions_of(key).is_some_and(|versions| versions.contains(version));
-        !is_offered && key != REQUEST.key && self.apis.len() < MAX_APIS
+        // A list that does not even have ApiVersions is not complete.
+        !is_offered && key != REQUEST.key && self.supports(REQUEST.key) && self.apis.len() < MAX_APIS
     }
 
     /// Whether these are the APIs of a controller listener.

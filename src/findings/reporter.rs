@@ -182,20 +182,21 @@ impl<'a> Reporter<'a> {
             target,
             cause,
             remedy,
+            evidence,
             refuted_by,
         } = violation;
         self.check(rule);
         self.about(target);
         let (id, _, is_said) = self.count_key(self.key((self.subject.server, &cause)), &|_| true);
         if !is_said {
-            self.explain(id, range, None, (cause, remedy));
+            self.explain(id, range, evidence, (cause, remedy));
             if let Some(goal) = refuted_by {
                 self.journal.wait(id, &self.subject, goal);
             }
         }
         match rule.violation.map(|kind| kind.shown) {
-            Some(Shown::EachTime) => self.show(id, range, None, false),
-            Some(Shown::Once) if !is_said => self.show(id, range, None, true),
+            Some(Shown::EachTime) => self.show(id, range, evidence, false),
+            Some(Shown::Once) if !is_said => self.show(id, range, evidence, true),
             _ => self.repeat(id),
         }
     }

@@ -3,6 +3,7 @@
 use super::rule::Rule;
 use super::sentence::Sentence;
 use super::subject::Goal;
+use crate::bytes::pdu::PduId;
 use crate::bytes::tape::ByteRange;
 use crate::facts::errors::TopicPartition;
 
@@ -19,6 +20,8 @@ pub(crate) struct Violation {
     pub(crate) cause: Sentence,
     /// The reaction of a real peer, and the way to avoid it.
     pub(crate) remedy: Sentence,
+    /// The earlier message that the offending one contradicts.
+    pub(crate) evidence: Option<PduId>,
     /// The success that shows that the peer tolerates the message after all.
     pub(crate) refuted_by: Option<Goal>,
 }
@@ -37,6 +40,7 @@ impl Violation {
             target: None,
             cause,
             remedy: remedy.into(),
+            evidence: None,
             refuted_by: None,
         }
     }
@@ -44,6 +48,12 @@ impl Violation {
     /// Sets the success that shows that the peer tolerates the message after all.
     pub(crate) const fn unless(mut self, goal: Goal) -> Violation {
         self.refuted_by = Some(goal);
+        self
+    }
+
+    /// Sets the earlier message that the offending one contradicts.
+    pub(crate) const fn citing(mut self, evidence: PduId) -> Violation {
+        self.evidence = Some(evidence);
         self
     }
 

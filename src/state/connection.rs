@@ -161,6 +161,8 @@ pub(crate) struct PendingRequest {
     pub(crate) hash: Option<MessageHash>,
     /// Whether the request violates the protocol. Faults in its batches do not count, because they are not always sought.
     pub(crate) is_invalid: bool,
+    /// Whether the server has ruled out the API or the version of the request.
+    pub(crate) is_unlisted: bool,
     /// The number of [holes](CaptureGaps::holes) in the connection before the request.
     pub(crate) holes: u16,
     /// The partitions that the response must have. Empty unless the request is Produce or a full Fetch.

@@ -14,6 +14,8 @@ const MAX_SERVERS: usize = 100_000;
 /// The state of one server address. A "controller response" is a response to an API that only controllers support.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Server {
+    /// Whether the server has responded to a request that its ApiVersions response rules out.
+    pub(crate) accepts_unlisted: bool,
     /// Whether the server has accepted a connection.
     pub(crate) is_up: bool,
     /// The number of TCP handshakes that the server has accepted since it is known.

@@ -181,3 +181,6 @@ pub(crate) const MIN_LINGER: TimeDelta = TimeDelta::from_millis(50);
 /// A consumer that pauses this long after it has received records is busy with them. An idle one fetches again at once, or
 /// after librdkafka's backoff of one second.
 pub(crate) const BUSY_PAUSE: TimeDelta = TimeDelta::from_millis(1500);
+
+/// Kafka 4 rejects records whose timestamp is further ahead than this, unless `message.timestamp.after.max.ms` is raised.
+pub(crate) const MAX_TIMESTAMP_LEAD: TimeDelta = TimeDelta::from_secs(3600);

@@ -3,7 +3,7 @@
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::expert::Severity;
-use kraft::internals::bytes::fault::Fault;
+use kraft::internals::bytes::fault::{BatchDefect, Fault};
 use kraft::internals::bytes::tape::BASE_EVENT_LIMIT;
 use kraft::internals::bytes::tape::{FieldId, Tape, TapeEvent};
 use kraft::internals::decode::compression::{Codec, DecompressLimits, DecompressOutcome, LimitKind, decompress};
@@ -269,8 +269,19 @@ fn a_changed_batch_is_reported_and_does_not_affect_others() {
             let decoded = each_batch(&tape);
             assert_eq!(decoded[0], intact[0], "byte {at}");
             let last = decoded.last().expect("the tape should have batches");
+            // A higher offset in the changed batch makes the next one overlap with it.
+            let is_overlap = |event: &&TapeEvent| {
+                matches!(
+                    event,
+                    TapeEvent::Fault {
+                        fault: Fault::InvalidBatch(BatchDefect::Overlap),
+                        ..
+                    }
+                )
+            };
+            let is_unchanged = last[1..].iter().filter(|event| !is_overlap(event)).eq(&intact[2][1..]);
             assert!(
-                matches!(last[0], TapeEvent::Open { count: 2, .. }) && last[1..] == intact[2][1..],
+                matches!(last[0], TapeEvent::Open { count: 2, .. }) && is_unchanged,
                 "byte {at}"
             );
             // Neither the offset nor the epoch of the leader is covered by the checksum.

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use kraft::internals::bytes::expert::Severity;
+use kraft::internals::bytes::fault::{BatchDefect, Fault};
 use kraft::internals::bytes::tape::TapeEvent;
 use kraft::internals::schema::{APIS, Direction, METADATA_RECORDS};
 use serde_json::Value;
@@ -138,6 +139,11 @@ fn compare(expected: &Value, dissected: &DissectedPdu) -> Result<(), String> {
         return Err(format!("decoded as a {direction}"));
     }
     let is_serious = |event: &&TapeEvent| match event {
+        // The base offsets are random. Kafka's classes read such batches, although a broker would reject them.
+        TapeEvent::Fault {
+            fault: Fault::InvalidBatch(BatchDefect::BaseOffset | BatchDefect::Overlap),
+            ..
+        } => false,
         TapeEvent::Fault { fault, .. } => fault.expert_info().severity > Severity::Note,
         _ => false,
     };

@@ -4,7 +4,9 @@
 use crate::support::batches::{METADATA_TOPIC, batch, feature_level, fetch_response, metadata_record, record};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::tshark::tshark;
-use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
+use kafka_protocol::messages::metadata_response::{
+    MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
+};
 use kafka_protocol::messages::{BrokerId, FetchRequest, MetadataRequest, MetadataResponse, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
 
@@ -43,7 +45,9 @@ fn changes_of_all_partitions_are_read_to_their_end() {
 fn metadata_of_all_partitions_are_read_to_their_end() {
     let nodes = || (1..=3).map(BrokerId).collect::<Vec<_>>();
     let partition = |index| {
-        let partition = MetadataResponsePartition::default().with_partition_index(index);
+        let partition = MetadataResponsePartition::default()
+            .with_partition_index(index)
+            .with_leader_id(BrokerId(1));
         partition.with_replica_nodes(nodes()).with_isr_nodes(nodes())
     };
     let topic = |number| {
@@ -56,7 +60,14 @@ fn metadata_of_all_partitions_are_read_to_their_end() {
     let (_, tree) = report_and_tree(
         3,
         &MetadataRequest::default(),
-        &MetadataResponse::default().with_topics(topics),
+        &MetadataResponse::default()
+            .with_brokers(vec![
+                MetadataResponseBroker::default()
+                    .with_node_id(BrokerId(1))
+                    .with_host("kafka-1".into())
+                    .with_port(9092),
+            ])
+            .with_topics(topics),
     );
     assert!(
         tree.contains("Topic: topic-99"),

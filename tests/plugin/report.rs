@@ -259,7 +259,9 @@ fn produce(records: i32) -> Vec<u8> {
     const VERSION: u8 = 7;
     let partition = PartitionProduceData::default().with_records(Some(batch_with_payload(0, 0, records, &[]).into()));
     let topic = TopicProduceData::default().with_name(TopicName(StrBytes::from_static_str("orders")));
-    let request = ProduceRequest::default().with_topic_data(vec![topic.with_partition_data(vec![partition])]);
+    let request = ProduceRequest::default()
+        .with_acks(1)
+        .with_topic_data(vec![topic.with_partition_data(vec![partition])]);
     let mut bytes = vec![0, 0, 0, VERSION, 0, 0, 0, 1, 0, 1, b'k'];
     request
         .encode(&mut bytes, VERSION.into())

@@ -18,13 +18,15 @@ use kraft::internals::schema::errors::is_routine;
 use kraft::internals::schema::values::ValueNames;
 
 use crate::support::corpus::{all_captures, captures, in_parallel, name};
-use crate::support::pdml::Item;
+use crate::support::pdml::{Item, is_malformed};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{totals, two_pass_output};
 
 /// Rules about record contents. Records are decoded only on demand, so these are not counted.
-const RECORD_RULES: [&str; 8] = [
+const RECORD_RULES: [&str; 10] = [
     "cut_batch",
+    "invalid_batch",
+    "unused_bytes",
     "wrong_crc",
     "batch_length",
     "unknown_magic",
@@ -527,7 +529,7 @@ fn brokers(shown: &[Pdu]) -> HashMap<(Option<u32>, Option<i32>), i32> {
     let named = |pdu: &Pdu| Some((pdu.exchange_key(), pdu.number("kraft.broker_id")?));
     shown
         .iter()
-        .filter(|pdu| pdu.value("kraft.response_to").is_none())
+        .filter(|pdu| pdu.value("kraft.response_to").is_none() && !is_malformed(&pdu.items))
         .filter_map(named)
         .collect()
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::report::read;
 use crate::support::corpus::{all_captures, captures, in_parallel, name, sample};
+use crate::support::pdml::is_malformed;
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{table, totals, two_pass_output, with_totals};
 
@@ -97,7 +98,7 @@ fn the_brokers_table_agrees_with_the_protocol_tree() {
         for pdus in two_pass_output(capture).pdus.values() {
             for items in pdus {
                 let value = |filter| items.iter().find(|item| item.filter == filter).map(|item| &*item.show);
-                let is_request = value("kraft.response_to").is_none();
+                let is_request = value("kraft.response_to").is_none() && !is_malformed(items);
                 let number = |filter| value(filter).and_then(|value| value.parse::<i32>().ok());
                 match (number("kraft.api_key"), number("kraft.broker_id")) {
                     (Some(62), Some(id)) if is_request => in_tree.entry(id).or_default()[0] += 1,

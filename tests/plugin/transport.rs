@@ -167,9 +167,13 @@ fn a_listener_that_requires_sasl_closes_plain_connections() {
         .map(|row| row[2].clone())
         .collect();
     // The last request is a Metadata request, which a controller rejects with or without SASL authentication.
-    let [first] = &finding_rows[..] else {
+    let [first, last] = &finding_rows[..] else {
         panic!("{finding_rows:?}")
     };
+    assert!(
+        last.contains("closed the connection after an invalid request"),
+        "{last}"
+    );
     assert!(
         first.contains("10.1.0.1:9093 closed the connection instead of responding."),
         "{first}"

@@ -21,6 +21,7 @@ use super::connections::connect_to_kafka_4;
 use super::pair::Pair;
 use crate::report::tables::{problem_rules, timeline};
 use crate::support::batches::fetch_response;
+use crate::support::batches::{batch, record};
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 /// The test cases of this file, grouped by subject.
@@ -379,7 +380,7 @@ fn a_consumer_may_have_fetched_in_a_request_that_was_not_captured() {
 fn connect_client(scenario: &mut Scenario, client: &'static str) -> ConnectionHandle {
     scenario.client_id = client;
     let connection = scenario.connect(HOST_1);
-    scenario.request(connection, 3, &ApiVersionsRequest::default());
+    scenario.request(connection, 2, &ApiVersionsRequest::default());
     scenario.respond(connection, &ApiVersionsResponse::default());
     connection
 }
@@ -549,7 +550,9 @@ fn exchange_produce(
     message: Option<&'static str>,
     throttle_ms: i32,
 ) {
-    let batch = PartitionProduceData::default().with_records(Some(vec![0; 20_000].into()));
+    // The batch has 20,000 bytes.
+    let records = batch(0, 0, &[record(0, &[0; 19_928])]);
+    let batch = PartitionProduceData::default().with_records(Some(records.into()));
     let topic = TopicProduceData::default()
         .with_name(orders())
         .with_partition_data(vec![batch]);

@@ -236,7 +236,9 @@ fn advice_uses_the_setting_names_of_the_client_library() {
         scenario.request(
             connection,
             3,
-            &ApiVersionsRequest::default().with_client_software_name(software.into()),
+            &ApiVersionsRequest::default()
+                .with_client_software_name(software.into())
+                .with_client_software_version("1.0".into()),
         );
         scenario.respond(connection, &ApiVersionsResponse::default());
         scenario.request(connection, 5, &JoinGroupRequest::default());

@@ -413,6 +413,7 @@ fn report_isr(scenario: &mut Scenario, seconds: i64, in_sync: &[i32]) {
     scenario.pause(seconds * 1000);
     let connection = scenario.connect(HOST_2);
     let partition = MetadataResponsePartition::default()
+        .with_leader_id(BrokerId(1))
         .with_replica_nodes(ids(&[1, 2, 3]))
         .with_isr_nodes(ids(in_sync));
     let topic = MetadataResponseTopic::default()
@@ -645,11 +646,15 @@ fn a_wrong_checksum_that_blocks_a_consumer_is_named() {
     Consumer::join(&mut scenario, 1).repeat(3, 2, |consumer, _| {
         consumer.fetch_committed_offset(Some(5)).fetch(5, batches.clone(), 9)
     });
+    let report = report(&scenario);
+    let problem = &report.problems[0];
     assert!(
-        report(&scenario).problems[0]
-            .headline()
-            .ends_with("The batch at offset 5 of orders-0 has a wrong checksum")
+        problem
+            .text
+            .ends_with("orders-0: the batch at offset 5 has a wrong checksum (CRC)"),
+        "{report}"
     );
+    assert_eq!(problem.related[0].rule, "consumer_restart_loop", "{report}");
 }
 
 #[test]

@@ -315,18 +315,19 @@ const LISTENERS: &[Pair] = &[
         rule: "api_not_offered",
         triggers: |scenario| register_at_listener(scenario, &BROKER_APIS),
         does_not_trigger: |scenario| register_at_listener(scenario, &CONTROLLER_APIS),
-        field: "",
+        field: "RequestHeader.RequestApiKey",
         evidence_frame: Some(2),
-        text: "[::]:9093 does not offer BrokerRegistration: it is a broker, not a controller. Check the client's \
-               configuration",
+        text: "Client broker sent BrokerRegistration v4, which [::]:9093 does not offer: it is a broker, not a controller. \
+               Kafka closes the connection. Check the API key, and the listener that the client uses",
     },
     Pair {
         rule: "api_not_offered",
         triggers: |scenario| register_at_listener(scenario, &[1, 18, 52]),
         does_not_trigger: |scenario| register_without_api_versions(scenario),
-        field: "",
+        field: "RequestHeader.RequestApiKey",
         evidence_frame: Some(2),
-        text: "[::]:9093 does not offer BrokerRegistration. Is it an older release?",
+        text: "Client broker sent BrokerRegistration v4, which [::]:9093 does not offer. Kafka closes the connection. Check \
+               the API key, and the listener that the client uses",
     },
 ];
 

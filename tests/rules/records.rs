@@ -89,6 +89,31 @@ const BATCHES: &[Pair] = &[
         text: "the correct checksum is 0x5543e71a: the batch is damaged, or was not written by Kafka",
     },
     Pair {
+        rule: "invalid_batch",
+        triggers: |scenario| fetch_records(scenario, "orders", [plain_batch(), plain_batch()].concat()),
+        does_not_trigger: |scenario| {
+            fetch_records(
+                scenario,
+                "orders",
+                [plain_batch(), batch(6, 0, &[record(0, b"value")])].concat(),
+            )
+        },
+        field: "Responses[0].Partitions[0].Records.RecordBatch.BaseOffset",
+        evidence_frame: None,
+        text: "the base offset lies before the end of the previous batch",
+    },
+    Pair {
+        rule: "unused_bytes",
+        triggers: |scenario| {
+            let records = [record(0, b"value"), record(1, b"value")].concat();
+            fetch_records(scenario, "orders", batch_with_payload(5, 0, 1, &records));
+        },
+        does_not_trigger: |scenario| fetch_records(scenario, "orders", plain_batch()),
+        field: "Responses[0].Partitions[0].Records.RecordBatch.Rest",
+        evidence_frame: None,
+        text: "12 bytes are left after as many records as the batch counts",
+    },
+    Pair {
         rule: "batch_length",
         triggers: |scenario| {
             fetch_records(
@@ -122,7 +147,7 @@ const BATCHES: &[Pair] = &[
         },
         field: "Responses[0].Partitions[0].Records.RecordBatch.Records[0]",
         evidence_frame: None,
-        text: "the compressed data is damaged or uses an unknown codec",
+        text: "the records cannot be decompressed as gzip",
     },
     Pair {
         rule: "decompression_bound",

@@ -41,7 +41,7 @@ const REJECTED: &[Pair] = &[
         },
         field: "Undecoded",
         evidence_frame: None,
-        text: "varint continues after its fifth byte",
+        text: "has a varint that continues after its fifth byte",
     },
     Pair {
         rule: "null_not_allowed",
@@ -159,9 +159,17 @@ const TOLERATED: &[Pair] = &[
         rule: "tag_size",
         triggers: |scenario| send_heartbeat_with_tags(scenario, &[1, 0, 3, 1, 0xaa, 0xbb]),
         does_not_trigger: |scenario| send_heartbeat_with_tags(scenario, &[1, 0, 1, 1]),
-        field: "Undecoded",
+        field: "OfflineLogDirs",
         evidence_frame: None,
-        text: "2 bytes of the tagged field are not part of its value",
+        text: "has the size 1, but its tagged field declares 3; Kafka ignores that size",
+    },
+    Pair {
+        rule: "tag_not_in_version",
+        triggers: |scenario| send_old_heartbeat_with_tags(scenario, &[1, 0, 1, 1]),
+        does_not_trigger: |scenario| send_old_heartbeat_with_tags(scenario, &[1, 9, 1, 1]),
+        field: "TaggedFields[0].Tag",
+        evidence_frame: None,
+        text: "0 is not valid in this version; it was added in v1",
     },
 ];
 
@@ -261,6 +269,14 @@ fn send_host_of_length(scenario: &mut Scenario, bytes: usize) {
 fn send_heartbeat_with_tags(scenario: &mut Scenario, tags: &[u8]) {
     let connection = scenario.connect(HOST_1);
     scenario.request_with(connection, 1, &heartbeat(1, 7), |bytes| {
+        replace_field(bytes, "TaggedFields", tags)
+    });
+}
+
+/// Sends a heartbeat in v0, which has no tagged fields of its own, with these bytes as its tagged field section.
+fn send_old_heartbeat_with_tags(scenario: &mut Scenario, tags: &[u8]) {
+    let connection = scenario.connect(HOST_1);
+    scenario.request_with(connection, 0, &heartbeat(1, 7), |bytes| {
         replace_field(bytes, "TaggedFields", tags)
     });
 }

@@ -1,5 +1,7 @@
 //! Reads the parts of tshark's XML output (PDML) that belong to this protocol.
 
+use kraft::internals::bytes::expert::ExpertGroup;
+use kraft::internals::bytes::fault::FAULT_EXPERT_INFOS;
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::iter::successors;
@@ -168,4 +170,13 @@ fn show(text: &str) -> String {
         "False" => "0".to_owned(),
         _ => text.to_owned(),
     }
+}
+
+/// Whether the items of a PDU have an expert item for bytes that cannot be parsed. Its values then count nowhere.
+pub fn is_malformed(items: &[Item]) -> bool {
+    let rules = items
+        .iter()
+        .filter_map(|item| item.filter.strip_prefix("kraft.expert."));
+    let mut infos = rules.filter_map(|rule| FAULT_EXPERT_INFOS.iter().find(|info| info.name == rule));
+    infos.any(|info| info.group == ExpertGroup::Malformed)
 }

@@ -2,7 +2,6 @@
 
 use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::Error;
-use crate::bytes::time::TimeDelta;
 use crate::facts::errors::ResponseError;
 use crate::facts::library::Library;
 use crate::findings::check::{Check, RuleContext};
@@ -12,6 +11,7 @@ use crate::findings::sentence::{Argument, Sentence, say};
 use crate::rules::words::{said, topic};
 use crate::schema::error_codes::{ErrorCode, code};
 use crate::schema::messages::PRODUCE_RESPONSE;
+use crate::thresholds::MAX_TIMESTAMP_LEAD;
 
 /// Finds records that are lost, even if the broker accepts later ones.
 pub(crate) const REFUSED: Check = Check::new(
@@ -141,12 +141,11 @@ fn cause_and_remedy(context: &RuleContext, rejection: &ResponseError) -> (Senten
 /// Whether the first record of the request is further ahead of the capture than Kafka 4 allows by default. That alone is
 /// no violation: older releases and some topics accept any timestamp.
 fn is_in_future(context: &RuleContext) -> bool {
-    const DEFAULT_LIMIT: TimeDelta = TimeDelta::from_secs(3600);
     let first = context
         .request_info
         .produce()
         .and_then(|request| request.first_timestamp);
-    first.is_some_and(|timestamp| timestamp - context.now > DEFAULT_LIMIT)
+    first.is_some_and(|timestamp| timestamp - context.now > MAX_TIMESTAMP_LEAD)
 }
 
 /// The server's message for the first invalid record, or else for the error. Often there is none.

@@ -8,7 +8,7 @@ use super::values::{INVALID_RECORD, SERVER_ERROR};
 use crate::bytes::fault::{BatchDefect, Fault};
 use crate::bytes::tape::Tape;
 use crate::decode::message::check_batches;
-use crate::decode::records::{BatchDepth, BatchOrigin, batch_headers};
+use crate::decode::records::{BatchDepth, BatchHeader, BatchOrigin, batch_headers};
 use crate::facts::traffic::PartitionEntry;
 use crate::findings::rule::{PeerReaction, Rule, Shown};
 use crate::findings::sentence::{Argument, Sentence, say};
@@ -111,7 +111,7 @@ impl BatchChecker {
             "{sent} with an invalid batch for {target}: {mistake}",
             sent = pdu.sent(),
             target,
-            mistake = describe(fault)
+            mistake = describe(fault, origin, partition)
         );
         verdict.violation = Some(Violation::new(rule, partition.view.range(), cause, remedy).about(Some(target)));
         verdict
@@ -151,9 +151,17 @@ fn remedy_for_fetched(fault: Fault) -> Sentence {
 }
 
 /// A fault as a clause. The texts of the faults that any field can have lack a subject.
-fn describe(fault: Fault) -> Sentence {
+fn describe(fault: Fault, origin: BatchOrigin, partition: &PartitionEntry) -> Sentence {
     match fault {
-        Fault::WrongCrc { .. } => say!("its checksum (CRC) is wrong"),
+        Fault::WrongCrc { .. } => match batch_headers(partition.batches()).find(BatchHeader::is_corrupt) {
+            Some(batch) if origin == BatchOrigin::Log => {
+                say!(
+                    "the batch at offset {offset} has a wrong checksum (CRC)",
+                    offset = Argument::Measure(batch.base_offset)
+                )
+            }
+            _ => say!("its checksum (CRC) is wrong"),
+        },
         Fault::Truncated { .. } | Fault::CountTooLarge { .. } | Fault::VarintTooLong => {
             say!("its records are malformed, a field {fault}", fault)
         }

@@ -24,7 +24,7 @@ const VERSION_RANGE: ByteRange = ByteRange { at: 6, len: 2 };
 pub(crate) fn check(request: &CheckedPdu) -> Option<Violation> {
     let api @ (key, _) = request.api?;
     let offer = request.connection.session.api_versions.as_ref()?;
-    if !offer.rules_out(api) {
+    if !offer.rules_out(api) || request.state.servers.get(request.server).accepts_unlisted {
         return None;
     }
     // The rule `client_too_old` knows more about these versions.
@@ -42,8 +42,12 @@ pub(crate) fn check(request: &CheckedPdu) -> Option<Violation> {
             first = versions.first,
             last = versions.last
         );
-        let remedy = "Kafka closes the connection without a response. Choose the version from the ApiVersions response";
-        return Some(Violation::new(&NOT_OFFERED, VERSION_RANGE, cause, remedy).unless(Goal::Accepts(api)));
+        let remedy = "Kafka closes the connection. Choose the version from the ApiVersions response";
+        return Some(
+            Violation::new(&NOT_OFFERED, VERSION_RANGE, cause, remedy)
+                .unless(Goal::Accepts(api))
+                .citing(offer.response),
+        );
     }
     let listener = match schema::api(key) {
         Some(_) if schema::CONTROLLER_APIS.contains(&key) && offer.supports(PRODUCE_REQUEST.key) => {
@@ -58,6 +62,10 @@ pub(crate) fn check(request: &CheckedPdu) -> Option<Violation> {
         server,
         listener
     );
-    let remedy = "Kafka closes the connection without a response. Check the API key, and the listener that the client connects to";
-    Some(Violation::new(&NOT_OFFERED, KEY_RANGE, cause, remedy).unless(Goal::Accepts(api)))
+    let remedy = "Kafka closes the connection. Check the API key, and the listener that the client uses";
+    Some(
+        Violation::new(&NOT_OFFERED, KEY_RANGE, cause, remedy)
+            .unless(Goal::Accepts(api))
+            .citing(offer.response),
+    )
 }
