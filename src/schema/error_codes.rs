@@ -242,7 +242,7 @@ pub(crate) static ERROR_CODES: [ErrorCode; 138] = [
     row("GROUP_SUBSCRIBED_TO_TOPIC", Fatal, "the group is still subscribed to this topic",
         "Stop its consumers first"),
     row("INVALID_RECORD", Fatal, "the broker finds a record invalid",
-        "Unless the response gives a reason, the batch is likely malformed: open the request, or run kraftshark --verify"),
+        "Is the batch valid (kraftshark --verify)? Then its records may lack a key, which cleanup.policy=compact requires"),
     row("UNSTABLE_OFFSET_COMMIT", Retriable, "a transaction that commits offsets of the group is still open",
         "Find it with kafka-transactions.sh list. It ends after its transaction.timeout.ms"),
     row("THROTTLING_QUOTA_EXCEEDED", Retriable, "it exceeds its quota for changes of topics",

@@ -634,7 +634,11 @@ fn a_corrupt_batch_explains_the_reader_that_is_stuck_at_it() {
     }
 
     let report = conversation.report();
-    assert_only_problem(&report, "invalid_batch_fetched", "orders-0: its checksum");
+    assert_only_problem(
+        &report,
+        "invalid_batch_fetched",
+        "orders-0: the batch at offset 0 has a wrong checksum",
+    );
     let related = &report.problems[0].related;
     let is_about_reader = |entry: &Entry| entry.component.kind == ComponentKind::Reader;
     assert!(related.iter().any(is_about_reader), "{report}");

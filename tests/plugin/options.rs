@@ -169,7 +169,7 @@ fn each_kind_of_filter_and_column_finds_the_faults_of_records() {
         (&["-Y", "_ws.malformed"], &[MALFORMED_FRAME]),
         (
             &["-Y", "tcp.len > 0 && _ws.expert"],
-            &[WRONG_CRC_FRAME, MALFORMED_FRAME],
+            &[WRONG_CRC_FRAME, MALFORMED_FRAME, MARKER_FRAME],
         ),
         (
             &["-T", "fields", "-e", "frame.number", "-e", "kraft.expert.wrong_crc"],
@@ -178,7 +178,7 @@ fn each_kind_of_filter_and_column_finds_the_faults_of_records() {
         (&["-o", custom_column], &[WRONG_CRC_FRAME]),
         (
             &["-o", expert_column, "-Y", "tcp.len > 0"],
-            &[WRONG_CRC_FRAME, MALFORMED_FRAME],
+            &[WRONG_CRC_FRAME, MALFORMED_FRAME, MARKER_FRAME],
         ),
     ];
     for (options, expected) in cases {
@@ -196,6 +196,7 @@ fn each_kind_of_filter_and_column_finds_the_faults_of_records() {
 
 const WRONG_CRC_FRAME: u32 = 4;
 const MALFORMED_FRAME: u32 = 5;
+/// A control batch, which is invalid in a Produce request.
 const MARKER_FRAME: u32 = 6;
 
 /// Produce requests with a wrong checksum, a truncated record, a transaction marker, and a valid batch. The truncated

@@ -529,7 +529,7 @@ fn brokers(shown: &[Pdu]) -> HashMap<(Option<u32>, Option<i32>), i32> {
     let named = |pdu: &Pdu| Some((pdu.exchange_key(), pdu.number("kraft.broker_id")?));
     shown
         .iter()
-        .filter(|pdu| pdu.value("kraft.response_to").is_none() && !is_malformed(&pdu.items))
+        .filter(|pdu| pdu.value("kraft.response_to").is_none() && !is_malformed(pdu.items))
         .filter_map(named)
         .collect()
 }

@@ -96,7 +96,7 @@ const BATCHES: &[Pair] = &[
                 scenario,
                 "orders",
                 [plain_batch(), batch(6, 0, &[record(0, b"value")])].concat(),
-            )
+            );
         },
         field: "Responses[0].Partitions[0].Records.RecordBatch.BaseOffset",
         evidence_frame: None,

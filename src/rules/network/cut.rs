@@ -1,6 +1,6 @@
 //! Rules for connections that have worked, and that one side closes while a request is under way.
 
-use super::waiting::{request_of_client, why_late};
+use super::waiting::{is_response_under_way, request_of_client, why_late};
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Note, Warn};
 use crate::bytes::time::TimeDelta;
@@ -143,6 +143,9 @@ pub(crate) fn abandoned_request<'a>(context: &EventContext<'a>) -> Option<&'a Ex
 fn by_client(context: &EventContext, report: &mut Reporter) -> Option<()> {
     let call = abandoned_request(context)?;
     let connection = context.connection?;
+    if is_response_under_way(context) {
+        return None;
+    }
     let key = call.api.0;
     let waited = context.at.time - call.sent_at;
     let streak = report.count((context.client, key), &[Goal::Succeeds(key, None)], goes_on(context));

@@ -24,11 +24,18 @@ pub(crate) fn given_up(context: &EventContext) -> Option<u32> {
     let is_kafka = connection.session.has_sent_api_versions || connection.exchanges.has_seen_response();
     let is_late =
         context.at.time - call.sent_at >= HANG + connection.max_wait_of(call.api.0) && !call.waits_for_group();
-    let has_begun_response = !connection.flows[context.side.other() as usize].is_between_messages();
-    if !is_kafka || !is_late || has_begun_response || context.may_lack_answer() {
+    if !is_kafka || !is_late || is_response_under_way(context) || context.may_lack_answer() {
         return None;
     }
     tcp.unacknowledged[context.side as usize]
+}
+
+/// Whether the server has sent a part of a response, or bytes that start no message. Then it is not silent.
+pub(crate) fn is_response_under_way(context: &EventContext) -> bool {
+    let server = context.side.other() as usize;
+    context
+        .connection
+        .is_some_and(|connection| !connection.flows[server].is_between_messages())
 }
 
 /// Why a server may have received a request and not answered it.
