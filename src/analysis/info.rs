@@ -45,8 +45,11 @@ impl Summary {
         out.push_str(": ");
         let start = out.len();
         match analysis.journal.explanation(finding) {
-            Some(explanation) => explanation.cause.write(&analysis.state.names, out),
-            None => out.push_str(finding.rule.summary),
+            // The text of a violation would repeat the sender and the API.
+            Some(explanation) if finding.rule.violation.is_none() => {
+                explanation.cause.write(&analysis.state.names, out)
+            }
+            _ => out.push_str(finding.rule.summary),
         }
         lowercase_first_word(&mut out[start..]);
     }

@@ -21,7 +21,7 @@ use crate::schema::messages::{
     FETCH_REQUEST, FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SASL_AUTHENTICATE_REQUEST,
 };
 use crate::state::State;
-use crate::state::connection::{LastViolation, PendingRequest};
+use crate::state::connection::{LastViolation, PendingRequest, RequestedPartitions};
 
 /// By default, the records are checked in this many bytes of batches on each connection. A bug shows in the first
 /// batches, and checking all would take longer than the rest of the analysis.
@@ -53,13 +53,16 @@ impl DecodedPdu<'_> {
             Direction::Response => self.check_response(&checked),
         };
         let Some(violation) = violation else { return };
+        let kind = violation.rule.violation;
+        let is_invalid = kind.is_some_and(|kind| !kind.needs_reaction);
         // In the middle of a stream, the payload of a record may be taken for a message.
         if !checked.connection.gaps.is_in_step() {
-            state.coverage.count_doubtful_message(self.pdu.frame.frame);
+            if is_invalid {
+                state.coverage.count_doubtful_message(self.pdu.frame.frame);
+            }
             return;
         }
-        let kind = violation.rule.violation;
-        pending.is_invalid = kind.is_some_and(|kind| !kind.needs_reaction);
+        pending.is_invalid = is_invalid;
         self.report(violation, &checked, journal);
         if kind.is_some_and(|kind| kind.reaction == PeerReaction::Disconnects) {
             let connection = state.connection_mut(self.pdu.connection);
@@ -137,14 +140,16 @@ impl DecodedPdu<'_> {
         }
 
         let (message, view) = self.complete_body()?;
+        let mut requested = RequestedPartitions::new();
         let in_partitions = match message {
-            id if id == PRODUCE_REQUEST.id => {
-                partitions::check_produce_request(request, &view, &mut pending.partitions)
-            }
-            id if id == FETCH_REQUEST.id => partitions::check_fetch_request(request, &view, &mut pending.partitions),
+            id if id == PRODUCE_REQUEST.id => partitions::check_produce_request(request, &view, &mut requested),
+            id if id == FETCH_REQUEST.id => partitions::check_fetch_request(request, &view, &mut requested),
             id if id == SASL_AUTHENTICATE_REQUEST.id => return encoding::check_sasl_authenticate(request),
             _ => None,
         };
+        if !requested.is_empty() {
+            pending.partitions = Some(Box::new(requested));
+        }
         values::check(request, message, &view).or(in_partitions)
     }
 
@@ -158,7 +163,11 @@ impl DecodedPdu<'_> {
             return Some(violation);
         }
 
-        let requested = &exchange?.fact.partitions;
+        let requested = exchange?
+            .fact
+            .partitions
+            .as_deref()
+            .map_or(&[][..], |partitions| partitions);
         let (message, view) = self.complete_body()?;
         match message {
             _ if !response.connection.gaps.is_in_step() => None,

@@ -126,6 +126,7 @@ pub(super) fn links_of_symptom(subject: &Subject, symptom: Symptom) -> SmallVec<
         (
             Symptom::FetchStalled { .. }
             | Symptom::RefetchLoop { .. }
+            | Symptom::Redelivered { .. }
             | Symptom::GroupStuck { .. }
             | Symptom::CommitsStopped { .. }
             | Symptom::RestartLoop { .. },

@@ -165,8 +165,8 @@ pub(crate) struct PendingRequest {
     pub(crate) is_unlisted: bool,
     /// The number of [holes](CaptureGaps::holes) in the connection before the request.
     pub(crate) holes: u16,
-    /// The partitions that the response must have. Empty unless the request is Produce or a full Fetch.
-    pub(crate) partitions: RequestedPartitions,
+    /// The partitions that the response must have. `None` unless the request is Produce or a full Fetch.
+    pub(crate) partitions: Option<Box<RequestedPartitions>>,
 }
 
 /// The partitions of a request, in its order.

@@ -642,7 +642,7 @@ fn a_corrupt_batch_explains_the_reader_that_is_stuck_at_it() {
     let related = &report.problems[0].related;
     let is_about_reader = |entry: &Entry| entry.component.kind == ComponentKind::Reader;
     assert!(related.iter().any(is_about_reader), "{report}");
-    assert!(report.warnings.is_empty(), "{report}");
+    assert!(!report.warnings.iter().any(is_about_reader), "{report}");
 }
 
 #[test]

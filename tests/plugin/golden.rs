@@ -216,7 +216,7 @@ impl Trees {
 
     /// Adds the tree of a message, which begins like `BrokerRegistration v4 Request, `.
     fn add_message(&mut self, tree: &str) {
-        let words: Vec<&str> = tree.split([' ', ',', '\n']).take(3).collect();
+        let words: Vec<&str> = tree.split([' ', ',', ':', '\n']).take(3).collect();
         let version = words[1]
             .trim_start_matches('v')
             .parse()
