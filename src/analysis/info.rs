@@ -47,7 +47,7 @@ impl Summary {
         match analysis.journal.explanation(finding) {
             // The text of a violation would repeat the sender and the API.
             Some(explanation) if finding.rule.violation.is_none() => {
-                explanation.cause.write(&analysis.state.names, out)
+                explanation.cause.write(&analysis.state.names, out);
             }
             _ => out.push_str(finding.rule.summary),
         }
