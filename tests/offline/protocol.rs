@@ -24,6 +24,10 @@ pub(crate) struct Mistake {
     /// The rule of the first entry in the report.
     pub rule: &'static str,
     /// The name of the expert item in Wireshark.
+    #[cfg_attr(
+        not(feature = "plugin"),
+        expect(dead_code, reason = "only the tests of the plugin read it")
+    )]
     pub expert_item: &'static str,
     /// A part of the text of the entry.
     words: &'static str,
