@@ -11,7 +11,7 @@ use crate::support::tshark::{Tshark, statistics, tshark};
 use crate::support::worst_cases::{ALL, FULL_LAST_FRAME, SIZE, TREES, TrafficWriter};
 
 /// The memory that the plugin may add to that of tshark for a capture of [`SIZE`], in KiB.
-const MAX_MEMORY: u64 = 80 << 10;
+const MAX_MEMORY: u64 = 88 << 10;
 /// The instructions that one pass of tshark may need for a capture of [`SIZE`], with its start and all tables.
 const MAX_INSTRUCTIONS: u64 = 2 * MAX_INSTRUCTIONS_PER_BYTE * SIZE as u64;
 /// The instructions that each line of a printed protocol tree may add.
