@@ -11,10 +11,12 @@ pub type VersionRange = Option<(i16, i16)>;
 pub struct MessageDef {
     /// Kafka's name, `FetchRequest`.
     pub name: String,
-    /// `request`, `response`, `metadata`, `data`, `header` or `around`.
+    /// `request`, `response`, `metadata`, `coordinator-key`, `coordinator-value`, `data`, `header` or `around`.
     pub kind: String,
-    /// API key of a request or response, number of a metadata record.
+    /// API key of a request or response, type of a metadata or coordinator record.
     pub key: Option<i16>,
+    /// The internal topic of a coordinator's key or value.
+    pub topic: Option<String>,
     /// The listeners that support a request: `broker`, `controller`, `zkBroker`.
     pub listeners: Vec<String>,
     /// The known versions.
@@ -39,6 +41,8 @@ pub struct FieldDef {
     pub nullable: VersionRange,
     /// The tag, if the field is in the tagged field section.
     pub tag: Option<u32>,
+    /// Kafka's default value as text, such as `-1` or `null`; empty if the definition has none.
+    pub default: String,
     /// True for strings that keep their int16 length in flexible versions.
     pub classic: bool,
     /// The filter name, if it does not follow the general rule.
@@ -82,7 +86,8 @@ pub fn parse(text: &str, file: &str) -> Vec<MessageDef> {
 
     for (index, message) in messages.iter().enumerate() {
         for earlier in &messages[..index] {
-            let has_same_key = message.key.is_some() && earlier.key == message.key && earlier.kind == message.kind;
+            let has_same_numbering = earlier.kind == message.kind && earlier.topic == message.topic;
+            let has_same_key = message.key.is_some() && earlier.key == message.key && has_same_numbering;
             assert!(
                 earlier.name != message.name && !has_same_key,
                 "{file}, {}: it is there twice, or its key is taken",
@@ -97,6 +102,7 @@ pub fn parse(text: &str, file: &str) -> Vec<MessageDef> {
 const MESSAGE_KEYS: &[&str] = &[
     "type",
     "name",
+    "topic",
     "apiKey",
     "listeners",
     "versions",
@@ -104,8 +110,7 @@ const MESSAGE_KEYS: &[&str] = &[
     "lowestInKafka4",
     "fields",
 ];
-/// The JSON keys that a field may have. `default` and `entityType` are only for human readers; `tagged` repeats
-/// `versions`.
+/// The JSON keys that a field may have. `entityType` is only for human readers; `tagged` repeats `versions`.
 const FIELD_KEYS: &[&str] = &[
     "name",
     "type",
@@ -141,6 +146,7 @@ fn parse_message(value: &Value, file: &str) -> MessageDef {
         versions: parse_versions(object, "versions", &location),
         kind: required_string(object, "type", &location),
         key: object.get("apiKey").map(|key| parse_api_key(key, &location)),
+        topic: object.get("topic").and_then(Value::as_str).map(str::to_owned),
         listeners: array(object, "listeners")
             .iter()
             .filter_map(Value::as_str)
@@ -195,6 +201,11 @@ fn parse_field(value: &Value, parent: &str) -> FieldDef {
             None
         },
         tag: object.get("tag").map(|tag| parse_tag(tag, &location)),
+        default: match object.get("default") {
+            Some(Value::String(text)) => text.clone(),
+            Some(value) => value.to_string(),
+            None => String::new(),
+        },
         classic: flexible.is_some(),
         filter: object.get("filter").and_then(Value::as_str).map(str::to_owned),
         element_name: object.get("element").and_then(Value::as_str).map(str::to_owned),

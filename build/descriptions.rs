@@ -48,6 +48,39 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
         "The server's description of the error",
     ),
     (&["sasl.error"], "Why SASL authentication failed"),
+    // Records of the internal topics.
+    (&["consumer_offsets_record"], "Key of a record in __consumer_offsets"),
+    (&["transaction_state_record"], "Key of a record in __transaction_state"),
+    (&["share_group_state_record"], "Key of a record in __share_group_state"),
+    (
+        &[
+            "consumer_offsets_record.version",
+            "transaction_state_record.version",
+            "share_group_state_record.version",
+        ],
+        "Version of the record's value",
+    ),
+    (
+        &["group_metadata.leader"],
+        "Id of the member that computes the assignment",
+    ),
+    (
+        &["group_metadata.protocol"],
+        "The assignor that the members have agreed on, such as range",
+    ),
+    (
+        &["member.rebalance_timeout"],
+        "How long the coordinator waits for the member to rejoin, in milliseconds",
+    ),
+    (
+        &["member.session_timeout"],
+        "After this many milliseconds without a heartbeat, the member is removed from the group",
+    ),
+    (&["metadata_hash"], "Hash of the subscribed topics and their partitions"),
+    (
+        &["consumer_group_regular_expression.version"],
+        "Offset in the metadata log at which the regular expression was resolved",
+    ),
     // Brokers and controllers.
     (&["broker_id"], "node.id of the broker"),
     (&["node_id"], "node.id of the broker or controller"),

@@ -10,9 +10,17 @@ use super::{descriptions, naming, overlay};
 type Rules = &'static [&'static str];
 
 /// Generates the tables. Messages are numbered in this order: framing structures and headers, requests and responses by
-/// API key, metadata records by number, other structures.
+/// API key, metadata records by number, other structures, coordinator records by topic and number.
 pub fn tables(mut messages: Vec<MessageDef>) -> String {
-    messages.sort_by_key(|message| (rank(message), message.key.unwrap_or(0), message.kind == "response"));
+    messages.sort_by_key(|message| {
+        let is_second = matches!(message.kind.as_str(), "response" | "coordinator-value");
+        (
+            rank(message),
+            message.topic.clone(),
+            message.key.unwrap_or(0),
+            is_second,
+        )
+    });
     naming::check_for_conflicts(&messages);
 
     let mut emitter = Emitter::default();
@@ -30,6 +38,7 @@ fn rank(message: &MessageDef) -> u8 {
         "request" | "response" => 2,
         "metadata" => 3,
         "data" => 4,
+        "coordinator-key" | "coordinator-value" => 5,
         kind => panic!("{}: type {kind} is not known", message.name),
     }
 }
@@ -109,8 +118,8 @@ impl Emitter {
 
         let root = format!(
             "FieldSpec {{ name: {name:?}, kind: FieldType::Struct(&super::parts::{fields}), versions: Versions::ALL, \
-             nullable: Versions::NONE, tag: None, names: ValueNames::None, style: FieldStyle::Plain, \
-             content: FieldContent::Nothing, classic: false, filter: None, span: {span} }}"
+             nullable: Versions::NONE, tag: None, default: FieldDefault::Zero, names: ValueNames::None, \
+             style: FieldStyle::Plain, content: FieldContent::Nothing, classic: false, filter: None, span: {span} }}"
         );
         let _ = writeln!(self.messages, "    /// {name} {}.", versions_text(message.versions));
         let _ = writeln!(
@@ -238,7 +247,7 @@ impl Emitter {
             is_array,
         });
 
-        // Versions, nullability and tag belong to the array, not to its element.
+        // Versions, nullability, tag and default belong to the array, not to its element.
         let versions = versions_code(if is_element {
             Some((0, i16::MAX))
         } else {
@@ -246,13 +255,14 @@ impl Emitter {
         });
         let nullable = versions_code(if is_element { None } else { field.nullable });
         let tag = if is_element { None } else { field.tag };
+        let default = default_code(if is_element { "" } else { &field.default });
         let kind = &field_type.code;
         let classic = field.classic;
         let span = 1 + field_type.descendants;
         format!(
             "FieldSpec {{ name: {name:?}, kind: {kind}, versions: {versions}, nullable: {nullable}, tag: {tag:?}, \
-             names: {value_names}, style: FieldStyle::{style}, content: FieldContent::{content}, classic: {classic}, \
-             filter: Some({filter}), span: {span} }}"
+             default: {default}, names: {value_names}, style: FieldStyle::{style}, \
+             content: FieldContent::{content}, classic: {classic}, filter: Some({filter}), span: {span} }}"
         )
     }
 
@@ -434,6 +444,7 @@ impl Emitter {
             "Option<&MessageSpec>",
             &metadata_record_rows(messages),
         );
+        write_coordinator_tables(&mut out, messages);
         out
     }
 }
@@ -524,6 +535,44 @@ fn metadata_record_rows(messages: &[MessageDef]) -> Vec<String> {
         .collect()
 }
 
+/// Writes the table `COORDINATOR_RECORDS`, and for each topic an enumeration with the names of its record types.
+fn write_coordinator_tables(out: &mut String, messages: &[MessageDef]) {
+    let mut rows = Vec::new();
+    let mut names_by_topic: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for key in messages.iter().filter(|message| message.kind == "coordinator-key") {
+        let (Some(name), Some(topic), Some(number)) = (key.name.strip_suffix("Key"), &key.topic, key.key) else {
+            panic!("{} is not the name of a key, or has no topic or number", key.name);
+        };
+        let is_its_value = |message: &&MessageDef| {
+            message.kind == "coordinator-value" && message.topic == key.topic && message.key == key.key
+        };
+        let Some(value) = messages.iter().find(is_its_value) else {
+            panic!("{name} has no value");
+        };
+        assert_eq!(key.versions, Some((0, 0)), "{name}: a key cannot have versions");
+
+        let topic = topic.trim_start_matches('_');
+        let variant: String = topic.split('_').map(capitalize).collect();
+        let key = message_reference(key);
+        let value = message_reference(value);
+        rows.push(format!(
+            "CoordinatorRecordType {{ name: {name:?}, topic: CoordinatorTopic::{variant}, key: {key}, value: {value} }}"
+        ));
+        names_by_topic
+            .entry(topic)
+            .or_default()
+            .push(format!("({number}, {name:?})"));
+    }
+
+    let doc = "All records of the coordinators' topics.";
+    write_table(out, doc, "COORDINATOR_RECORDS", "CoordinatorRecordType", &rows);
+    for (topic, names) in names_by_topic {
+        let constant = topic.to_uppercase();
+        let names = names.join(", ");
+        let _ = writeln!(out, "static {constant}_TYPES: &values::Enumeration = &[{names}];");
+    }
+}
+
 fn find_message<'a>(messages: &'a [MessageDef], kind: &str, key: i16) -> Option<&'a MessageDef> {
     messages
         .iter()
@@ -593,6 +642,16 @@ fn versions_code(versions: VersionRange) -> String {
         None => "Versions::NONE".to_owned(),
         Some((0, i16::MAX)) => "Versions::ALL".to_owned(),
         Some((first, last)) => format!("Versions::range({first}, {last})"),
+    }
+}
+
+/// The default value in a definition as an expression of type `FieldDefault`.
+fn default_code(default: &str) -> String {
+    match (default, default.parse::<i16>()) {
+        ("" | "0" | "false", _) => "FieldDefault::Zero".to_owned(),
+        ("null", _) => "FieldDefault::Null".to_owned(),
+        (_, Ok(number)) => format!("FieldDefault::Int({number})"),
+        (_, Err(_)) => "FieldDefault::Other".to_owned(),
     }
 }
 

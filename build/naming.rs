@@ -15,18 +15,24 @@ const KEEPERS: &[(&str, &str)] = &[
     ("assignment", "struct"),
     ("directory", "struct"),
     ("endpoint.port", "int"),
+    ("epoch", "int64"),
     ("fenced", "bool"),
     ("group", "struct"),
     ("id", "int"),
     ("in_controlled_shutdown", "bool"),
     ("leader", "int"),
     ("mechanism", "string"),
+    ("member.assignment", "struct"),
     ("node_endpoint.port", "int"),
     ("owner", "struct"),
+    ("partition", "struct"),
+    ("protocol", "struct"),
     ("renewer", "struct"),
     ("topic", "struct"),
+    ("topic_partitions", "array"),
     ("type", "int"),
     ("value", "struct"),
+    ("version", "int"),
 ];
 
 /// Fails the build if a short name is used for two types and is not in [`KEEPERS`].
@@ -76,7 +82,7 @@ fn disambiguate(message: &MessageDef, short: String, class: &str) -> String {
 }
 
 fn strip_message_suffix(name: &str) -> &str {
-    const SUFFIXES: [&str; 5] = ["Request", "Response", "Record", "Data", "Message"];
+    const SUFFIXES: [&str; 7] = ["Request", "Response", "Record", "Data", "Message", "Key", "Value"];
     SUFFIXES
         .iter()
         .find_map(|suffix| name.strip_suffix(suffix))

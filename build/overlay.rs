@@ -2,7 +2,7 @@
 //! rule matches no field, the build fails.
 
 /// The names of values: fields, and the Rust expression of their names. A field is given as `Field` or `Message.Field`,
-/// where the message includes its suffix (Request, Response, Record). The first matching rule applies.
+/// where the message includes its suffix (Request, Response, Record, Key, Value). The first matching rule applies.
 pub const NAMES: &[(&[&str], &str)] = &[
     (&["*ErrorCode"], "ValueNames::ErrorCodes"),
     (
@@ -149,6 +149,33 @@ pub const NAMES: &[(&[&str], &str)] = &[
     ),
     (&["MetadataRecords.Type"], "ValueNames::MetadataRecords"),
     (
+        &["ConsumerOffsetsRecords.Type"],
+        "ValueNames::Enumeration(CONSUMER_OFFSETS_TYPES)",
+    ),
+    (
+        &["TransactionStateRecords.Type"],
+        "ValueNames::Enumeration(TRANSACTION_STATE_TYPES)",
+    ),
+    (
+        &["ShareGroupStateRecords.Type"],
+        "ValueNames::Enumeration(SHARE_GROUP_STATE_TYPES)",
+    ),
+    (
+        &[
+            "ConsumerGroupCurrentMemberAssignmentValue.State",
+            "ShareGroupCurrentMemberAssignmentValue.State",
+        ],
+        "ValueNames::Enumeration(values::MEMBER_STATES)",
+    ),
+    (
+        &["StreamsGroupCurrentMemberAssignmentValue.State"],
+        "ValueNames::Enumeration(values::STREAMS_MEMBER_STATES)",
+    ),
+    (
+        &["TransactionLogValue.TransactionStatus"],
+        "ValueNames::Enumeration(values::TRANSACTION_STATES)",
+    ),
+    (
         &["ControlRecordTypeSchema.Type", "ControlRecords.Type"],
         "ValueNames::Enumeration(values::CONTROL_RECORDS)",
     ),
@@ -238,6 +265,8 @@ pub const CONTENTS: &[(&[&str], &str)] = &[
             "JoinGroupRequest.Metadata",
             "JoinGroupResponse.Metadata",
             "DescribeGroupsResponse.MemberMetadata",
+            "GroupMetadataValue.Subscription",
+            "ConsumerGroupMemberMetadataValue.Metadata",
         ],
         "OfConsumer(&messages::CONSUMER_PROTOCOL_SUBSCRIPTION)",
     ),
@@ -246,6 +275,7 @@ pub const CONTENTS: &[(&[&str], &str)] = &[
             "SyncGroupRequest.Assignment",
             "SyncGroupResponse.Assignment",
             "DescribeGroupsResponse.MemberAssignment",
+            "GroupMetadataValue.Assignment",
         ],
         "OfConsumer(&messages::CONSUMER_PROTOCOL_ASSIGNMENT)",
     ),
@@ -266,6 +296,9 @@ pub const ASPECTS: &[&str] = &[
 pub const DERIVED: &[&str] = &[
     "Batches.Offset",
     "MetadataRecords.MetadataRecord",
+    "ConsumerOffsetsRecords.ConsumerOffsetsRecord",
+    "TransactionStateRecords.TransactionStateRecord",
+    "ShareGroupStateRecords.ShareGroupStateRecord",
     "ControlRecords.ControlRecord",
 ];
 
@@ -280,6 +313,10 @@ pub const UNITS: &[(&[&str], &str, &str)] = &[(
 pub const FILTERS: &[(&str, &str)] = &[
     ("RequestHeader.RequestApiKey", "api_key"),
     ("RequestHeader.RequestApiVersion", "api_version"),
+    // All newer records call this field `GroupId`.
+    ("LegacyOffsetCommitKey.Group", "group_id"),
+    ("OffsetCommitKey.Group", "group_id"),
+    ("GroupMetadataKey.Group", "group_id"),
 ];
 
 /// The APIs that differ from the others on the wire, each with its fields of `ApiQuirks`.

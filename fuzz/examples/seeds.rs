@@ -9,7 +9,7 @@ use kraft::internals::analysis::Pass;
 use kraft::internals::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
 use kraft::internals::decode::records::SET_VALUE;
 use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
-use kraft::internals::schema::{self, Direction, FieldType};
+use kraft::internals::schema::{self, COORDINATOR_RECORDS, Direction, FieldType};
 use kraft_fuzz::{batches, codecs, connection, pdu};
 
 #[path = "../../tests/support/captured.rs"]
@@ -21,7 +21,7 @@ const PDUS_PER_INPUT: usize = 12;
 
 fn main() {
     let fuzz_dir = Path::new(env!("CARGO_MANIFEST_DIR"));
-    for folder in ["ok", "bad", "cases"] {
+    for folder in ["ok", "bad", "cases", "records"] {
         let entries = fs::read_dir(fuzz_dir.join("../captures").join(folder)).expect("the captures should exist");
         for path in entries.map(|entry| entry.expect("a folder can be listed").path()) {
             if path.extension().is_some_and(|end| end == "pcap" || end == "pcapng") {
@@ -116,6 +116,10 @@ fn seed(fuzz_dir: &Path, capture: &Path) {
 
 /// Inputs for the target `batches`, from the records fields of a PDU.
 fn batch_seeds(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
+    let is_coordinator_key = |id: FieldId| COORDINATOR_RECORDS.iter().any(|record| record.key.id == id.message);
+    let has_coordinator_records = events
+        .iter()
+        .any(|event| matches!(event, TapeEvent::Open { field, .. } if is_coordinator_key(*field)));
     let seeds_of = |event: &TapeEvent| match *event {
         TapeEvent::Open {
             field, at, len, prefix, ..
@@ -128,7 +132,12 @@ fn batch_seeds(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
                 batches::PRODUCED
             };
             let snapshot = [&[batches::SNAPSHOT, 64], records].concat();
-            Some(vec![[&[container, 0], records].concat(), snapshot])
+            let mut seeds = vec![[&[container, 0], records].concat(), snapshot];
+            if has_coordinator_records {
+                let topics = 0..batches::COORDINATOR_TOPICS.len() as u8;
+                seeds.extend(topics.map(|topic| [&[batches::COORDINATOR, topic], records].concat()));
+            }
+            Some(seeds)
         }
         _ => None,
     };

@@ -2,10 +2,13 @@
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
 use kraft::internals::bytes::pdu::FrameRef;
-use kraft::internals::bytes::tape::{Tape, TapeEvent};
+use kraft::internals::bytes::tape::{FieldId, StructView, Tape, TapeEvent, node_events, payload};
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::recognize::Side;
+use kraft::internals::report::coordinator_json::coordinator_json;
+use kraft::internals::schema::messages::BATCHES;
+use kraft::internals::summary::records::write_item;
 
 use super::invariants::{check_tape, render};
 
@@ -17,6 +20,16 @@ pub const FETCHED: u8 = 1;
 pub const METADATA: u8 = 2;
 /// Selects FetchSnapshot responses, which carry the batches in chunks.
 pub const SNAPSHOT: u8 = 3;
+/// Selects a Fetch response for a coordinator's topic. The second byte is the index in [`COORDINATOR_TOPICS`].
+pub const COORDINATOR: u8 = 4;
+
+/// The topics of the coordinators. `None` is a topic of which only the id is known.
+pub const COORDINATOR_TOPICS: [Option<&[u8]>; 4] = [
+    Some(b"__consumer_offsets"),
+    Some(b"__transaction_state"),
+    Some(b"__share_group_state"),
+    None,
+];
 
 /// The topic of batches that are not from the metadata log.
 const TOPIC: &[u8] = b"t";
@@ -48,12 +61,8 @@ pub fn run(input: &[u8], should_render: bool) {
     let Some((&[container, size], records)) = input.split_first_chunk() else {
         return;
     };
-    let messages = match container % 4 {
-        PRODUCED => vec![produce_request(records)],
-        FETCHED => vec![fetch_response(TOPIC, records)],
-        METADATA => vec![fetch_response(METADATA_TOPIC, records)],
-        _ => snapshot_chunks(records, usize::from(size) + 1),
-    };
+    let container = container % 5;
+    let messages = messages_around(records, container, size);
     let mut analysis = Analysis::new();
     let mut tape = Tape::new();
     let mut text = String::new();
@@ -87,6 +96,9 @@ pub fn run(input: &[u8], should_render: bool) {
         }
         let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
         check_tape(&pdu, &tape);
+        if container == COORDINATOR && tape.buffered_bytes() == 0 {
+            convert_records(coordinator_topic(size), bytes, tape.events(), &analysis);
+        }
         first_passes.push(FirstPass {
             pdu,
             summary,
@@ -98,6 +110,50 @@ pub fn run(input: &[u8], should_render: bool) {
         assert_eq!(tape.events(), events, "the second pass decodes other events");
         if should_render {
             render(pdu, &tape, &second, &analysis, &mut text);
+        }
+    }
+}
+
+/// The messages that the first two bytes of an input select.
+fn messages_around(records: &[u8], container: u8, size: u8) -> Vec<Message> {
+    match (container, coordinator_topic(size)) {
+        (PRODUCED, _) => vec![produce_request(records)],
+        (FETCHED, _) => vec![fetch_response(TOPIC, records)],
+        (METADATA, _) => vec![fetch_response(METADATA_TOPIC, records)],
+        (SNAPSHOT, _) => snapshot_chunks(records, usize::from(size) + 1),
+        (_, Some(topic)) => vec![fetch_response(topic, records)],
+        (_, None) => vec![fetch_response_by_id(records)],
+    }
+}
+
+fn coordinator_topic(index: u8) -> Option<&'static [u8]> {
+    COORDINATOR_TOPICS[usize::from(index) % COORDINATOR_TOPICS.len()]
+}
+
+/// Summarizes each record of a coordinator's topic, and converts it to JSON. The events must refer to `pdu`.
+fn convert_records(topic: Option<&[u8]>, pdu: &[u8], events: &[TapeEvent], analysis: &Analysis) {
+    const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
+    const KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Key");
+    const VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Value");
+
+    let mut scratch = Tape::new();
+    let mut key: &[u8] = &[];
+    for (position, event) in events.iter().enumerate() {
+        let (field, bytes) = match *event {
+            TapeEvent::Open {
+                field, at, len, prefix, ..
+            } => (field, payload(pdu, at, len, prefix)),
+            TapeEvent::Leaf { field, at, len, value } => (field, payload(pdu, at, len, value.prefix())),
+            _ => continue,
+        };
+        match field {
+            RECORD => {
+                let view = StructView::new(node_events(&events[position..]), pdu, RECORD.message);
+                write_item(RECORD, &view, &analysis.state, &mut String::new());
+            }
+            KEY => key = bytes,
+            VALUE => drop(coordinator_json(topic, key, Some(bytes), &mut scratch)),
+            _ => {}
         }
     }
 }
@@ -134,6 +190,28 @@ pub fn fetch_response(topic: &[u8], records: &[u8]) -> Message {
     Message {
         bytes: sized(parts),
         response_to: Some([1, 4]),
+    }
+}
+
+/// A Fetch response, version 13, which has only the id of the topic.
+pub fn fetch_response_by_id(records: &[u8]) -> Message {
+    let parts: &[&[u8]] = &[
+        &[0, 0, 0, 1, 0],
+        // Throttle time, error and session.
+        &[0; 10],
+        &[2],
+        &[7; 16],
+        // The partition: index, error, three offsets, aborted transactions, preferred read replica.
+        &[2],
+        &[0; 30],
+        &[0, 0xff, 0xff, 0xff, 0xff],
+        &varint(records.len() + 1),
+        records,
+        &[0; 3],
+    ];
+    Message {
+        bytes: sized(parts),
+        response_to: Some([1, 13]),
     }
 }
 

@@ -6,7 +6,7 @@
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
 use kraft::internals::bytes::pdu::{ConnectionId, FrameRef, PduId};
-use kraft::internals::bytes::tape::{Tape, TapeEvent};
+use kraft::internals::bytes::tape::{FieldValue, Tape, TapeEvent};
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::framing::Segment;
@@ -245,6 +245,23 @@ impl Capture {
         });
     }
 
+    /// Whether the PDU with this index has a topic id whose name comes later. The name decides how records are decoded.
+    fn has_topic_named_later(&self, pdu: &[u8], events: &[TapeEvent], index: usize) -> bool {
+        events.iter().any(|event| {
+            let TapeEvent::Leaf {
+                at,
+                value: FieldValue::Uuid,
+                ..
+            } = *event
+            else {
+                return false;
+            };
+            let id = pdu.get(at as usize..).and_then(|bytes| bytes.first_chunk());
+            let named = id.and_then(|id| self.analysis.state.names.topic_name(*id));
+            named.is_some_and(|(_, named_in)| named_in.0 as usize >= index)
+        })
+    }
+
     fn check_second_pass(&mut self, should_render: bool) {
         let mut text = String::new();
         for (index, first_pass) in self.first_passes.iter().enumerate().rev() {
@@ -257,7 +274,9 @@ impl Capture {
             assert_eq!(first.id, Some(PduId(index as u32)), "PDUs are numbered in order");
             let pdu = Pdu { captured, ..*template };
             let second = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut self.tape);
-            assert_eq!(self.tape.events(), events, "the second pass decodes other events");
+            if !self.has_topic_named_later(captured, events, index) {
+                assert_eq!(self.tape.events(), events, "the second pass decodes other events");
+            }
             let key_fields = |summary: &Summary| {
                 (
                     summary.id,

@@ -40,13 +40,15 @@ pub(crate) fn decode_pdu(
     } else {
         let has_valid_size = decode_size_prefix(&mut reader, tape);
         if has_valid_size && summary.kind == PduKind::Message {
+            let chunk = snapshot_chunk_start(summary, &reader, pdu, pass, state, tape);
             let mut context = DecodeContext {
+                names: Some(&state.names),
+                chunk,
                 may_contain_secrets,
                 forwarded_api: summary.request.and_then(|request| state.pdus.forwarded_api(request)),
                 records_wanted: pdu.wanted_records,
                 ..DecodeContext::default()
             };
-            context.chunk = snapshot_chunk_start(summary, &reader, pdu, pass, state, tape);
             if let Some(body) = decode_message(summary, &mut context, &mut reader, pdu, tape) {
                 summary.body = Some(body.message);
                 summary.body_version = body.version;

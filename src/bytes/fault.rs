@@ -142,6 +142,8 @@ pub enum Fault {
     },
     /// A value in the metadata log that does not start with the frame version of metadata records.
     NoMetadataRecord,
+    /// A key or value in a coordinator's topic that is not decoded.
+    CoordinatorRecord(RecordMismatch),
     /// The server responds in a protocol other than Kafka's.
     OtherProtocol,
     /// A part of a record batch in a chunk of a snapshot.
@@ -154,6 +156,31 @@ pub enum Fault {
         /// The number of values that are shown.
         limit: u32,
     },
+}
+
+/// The reasons why a key or value in a coordinator's topic is not decoded. None of them proves a mistake, because
+/// another release may have written the record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RecordMismatch {
+    /// The schema does not have the type at the start of the key.
+    UnknownType(i16),
+    /// The schema does not have the version at the start of the value.
+    UnknownVersion(i16),
+    /// The bytes are not exactly the fields of their type and version.
+    OtherFields,
+    /// The fields do not fit on the tape.
+    TooManyValues,
+}
+
+impl fmt::Display for RecordMismatch {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match self {
+            RecordMismatch::UnknownType(number) => write!(f, "record type {number} is unknown: not decoded"),
+            RecordMismatch::UnknownVersion(version) => write!(f, "version {version} is unknown: not decoded"),
+            RecordMismatch::OtherFields => f.write_str("does not match Kafka's definition: not decoded"),
+            RecordMismatch::TooManyValues => f.write_str("has too many values for this message: not decoded"),
+        }
+    }
 }
 
 /// The reasons why Kafka does not accept a batch whose fields can be read, or why consumers lose records of it.
@@ -280,7 +307,7 @@ use ExpertGroup::{Malformed, Protocol, Undecoded};
 use Severity::{Chat, Error, Note, Warn};
 
 /// The expert items of all faults. [`Fault::expert_info`] selects one.
-pub static FAULT_EXPERT_INFOS: [ExpertInfo; 29] = [
+pub static FAULT_EXPERT_INFOS: [ExpertInfo; 30] = [
     ExpertInfo::new("truncated", Error, Malformed, "Value runs past the end of the message"),
     ExpertInfo::new(
         "count_too_large",
@@ -375,6 +402,12 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 29] = [
         Malformed,
         "Record or batch is longer than its content",
     ),
+    ExpertInfo::new(
+        "undecoded_internal_record",
+        Note,
+        Undecoded,
+        "Record of an internal topic is not decoded",
+    ),
 ];
 
 impl Fault {
@@ -410,6 +443,7 @@ impl Fault {
             Fault::TagNotInVersion { .. } => 26,
             Fault::InvalidBatch(_) => 27,
             Fault::UnusedBytes { .. } => 28,
+            Fault::CoordinatorRecord(_) => 29,
         }
     }
 
@@ -480,6 +514,7 @@ impl fmt::Display for Fault {
             Fault::NoMetadataRecord => {
                 f.write_str("does not begin with 1 like a metadata record: the record is not decoded")
             }
+            Fault::CoordinatorRecord(mismatch) => mismatch.fmt(f),
             Fault::OtherProtocol => f.write_str("is not Kafka's protocol"),
             Fault::PartOfBatch { part } => part.fmt(f),
             Fault::TooManyValues { limit } => write!(f, "has more than {limit} values; the rest is not shown"),

@@ -470,6 +470,14 @@ impl Tape {
 
     /// Removes all events after the first `len`, and the reason why decoding stopped.
     pub(crate) fn rewind(&mut self, len: usize) {
+        if self.fault_count > 0 {
+            // The faults of a failed attempt must not count toward the limits.
+            let removed = self.events.get(len..).unwrap_or_default();
+            self.fault_count -= removed
+                .iter()
+                .filter(|event| matches!(event, TapeEvent::Fault { .. }))
+                .count();
+        }
         self.events.truncate(len);
         self.stop = None;
     }

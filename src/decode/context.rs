@@ -1,6 +1,7 @@
 //! The types that the decoders of messages, nested messages and records share.
 
 use crate::bytes::fault::BatchPart;
+use crate::bytes::name::NameTable;
 use crate::bytes::reader::ByteReader;
 use crate::bytes::tape::Tape;
 use crate::schema::MessageSpec;
@@ -16,7 +17,9 @@ pub struct Stopped;
 
 /// The inputs that decoding takes from the conversation, and the forwarded message that it finds in an Envelope.
 #[derive(Clone, Copy, Debug)]
-pub struct DecodeContext {
+pub struct DecodeContext<'n> {
+    /// The names of topic ids, as far as the capture has revealed them.
+    pub names: Option<&'n NameTable>,
     /// For an Envelope response: API key and version of the request inside the Envelope request.
     pub forwarded_api: Option<(i16, i16)>,
     /// Returns which records are needed. Finding that out takes time, so it is only called for messages with records.
@@ -33,9 +36,10 @@ pub struct DecodeContext {
     pub may_contain_secrets: bool,
 }
 
-impl Default for DecodeContext {
-    fn default() -> DecodeContext {
+impl Default for DecodeContext<'_> {
+    fn default() -> Self {
         DecodeContext {
+            names: None,
             forwarded_api: None,
             records_wanted: || RecordsWanted::Nothing,
             is_nested: false,
@@ -63,7 +67,7 @@ pub enum ChunkStart {
     Part(BatchPart),
 }
 
-/// Which records to put on the tape. Each variant includes the ones before it.
+/// Which records to put on the tape.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RecordsWanted {
     /// No records: `records` fields stay plain bytes.
@@ -71,10 +75,33 @@ pub enum RecordsWanted {
     Nothing,
     /// The records of the metadata log that rules read, and only the type of its other records.
     Metadata,
-    /// Also the records of any topic that have faults.
+    /// `Metadata`, and all records in the topics of coordinators.
+    Coordinators,
+    /// `Metadata`, and the records of any topic that have faults.
     Faults,
+    /// Both `Faults` and `Coordinators`.
+    FaultsAndCoordinators,
     /// All records.
     All,
+}
+
+impl RecordsWanted {
+    /// Whether the records in the topics of coordinators are wanted.
+    pub(super) fn includes_coordinators(self) -> bool {
+        matches!(
+            self,
+            RecordsWanted::Coordinators | RecordsWanted::FaultsAndCoordinators | RecordsWanted::All
+        )
+    }
+
+    /// The records that are wanted of a topic that belongs to no coordinator.
+    pub(super) fn in_other_topics(self) -> RecordsWanted {
+        match self {
+            RecordsWanted::Coordinators => RecordsWanted::Metadata,
+            RecordsWanted::FaultsAndCoordinators => RecordsWanted::Faults,
+            other => other,
+        }
+    }
 }
 
 /// A request or response inside an Envelope (KIP-590).

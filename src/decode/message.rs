@@ -5,15 +5,16 @@
 //! the tape is balanced and contains everything before the fault.
 
 pub use super::context::{ChunkStart, DecodeContext, ForwardedMessage, RecordsWanted, Stopped};
+use super::coordinator::CoordinatorDecoder;
 use super::nested::NestedMessage;
 use super::plan::{DecodeStep, Encoding, LengthEncoding, plan};
-use super::records::{BatchDecoder, BatchDepth, BatchOrigin};
+use super::records::{BatchDecoder, BatchDepth, BatchOrigin, recognize_topic};
 use super::{connect, secrets};
 use crate::bytes::fault::{BatchPart, Fault, StopReason};
 use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
 use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, is_sound};
 use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE;
-use crate::schema::{FieldContent, MessageSpec, header};
+use crate::schema::{CoordinatorTopic, FieldContent, MessageSpec, header};
 
 /// The name of the topic with the metadata log (Kafka's `Topic.CLUSTER_METADATA_TOPIC_NAME`).
 pub const METADATA_TOPIC: &[u8] = b"__cluster_metadata";
@@ -21,7 +22,7 @@ pub const METADATA_TOPIC: &[u8] = b"__cluster_metadata";
 pub const METADATA_TOPIC_ID: [u8; 16] = 1u128.to_be_bytes();
 
 /// The protocol type of consumer groups (Kafka's `ConsumerProtocol.PROTOCOL_TYPE`).
-const CONSUMER_PROTOCOL_TYPE: &[u8] = b"consumer";
+pub(crate) const CONSUMER_PROTOCOL_TYPE: &[u8] = b"consumer";
 
 /// Kafka's maximum string length. Lengths had 16 bits before they became varints.
 const MAX_STRING_LENGTH: usize = 0x7fff;
@@ -62,6 +63,7 @@ pub fn decode_with_context(
         errors_and_throttles: 0,
         may_be_consumer: true,
         is_metadata_log: false,
+        topic: CurrentTopic::Other,
     };
     let node = decoder.tape.open(message.field_id(0), decoder.reader.pos(), 0, 0);
     let result = decoder.decode_struct(plan(message, version));
@@ -110,15 +112,25 @@ struct DeclaredLength {
     prefix: u8,
 }
 
+/// The topic that the following batches belong to.
+#[derive(Clone, Copy)]
+enum CurrentTopic {
+    /// The message has the name of a coordinator's topic.
+    Coordinator(CoordinatorTopic),
+    /// The message has only the id of the topic. It is looked up if there are records to decode.
+    Id([u8; 16]),
+    Other,
+}
+
 /// The state while one message is decoded.
-struct MessageDecoder<'w, 'a> {
+struct MessageDecoder<'w, 'a, 'n> {
     /// The id of the message.
     message: u16,
     version: i16,
     /// A local copy, which is faster. The caller's reader is updated at the end.
     reader: ByteReader<'a>,
     tape: &'w mut Tape,
-    context: &'w mut DecodeContext,
+    context: &'w mut DecodeContext<'n>,
     /// The number of nonzero error codes and throttle times so far.
     errors_and_throttles: u32,
     /// False if the message has a protocol type other than `consumer`. SyncGroup has none before v5, and the JoinGroup
@@ -126,15 +138,16 @@ struct MessageDecoder<'w, 'a> {
     may_be_consumer: bool,
     /// Whether the following batches belong to the metadata log.
     is_metadata_log: bool,
+    topic: CurrentTopic,
 }
 
-impl<'a> HasReader<'a> for MessageDecoder<'_, 'a> {
+impl<'a> HasReader<'a> for MessageDecoder<'_, 'a, '_> {
     fn reader(&mut self) -> &mut ByteReader<'a> {
         &mut self.reader
     }
 }
 
-impl MessageDecoder<'_, '_> {
+impl MessageDecoder<'_, '_, '_> {
     /// Decodes the fields of a struct.
     fn decode_struct(&mut self, steps: &[DecodeStep]) -> Result<(), Stopped> {
         self.decode_struct_inlined(steps)
@@ -260,14 +273,20 @@ impl MessageDecoder<'_, '_> {
         Ok(())
     }
 
-    /// Decodes a nullable struct. It starts with an extra byte, which is negative for null (Kafka's generated `read`).
+    /// Decodes a nullable struct. It starts with an extra byte, which is negative for null. In a tagged field, it starts
+    /// with a varint instead, which is 0 for null (Kafka's generated `read`).
     fn decode_nullable_struct(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        let [present] = self.read_array(step.id)?;
-        if (present as i8) < 0 {
-            return self.add_null(step, at, 1);
+        let is_null = if step.tag.is_some() {
+            self.read_unsigned_varint(step.id)? as i32 <= 0
+        } else {
+            i8::from_be_bytes(self.read_array(step.id)?) < 0
+        };
+        let prefix = (self.reader.pos() - at) as u8;
+        if is_null {
+            return self.add_null(step, at, prefix);
         }
-        let node = self.tape.open(step.id, at, 1, 0);
+        let node = self.tape.open(step.id, at, prefix, 0);
         let result = self.decode_struct(&step.children);
         self.tape.close(node, self.reader.pos());
         result
@@ -303,10 +322,16 @@ impl MessageDecoder<'_, '_> {
     /// Decodes the next `len` bytes as record batches. Returns false, and reads nothing, if the records are not needed.
     fn try_decode_batches(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> bool {
         let wanted = (self.context.records_wanted)();
-        match wanted {
-            RecordsWanted::Nothing => return false,
-            RecordsWanted::Metadata if !self.is_metadata_log => return false,
-            RecordsWanted::Metadata | RecordsWanted::Faults | RecordsWanted::All => {}
+        let mut coordinator_topic = None;
+        if wanted.includes_coordinators() && !self.is_metadata_log {
+            coordinator_topic = self.coordinator_topic(len);
+        }
+        let wanted = match coordinator_topic {
+            Some(_) => RecordsWanted::All,
+            None => wanted.in_other_topics(),
+        };
+        if wanted == RecordsWanted::Nothing || (wanted == RecordsWanted::Metadata && !self.is_metadata_log) {
+            return false;
         }
 
         let first_event = self.tape.len();
@@ -314,6 +339,7 @@ impl MessageDecoder<'_, '_> {
         let content = self.reader.limited(len);
         let mut batches = BatchDecoder::new(content, self.tape, wanted, self.is_metadata_log, decode_with_context);
         batches.origin = BatchOrigin::of(self.message, self.version);
+        batches.coordinator_topic = coordinator_topic;
         if self.message == FETCH_SNAPSHOT_RESPONSE.id {
             // Without information about the chunk, assume that the start of the first batch is missing.
             let start = self
@@ -335,6 +361,26 @@ impl MessageDecoder<'_, '_> {
         // Cannot fail, because all bytes were captured.
         let _ = self.reader.bytes(u64::from(len));
         true
+    }
+
+    /// The coordinator's topic that the batches in the next `len` bytes belong to, if any. Followers never ask for the
+    /// names of topics, so a capture of replication often has only ids. Then the content decides.
+    fn coordinator_topic(&mut self, len: u32) -> Option<CoordinatorTopic> {
+        let id = match self.topic {
+            CurrentTopic::Coordinator(topic) => return Some(topic),
+            CurrentTopic::Id(id) => id,
+            CurrentTopic::Other => return None,
+        };
+        if let Some(names) = self.context.names {
+            if let Some((name, _)) = names.topic_name(id) {
+                return CoordinatorTopic::from_name(&names.bytes(name));
+            }
+        }
+        let mut decoder = CoordinatorDecoder {
+            tape: self.tape,
+            decode_message: decode_with_context,
+        };
+        recognize_topic(self.reader.limited(len).rest(), &mut decoder)
     }
 
     /// Decodes the next `len` bytes as a nested message. Returns false, and reads nothing, unless they match exactly.
@@ -434,8 +480,14 @@ impl MessageDecoder<'_, '_> {
     fn record_context(&mut self, step: &DecodeStep, value: &[u8]) {
         match step.content() {
             FieldContent::ProtocolType => self.may_be_consumer = value == CONSUMER_PROTOCOL_TYPE,
-            FieldContent::TopicName => self.is_metadata_log = value == METADATA_TOPIC,
-            FieldContent::TopicId => self.is_metadata_log = value == METADATA_TOPIC_ID,
+            FieldContent::TopicName => {
+                self.is_metadata_log = value == METADATA_TOPIC;
+                self.topic = CoordinatorTopic::from_name(value).map_or(CurrentTopic::Other, CurrentTopic::Coordinator);
+            }
+            FieldContent::TopicId => {
+                self.is_metadata_log = value == METADATA_TOPIC_ID;
+                self.topic = value.try_into().map_or(CurrentTopic::Other, CurrentTopic::Id);
+            }
             _ => {}
         }
     }

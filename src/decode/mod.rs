@@ -3,6 +3,7 @@
 pub mod compression;
 mod connect;
 mod context;
+pub(crate) mod coordinator;
 pub mod crc;
 pub(crate) mod echoed_secrets;
 pub mod message;

@@ -6,6 +6,7 @@
 //! documentation, "Wire format".
 
 use crate::bytes::reader::{ByteReader, zigzag_decode};
+use crate::schema::CoordinatorTopic;
 
 /// A registry counts its ids from 1, Confluent Cloud from 100,001. Text in UTF-16, and data after a version or length
 /// of two bytes, would have larger ones.
@@ -42,10 +43,7 @@ pub fn schema_id(bytes: &[u8]) -> Option<u32> {
 
 /// Whether a topic is one of Kafka's own. Their keys and values start with a version, which is often 0.
 pub fn is_internal_topic(topic: &[u8]) -> bool {
-    matches!(
-        topic,
-        b"__consumer_offsets" | b"__transaction_state" | b"__share_group_state" | b"__remote_log_metadata"
-    )
+    CoordinatorTopic::from_name(topic).is_some() || topic == b"__remote_log_metadata"
 }
 
 /// Returns the JSON after a prefix, or else all bytes. Only objects and arrays count, because Avro contains its strings

@@ -65,6 +65,8 @@ impl sys::kraft_pdu {
 
     /// Returns a function that says which records are needed. Records are only decoded if somebody uses them. A list of
     /// expert items only scans them, with lower limits. A filter must find what the full tree has, so it gets all.
+    /// The records of coordinators share fields such as `kraft.group_id` with many messages. Any filter gets these
+    /// records, so that a filter on such a field does not need those of other topics.
     fn records_wanted(&self) -> fn() -> RecordsWanted {
         fn all_if_referenced_or(otherwise: RecordsWanted) -> RecordsWanted {
             if registry().is_some_and(Registry::is_record_field_referenced) {
@@ -80,9 +82,9 @@ impl sys::kraft_pdu {
         let needs_fields = self.needs_fields != 0;
         let needs_experts = self.needs_experts != 0;
         if needs_fields && needs_experts {
-            || all_if_referenced_or(RecordsWanted::Faults)
+            || all_if_referenced_or(RecordsWanted::FaultsAndCoordinators)
         } else if needs_fields {
-            || all_if_referenced_or(RecordsWanted::Metadata)
+            || all_if_referenced_or(RecordsWanted::Coordinators)
         } else if needs_experts {
             || RecordsWanted::Faults
         } else {

@@ -2,6 +2,7 @@
 //! render it.
 
 mod changes;
+pub mod coordinator_json;
 pub(crate) mod decoded;
 pub mod diagnosis_table;
 pub mod entry;

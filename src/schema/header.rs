@@ -39,7 +39,8 @@ pub(crate) const fn is_header(message: u16) -> bool {
     message == REQUEST_HEADER.id || message == RESPONSE_HEADER.id
 }
 
-/// Whether a message id is that of a batch, a message set, or the frame of a metadata or control record.
+/// Whether a message id is that of a batch, a message set, or the frame of a metadata, coordinator or control
+/// record.
 pub const fn is_record_structure(message: u16) -> bool {
     BATCHES.id <= message && message <= CONTROL_RECORDS.id
 }

@@ -77,7 +77,7 @@ pub enum FieldType {
     /// All bytes up to the end of the surrounding struct.
     Rest,
     /// Fields in order, followed by a tagged field section in flexible versions. If the struct is nullable, it starts
-    /// with an extra byte: 1, or -1 for null.
+    /// with an extra byte: 1, or for null -1 (in a tagged field 0).
     Struct(&'static [FieldSpec]),
     /// A count and that many elements. The count is an int32, or in flexible versions an unsigned varint of count + 1.
     Array(&'static FieldSpec),
@@ -125,6 +125,19 @@ pub enum FieldContent {
     TopicId,
 }
 
+/// The value that a field has if a message does not contain it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FieldDefault {
+    /// 0, false, empty, or a struct of default values.
+    Zero,
+    /// Null.
+    Null,
+    /// A small number.
+    Int(i16),
+    /// Any other value. The tables do not have it, because only the defaults of tagged fields are needed.
+    Other,
+}
+
 /// One field of a message.
 #[derive(Clone, Copy, Debug)]
 pub struct FieldSpec {
@@ -138,6 +151,8 @@ pub struct FieldSpec {
     pub nullable: Versions,
     /// The tag, if the field is in the tagged field section.
     pub tag: Option<u32>,
+    /// The value of the field if it is absent.
+    pub default: FieldDefault,
     /// The names of its values.
     pub names: ValueNames,
     /// The meaning of its values.
@@ -160,6 +175,16 @@ impl FieldSpec {
             FieldType::Array(element) => std::slice::from_ref(element),
             _ => &[],
         }
+    }
+
+    /// The direct children of this field, each with its `ord`. `ord` is that of the field itself.
+    pub(crate) fn children_with_ords(&self, ord: u16) -> impl Iterator<Item = (u16, &'static FieldSpec)> + use<> {
+        let mut next_ord = ord + 1;
+        self.children().iter().map(move |child| {
+            let child_ord = next_ord;
+            next_ord += child.span;
+            (child_ord, child)
+        })
     }
 
     /// The display filter field; `None` for the message itself.
@@ -233,7 +258,7 @@ pub enum FilterType {
 pub struct MessageSpec {
     /// The value of [`FieldId::message`] for this message, and its index in [`super::MESSAGES`].
     pub id: u16,
-    /// The API key of a request or response, or the number of a metadata record; otherwise -1.
+    /// The API key of a request or response, or the type of a metadata or coordinator record; otherwise -1.
     pub key: i16,
     /// The known versions.
     pub versions: Versions,
@@ -321,10 +346,8 @@ fn walk(
 ) {
     visit(ord, ancestors, field);
     ancestors.push(field);
-    let mut child_ord = ord + 1;
-    for child in field.children() {
+    for (child_ord, child) in field.children_with_ords(ord) {
         walk(child, child_ord, ancestors, visit);
-        child_ord += child.span;
     }
     ancestors.pop();
 }
@@ -351,6 +374,30 @@ const fn resolve_path(parent: &FieldSpec, path: &[u8], parent_ord: u16) -> u16 {
         i += 1;
     }
     panic!("no field has this path")
+}
+
+/// An internal topic in which a coordinator stores its state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CoordinatorTopic {
+    /// `__consumer_offsets`: committed offsets, and the members and assignments of all kinds of groups.
+    ConsumerOffsets,
+    /// `__transaction_state`: the state of each transactional id (KIP-98).
+    TransactionState,
+    /// `__share_group_state`: the delivery state of records in share groups (KIP-932).
+    ShareGroupState,
+}
+
+/// A type of record in a coordinator's topic.
+#[derive(Debug)]
+pub struct CoordinatorRecordType {
+    /// Kafka's name without `Key` or `Value`, such as `OffsetCommit`.
+    pub name: &'static str,
+    /// The topic that has such records.
+    pub topic: CoordinatorTopic,
+    /// The key. [`MessageSpec::key`] is the number of the type.
+    pub key: &'static MessageSpec,
+    /// The value.
+    pub value: &'static MessageSpec,
 }
 
 /// A Kafka API: its request, its response and its quirks.

@@ -180,6 +180,31 @@ pub(crate) static DELIVERY_STATES: &Enumeration = &[
     (3, "ARCHIVING"),
     (4, "ARCHIVED"),
 ];
+/// Kafka's `MemberState` of consumer groups and share groups, in the group coordinator.
+pub(crate) static MEMBER_STATES: &Enumeration = &[
+    (0, "STABLE"),
+    (1, "UNREVOKED_PARTITIONS"),
+    (2, "UNRELEASED_PARTITIONS"),
+    (127, "UNKNOWN"),
+];
+/// Kafka's `MemberState` of streams groups, in the group coordinator.
+pub(crate) static STREAMS_MEMBER_STATES: &Enumeration = &[
+    (1, "STABLE"),
+    (2, "UNREVOKED_TASKS"),
+    (3, "UNRELEASED_TASKS"),
+    (127, "UNKNOWN"),
+];
+/// Kafka's `TransactionState`, in the transaction coordinator.
+pub(crate) static TRANSACTION_STATES: &Enumeration = &[
+    (0, "Empty"),
+    (1, "Ongoing"),
+    (2, "PrepareCommit"),
+    (3, "PrepareAbort"),
+    (4, "CompleteCommit"),
+    (5, "CompleteAbort"),
+    (6, "Dead"),
+    (7, "PrepareEpochFence"),
+];
 /// Kafka's `ShareAcquireMode`.
 pub(crate) static ACQUIRE_MODES: &Enumeration = &[(0, "BATCH_OPTIMIZED"), (1, "RECORD_LIMIT")];
 /// Kafka's `ConsumerGroupDescribeResponse`.
@@ -350,6 +375,9 @@ mod tests {
             (COMPRESSION_TYPES, 4, "zstd"),
             (ACKNOWLEDGE_TYPES, 4, "RENEW"),
             (DELIVERY_STATES, 3, "ARCHIVING"),
+            (MEMBER_STATES, 1, "UNREVOKED_PARTITIONS"),
+            (STREAMS_MEMBER_STATES, 1, "STABLE"),
+            (TRANSACTION_STATES, 4, "CompleteCommit"),
             (ACQUIRE_MODES, 1, "RECORD_LIMIT"),
             (MEMBER_TYPES, 1, "CONSUMER"),
             (STREAMS_STATUS, 6, "MISSING_CLIENT_TAGS"),

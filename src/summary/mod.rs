@@ -5,7 +5,8 @@
 
 pub(crate) mod cluster;
 pub(crate) mod configs;
-pub(crate) mod endpoint;
+pub(crate) mod coordinator;
+mod endpoint;
 pub(crate) mod errors;
 pub(crate) mod feature;
 pub(crate) mod fetch;

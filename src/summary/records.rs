@@ -2,15 +2,15 @@
 
 use std::fmt::Write;
 
-use super::feature;
 use super::generic::{self, write_id};
 use super::phrases::{self, write_short};
+use super::{coordinator, feature};
 use crate::bytes::tape::{FieldId, FieldValue, FoundValue, StructView, TapeEvent, node_events};
 use crate::bytes::text::{kafka_uuid, write_number, write_text};
 use crate::decode::records::{CONTROL_RECORD, METADATA_RECORD, RECORD_BATCH};
 use crate::schema::messages::*;
 use crate::schema::values::{self, ValueNames};
-use crate::schema::{self, MessageSpec};
+use crate::schema::{self, CoordinatorTopic, MessageSpec};
 use crate::state::State;
 
 const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
@@ -34,6 +34,7 @@ pub fn write_item(id: FieldId, view: &StructView, state: &State, out: &mut Strin
         LEGACY_MESSAGE => write_legacy_message(view, out),
         METADATA_RECORD => write_metadata_record(view, state, out),
         CONTROL_RECORD => write_control_record(view, out),
+        _ if CoordinatorTopic::of_field(id).is_some() => return coordinator::write_record(view, &state.names, out),
         _ => return false,
     }
     true
@@ -79,6 +80,8 @@ const MAX_RECORD_TYPES: usize = 4;
 enum RecordKind {
     Metadata(i64),
     Control(i64),
+    /// A record of a coordinator, with the name of its type.
+    Coordinator(&'static str),
 }
 
 impl RecordKind {
@@ -94,7 +97,7 @@ impl RecordKind {
                 value: FieldValue::Int(kind),
                 ..
             } => Some(RecordKind::Control(kind)),
-            _ => None,
+            _ => coordinator::record_type_of(event).map(|record_type| RecordKind::Coordinator(record_type.name)),
         }
     }
 
@@ -103,12 +106,16 @@ impl RecordKind {
             RecordKind::Metadata(kind) => i16::try_from(kind)
                 .ok()
                 .and_then(schema::metadata_record)
-                .map(short_name),
-            RecordKind::Control(kind) => ValueNames::Enumeration(values::CONTROL_RECORDS).name_of(kind),
+                .map(short_name)
+                .ok_or(kind),
+            RecordKind::Control(kind) => ValueNames::Enumeration(values::CONTROL_RECORDS)
+                .name_of(kind)
+                .ok_or(kind),
+            RecordKind::Coordinator(name) => Ok(name),
         };
-        let _ = match (name, self) {
-            (Some(name), _) => write!(out, "{name}"),
-            (None, RecordKind::Metadata(kind) | RecordKind::Control(kind)) => write!(out, "type {kind}"),
+        let _ = match name {
+            Ok(name) => write!(out, "{name}"),
+            Err(number) => write!(out, "type {number}"),
         };
     }
 }
@@ -117,8 +124,8 @@ fn short_name(message: &'static MessageSpec) -> &'static str {
     message.name().strip_suffix("Record").unwrap_or(message.name())
 }
 
-/// Writes the types of the metadata or control records in these events: ` (RegisterBroker, 11 Partition)`. Writes
-/// nothing if there are none.
+/// Writes the types of the metadata, coordinator or control records in these events: ` (RegisterBroker, 11
+/// Partition)`. Writes nothing if there are none.
 fn write_record_types(events: &[TapeEvent], out: &mut String) {
     let mut counts: [Option<(RecordKind, u32)>; MAX_RECORD_TYPES] = [None; MAX_RECORD_TYPES];
     let mut others = 0;
@@ -147,7 +154,8 @@ fn write_record_types(events: &[TapeEvent], out: &mut String) {
         separator = ", ";
     }
     if others > 0 {
-        let _ = write!(out, ", {others} others");
+        out.push_str(", ");
+        phrases::write_count(others, "other", "others", out);
     }
     out.push(')');
 }
@@ -157,8 +165,8 @@ fn write_record_types(events: &[TapeEvent], out: &mut String) {
 pub(crate) fn write_count_and_types(view: &StructView, out: &mut String) -> bool {
     let mut count = 0;
     for kind in view.events().iter().filter_map(RecordKind::from_event) {
-        // ABORT and COMMIT markers belong to normal topics, whose records are not listed.
-        if matches!(kind, RecordKind::Control(0 | 1)) {
+        // These belong to other topics than the metadata log, whose records are not always decoded.
+        if matches!(kind, RecordKind::Control(0 | 1) | RecordKind::Coordinator(_)) {
             return false;
         }
         count += 1;
@@ -196,7 +204,7 @@ pub(crate) fn write_offset_and_types(view: &StructView, out: &mut String) -> boo
     has_records
 }
 
-/// Writes `Record: offset 4003, key "k1", 34 bytes`, or the decoded content of a metadata or control record.
+/// Writes `Record: offset 4003, key "k1", 34 bytes`, or the decoded content of a record that Kafka has written.
 fn write_record(record: &StructView, state: &State, out: &mut String) {
     const OFFSET: u16 = BATCHES.ord("RecordBatch.Records.Record.Offset");
 
@@ -213,6 +221,12 @@ fn write_record(record: &StructView, state: &State, out: &mut String) {
         out.push_str(", ");
         write_control_record(&control, out);
         write_control_value(record, out);
+        return;
+    }
+    // A key that is not a leaf has been decoded.
+    if record.nested_struct(KEY).is_some() {
+        out.push_str(", ");
+        coordinator::write_record(record, &state.names, out);
         return;
     }
     write_key_and_value(record, KEY, VALUE, out);

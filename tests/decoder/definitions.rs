@@ -133,6 +133,16 @@ fn an_api_needs_one_request_and_one_response() {
 }
 
 #[test]
+fn a_coordinator_record_needs_a_key_and_a_value() {
+    assert_build_fails(&["ShareUpdate", "no value"], |messages| {
+        messages.retain(|message| message["name"] != "ShareUpdateValue");
+    });
+    assert_build_fails(&["ShareUpdateKey", "taken"], |messages| {
+        message(messages, "ShareUpdateKey")["apiKey"] = json!(0);
+    });
+}
+
+#[test]
 fn an_unknown_property_is_rejected() {
     assert_build_fails(&["HeartbeatRequest.GroupInstanceId", "nulable"], |messages| {
         field(messages, "HeartbeatRequest", "GroupInstanceId")["nulable"] = json!("3+");

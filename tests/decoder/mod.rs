@@ -2,6 +2,7 @@
 
 mod broker_logs;
 mod captures;
+mod coordinators;
 mod definitions;
 mod echoed_secrets;
 mod filter_names;

@@ -342,6 +342,8 @@ fn fields(out: &mut String) {
     {
         let number = if message.key < 0 {
             String::new()
+        } else if schema::metadata_record(message.key) != Some(message) {
+            format!(" (coordinator record {})", message.key)
         } else {
             format!(" (metadata record {})", message.key)
         };

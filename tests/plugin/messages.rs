@@ -50,6 +50,7 @@ fn first_pass_messages_have_the_on_demand_fields() {
         "kafka/old-3.9.pcap",
         "ok/codecs-kafka-4.4.pcap",
         "ok/log-kafka-3.9.pcap",
+        "records/coordinators.pcap",
     ] {
         let file = tshark().readable_copy(&Path::new("captures").join(capture));
         let filter = format!("kraft or {}", ON_DEMAND_FIELDS.join(" or "));

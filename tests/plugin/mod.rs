@@ -1,6 +1,7 @@
 //! Tests of the plugin in a real tshark.
 
 mod connect;
+mod coordinators;
 mod copies;
 mod counts;
 mod cut_packets;

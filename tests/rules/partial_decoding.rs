@@ -12,7 +12,9 @@ use kraft::internals::findings::problem::Finding;
 #[test]
 fn info_column_and_findings_do_not_depend_on_the_decoded_records() {
     let mut skipped_events = 0;
-    for path in captures() {
+    let mut paths = captures();
+    paths.push("captures/records/coordinators.pcap".into());
+    for path in paths {
         let pdus = || pdus_of(&path).iter().map(|pdu| &pdu.captured);
         let modes: [fn() -> RecordsWanted; 3] = [
             || RecordsWanted::All,

@@ -16,6 +16,23 @@ def request(versions, *fields, name="PingRequest", key=0, **more):
 
 
 FIRST = request("0-2", field("Name", "string", "0+", about="Who // asks."), field("Count", "int32", "1+"))
+GROUP = "org/apache/kafka/coordinator/group"
+
+
+def record(name, kind, versions, *fields, **more):
+    return {"type": kind, "name": name, "validVersions": versions, "flexibleVersions": "none", "fields": list(fields), **more}
+
+
+def coordinator_record(name, number, *value_fields):
+    """A key and a value as Kafka defines them since 4.1."""
+    return (record(f"{name}Key", "coordinator-key", "0", field("group", "string", "0"), apiKey=number),
+            record(f"{name}Value", "coordinator-value", "0", *value_fields, apiKey=number))
+
+
+def old_coordinator_record(name, number, *value_fields):
+    """A key and a value as Kafka defined them up to 4.0."""
+    return (record(f"{name}Key", "data", str(number), field("group", "string", str(number))),
+            record(f"{name}Value", "data", "0", *value_fields))
 
 
 class Update(unittest.TestCase):
@@ -29,7 +46,7 @@ class Update(unittest.TestCase):
     def tearDown(self):
         self.folder.cleanup()
 
-    def release(self, *definitions, code=0, options=(), version=None):
+    def release(self, *definitions, code=0, options=(), version=None, package=None):
         """Merges a release and returns the printed output."""
         jar = os.path.join(self.folder.name, "release.jar")
         with zipfile.ZipFile(jar, "w") as files:
@@ -38,6 +55,8 @@ class Update(unittest.TestCase):
             for definition in definitions:
                 text = "// A comment.\n" + json.dumps(definition, indent=1).replace("\n", " // and another\n", 1)
                 files.writestr(f"common/message/{definition['name']}.json", text)
+                if package:
+                    files.writestr(f"{package}/generated/{definition['name']}.class", "")
         done = subprocess.run([sys.executable, PROGRAM, "--facts", self.facts, *options, jar], capture_output=True, text=True)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr
@@ -126,6 +145,35 @@ class Update(unittest.TestCase):
         with open(self.facts, encoding="utf-8") as file:
             go = json.load(file)[1]
         self.assertEqual(go["fields"], [field("Places", "[]Place", "0+", fields=[field("Town", "string", "0+")])])
+
+    def records(self):
+        with open(self.facts, encoding="utf-8") as file:
+            return [message for message in json.load(file) if "topic" in message]
+
+    def test_each_internal_topic_has_its_own_numbers(self):
+        self.release(*coordinator_record("Commit", 0), package=GROUP)
+        self.release(*coordinator_record("Snapshot", 0), package="org/apache/kafka/coordinator/share")
+        keys = [(each["name"], each["topic"]) for each in self.records() if each["type"] == "coordinator-key"]
+        self.assertEqual(keys, [("CommitKey", "__consumer_offsets"), ("SnapshotKey", "__share_group_state")])
+        self.assertIn("TOPICS", self.release(*coordinator_record("Other", 0), package="org/apache/kafka/other", code=1))
+
+    def test_old_form_of_a_coordinator_record(self):
+        offset = field("offset", "int64", "0+")
+        self.release(*old_coordinator_record("Commit", 2, offset), package="kafka/internals")
+        key, value = self.records()
+        self.assertEqual((key["apiKey"], key["versions"], key["fields"]), (2, "0", [field("Group", "string", "0")]))
+        self.assertEqual((value["apiKey"], value["fields"]), (2, [field("Offset", "int64", "0+")]))
+        self.assertIn("nothing new", self.release(*coordinator_record("Commit", 2, offset), package=GROUP))
+
+    def test_record_in_early_access(self):
+        for name, number, code in ("ShareGroupMetadata", 11, 0), ("GroupMetadata", 2, 1):
+            self.release(*coordinator_record(name, number, field("Epoch", "int32", "0+")), package=GROUP)
+            older = old_coordinator_record(name, number, field("Epoch", "int16", "0+"))
+            self.assertIn("contradiction" if code else "skipped", self.release(*older, package=GROUP, code=code))
+
+    def test_tag_without_versions(self):
+        self.release(request("0-2", *FIRST["fields"], {"name": "Extra", "type": "int8", "tag": 0, "taggedVersions": "2+"}))
+        self.assertEqual(self.fields()[1][2], field("Extra", "int8", "2+", tag=0, tagged="2+"))
 
     def test_check_writes_nothing(self):
         self.release(request("0-3", *FIRST["fields"]), code=2, options=["--check"])

@@ -4,7 +4,8 @@
 usage: update.py [--check] [--facts FILE] JAR...
 
 The jars must be from the same release: kafka-clients contains requests, responses and other data, kafka-metadata the records of
-the metadata log. Other jars are not needed. docs/newer-kafka.md explains how to get them.
+the metadata log, and the jars of the three coordinators the records of the internal topics. docs/newer-kafka.md explains how to
+get them.
 
 The program adds versions that are not known yet. It keeps everything else: versions that the release has dropped, because older
 brokers use them, and names, because users filter by them. It prints what is new, and other differences. If the release contradicts
@@ -17,6 +18,13 @@ import argparse, json, os, re, sys, zipfile
 FACTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../src/schema/messages.json")
 DEFINITION = re.compile(r"common/(message|metadata)/\w+\.json")
 RELEASE_FILE = "kafka/kafka-version.properties"
+# The internal topic of a record, by the package of its class. Kafka 3.3 to 3.8 have some of the classes in the broker's jar.
+TOPICS = {"org/apache/kafka/coordinator/group/generated/{}.class": "__consumer_offsets",
+          "org/apache/kafka/coordinator/transaction/generated/{}.class": "__transaction_state",
+          "org/apache/kafka/coordinator/share/generated/{}.class": "__share_group_state",
+          "kafka/internals/generated/{}.class": None}
+# Before 4.1, these records were in early access or not in use yet. Kafka has changed some of them without a new version.
+EARLY_ACCESS = ("ConsumerGroup", "Share")
 COMMENT = re.compile(r'("(?:\\.|[^"\\])*")|//[^\n]*')
 # The keys that are read from a definition, with our names for them, in our order.
 OF_MESSAGE = {"type": "type", "name": "name", "apiKey": "apiKey", "validVersions": "versions", "flexibleVersions": "flexible",
@@ -74,10 +82,53 @@ def write_facts(path, facts):
 
 def definitions(jar):
     with zipfile.ZipFile(jar) as files:
-        for name in sorted(files.namelist()):
-            if DEFINITION.fullmatch(name):
-                text = COMMENT.sub(lambda match: match[1] or "", files.read(name).decode("utf-8"))
-                yield message_of(json.loads(text))
+        paths = set(files.namelist())
+        texts = [files.read(path).decode("utf-8") for path in sorted(paths) if DEFINITION.fullmatch(path)]
+    messages = [message_of(json.loads(COMMENT.sub(lambda match: match[1] or "", text))) for text in texts]
+    by_name = {message["name"]: message for message in messages}
+    for message in messages:
+        topic = topic_of(message, paths)
+        yield coordinator_record(message, topic, by_name) if topic else message
+
+
+def topic_of(message, paths):
+    """The internal topic in which a message is a key or value, or None. `paths` are the files in its jar."""
+    name = message["name"]
+    for path, topic in TOPICS.items():
+        if path.format(name) in paths:
+            return topic or ("__transaction_state" if name.startswith("Transaction") else "__consumer_offsets")
+    if message["type"].startswith("coordinator"):
+        sys.exit(f"{name}: its topic is not known. Add the package of its class to TOPICS")
+    return None
+
+
+def coordinator_record(message, topic, by_name):
+    """Converts the key or value of an internal topic to the form that Kafka has used since 4.1, and adds the topic."""
+    name = message["name"]
+    record = {"type": message["type"], "name": name, "topic": topic, "apiKey": message.get("apiKey"), "versions": message["versions"],
+              "flexible": message["flexible"], "fields": capitalized(message["fields"])}
+    if message["type"] != "data":
+        return record
+
+    # The type of the record was the version of its key. OffsetCommitKey had two, of which the first is now a type of its own.
+    record["apiKey"] = span(by_name[re.sub("Value$", "Key", name)]["versions"])[1]
+    record["type"] = "coordinator-key" if name.endswith("Key") else "coordinator-value"
+    if name.endswith("Key"):
+        record["versions"] = "0"
+        record["fields"] = [{**field, "versions": "0"} for field in record["fields"]]
+    if name.startswith(EARLY_ACCESS):
+        record["unstable"] = True
+    return record
+
+
+def capitalized(fields):
+    """The oldest records have names such as `protocolType`. Kafka's generator treats them like `ProtocolType`."""
+    result = []
+    for field in fields:
+        name = field["name"]
+        inner = capitalized(field["fields"]) if "fields" in field else None
+        result.append(in_order({**field, "name": name[0].upper() + name[1:], "fields": inner}))
+    return result
 
 
 def major_version(jar):
@@ -105,6 +156,7 @@ def field_of(definition, shared, place):
     field = {ours: definition[word] for word, ours in OF_FIELD.items() if word in definition}
     if "tag" in field:
         field["tag"] = int(field["tag"])
+        field.setdefault("versions", field.get("tagged"))
     if inner:
         field["fields"] = [field_of(each, shared, place) for each in inner]
     return in_order(field)
@@ -179,7 +231,8 @@ def texted(first, last):
 def merge_all(facts, release, change_log, wrong):
     merged = {identity(message): message for message in facts}
     # Unstable versions may still change. The flag of a request also applies to its response.
-    unstable = {message["apiKey"] for message in release if message.pop("unstable", False)}
+    unstable = {identity(message) for message in release if message.pop("unstable", False)}
+    unstable |= {("response", topic, key) for kind, topic, key in unstable if kind == "request"}
     for message in release:
         name, known = message["name"], merged.get(identity(message))
         if span(message["versions"])[1] < 0:
@@ -198,7 +251,11 @@ def merge_all(facts, release, change_log, wrong):
                 change_log.append(f"skipped, because the newest version is unstable in the release: {why}")
             else:
                 wrong.append(f"contradiction: {why}")
-    return sorted(merged.values(), key=lambda message: (message["type"], message.get("apiKey", -1), message["name"]))
+    return sorted(merged.values(), key=position)
+
+
+def position(message):
+    return message["type"], message.get("topic", ""), message.get("apiKey", -1), message["name"]
 
 
 def with_lowest_versions(facts, release, change_log):
@@ -217,13 +274,12 @@ def with_lowest_versions(facts, release, change_log):
 
 
 def unsure(message, unstable):
-    is_of_api = message["type"] in ("request", "response")
-    return "; its newest version is unstable" if is_of_api and message["apiKey"] in unstable else ""
+    return "; its newest version is unstable" if identity(message) in unstable else ""
 
 
 def identity(message):
-    """Kafka sometimes changes names, but never keys."""
-    return message["type"], message.get("apiKey", message["name"])
+    """Kafka sometimes changes names, but never keys. Each internal topic has its own numbers."""
+    return message["type"], message.get("topic"), message.get("apiKey", message["name"])
 
 
 def merge(known, released, change_log, remark=""):

@@ -6,8 +6,8 @@ use crate::bytes::fault::{BatchDefect, Fault, StopReason};
 use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
 use crate::bytes::tape::{FieldId, FieldValue, Tape};
 use crate::decode::context::{DecodeContext, DecodeMessageFn, RecordsWanted};
-use crate::schema::MessageSpec;
 use crate::schema::messages::PRODUCE_REQUEST;
+use crate::schema::{CoordinatorTopic, MessageSpec};
 
 /// The writer of a `records` field. Kafka has stricter rules for producers than for its own log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +49,8 @@ pub(crate) struct BatchDecoder<'t, 'a> {
     pub(super) wanted: RecordsWanted,
     /// Whether the batches belong to the topic `__cluster_metadata`.
     pub(super) is_metadata_log: bool,
+    /// The topic of the batches, if it is a coordinator's and its keys and values are to be decoded.
+    pub(crate) coordinator_topic: Option<CoordinatorTopic>,
     /// While reading decompressed bytes: the offset of the compressed bytes in the PDU.
     pub(super) compressed_at: Option<u32>,
     /// The writer of the batches.
@@ -59,7 +61,7 @@ pub(crate) struct BatchDecoder<'t, 'a> {
     pub(super) is_cut: bool,
     /// The offset after the previous batch of magic 2.
     pub(super) next_offset: Option<i64>,
-    decode_message: DecodeMessageFn,
+    pub(super) decode_message: DecodeMessageFn,
 }
 
 /// The length prefix of a key or value that is not null.
@@ -100,6 +102,7 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
             tape,
             wanted,
             is_metadata_log,
+            coordinator_topic: None,
             compressed_at: None,
             origin: BatchOrigin::Log,
             depth: BatchDepth::Scan,
@@ -130,6 +133,7 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
         );
         decoder.origin = self.origin;
         decoder.depth = self.depth;
+        decoder.coordinator_topic = self.coordinator_topic;
         decode(&mut decoder);
         decoder.add_rest(fields::REST);
 

@@ -1,5 +1,5 @@
 //! Decodes record batches (magic 2) and message sets (magic 0 and 1) in fields of type `records`, and the metadata
-//! records and control records inside them.
+//! records, coordinator records and control records inside them.
 //!
 //! Each batch starts with its length, so a fault in one batch does not affect the next one. The last batch of a
 //! response may be incomplete, because brokers fill a response up to a number of bytes; this is not a fault. Compressed records are
@@ -11,6 +11,7 @@
 mod batch;
 mod compressed;
 mod control;
+mod coordinator;
 mod decoder;
 mod fields;
 mod header;
@@ -20,6 +21,7 @@ mod record;
 
 #[cfg(feature = "plugin")]
 pub(crate) use self::control::CONTROL_VALUES;
+pub(super) use self::coordinator::recognize_topic;
 pub(super) use self::decoder::BatchDecoder;
 pub(crate) use self::decoder::{BatchDepth, BatchOrigin};
 pub(crate) use self::fields::{

@@ -117,8 +117,12 @@ impl BatchDecoder<'_, '_> {
             self.add_defect(fields::OFFSET_DELTA, self.reader.pos() - delta_at, defect);
         }
 
-        let control_type = self.decode_key(batch.is_control())?;
-        self.decode_value(control_type)?;
+        if let (Some(topic), false) = (self.coordinator_topic, batch.is_control()) {
+            self.decode_coordinator_record(topic)?;
+        } else {
+            let control_type = self.decode_key(batch.is_control())?;
+            self.decode_value(control_type)?;
+        }
         self.decode_headers()
     }
 
