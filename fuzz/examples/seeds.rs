@@ -11,10 +11,17 @@ use kraft::internals::decode::records::SET_VALUE;
 use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
 use kraft::internals::schema::{self, COORDINATOR_RECORDS, Direction, FieldType};
 use kraft_fuzz::{batches, codecs, connection, pdu};
+use serde_json::{Value as Json, json};
 
 #[path = "../../tests/support/captured.rs"]
 #[allow(dead_code, reason = "the tests use more of this module")]
 mod captured;
+
+#[path = "../../tests/support/avro.rs"]
+#[allow(dead_code, reason = "the tests use more of this module")]
+mod avro;
+#[path = "../../tests/support/random.rs"]
+mod random;
 
 /// The number of PDUs in one input of the target `connection`.
 const PDUS_PER_INPUT: usize = 12;
@@ -29,6 +36,48 @@ fn main() {
                 seed_files(fuzz_dir, &path);
             }
         }
+    }
+    seed_avro(fuzz_dir);
+}
+
+/// Writes inputs for the target `avro`: generated schemas with values, two versions of one type, and each logical type.
+fn seed_avro(fuzz_dir: &Path) {
+    let write_seed = |name: &str, number: usize, files: &[Json], datum: &[u8]| {
+        let texts: Vec<String> = files.iter().map(Json::to_string).collect();
+        let schemas: Vec<&[u8]> = texts.iter().map(String::as_bytes).collect();
+        write(
+            fuzz_dir,
+            "avro",
+            name,
+            number,
+            &kraft_fuzz::avro::input(&schemas, datum),
+        );
+    };
+
+    let mut random = random::Random::new();
+    for number in 0..300 {
+        let sample = avro::sample(&mut random);
+        write_seed("generated", number, &sample.files, &sample.datum);
+    }
+
+    let version = |kind: &str| avro::record("R", &[("a", json!(kind))]);
+    let versions = [version("int"), version("long"), json!({"type": "array", "items": "R"})];
+    write_seed("versions", 0, &versions, &[2, 2, 0]);
+
+    let logical_types = [
+        ("int", "date", avro::long(20_000)),
+        ("int", "time-millis", avro::long(1)),
+        ("long", "time-micros", avro::long(1)),
+        ("long", "timestamp-millis", avro::long(1 << 40)),
+        ("long", "local-timestamp-nanos", avro::long(1 << 60)),
+        ("bytes", "big-decimal", avro::bytes([2, 7, 4])),
+        ("fixed", "decimal", vec![0xff; 12]),
+        ("fixed", "duration", vec![1; 12]),
+        ("fixed", "uuid", vec![1; 16]),
+    ];
+    for (kind, logical, datum) in logical_types {
+        let schema = json!({"type": kind, "logicalType": logical, "name": "F", "size": datum.len(), "precision": 9});
+        write_seed(logical, 0, &[schema], &datum);
     }
 }
 

@@ -9,8 +9,8 @@
 //! cargo +nightly fuzz run codecs -- -max_total_time=600 -max_len=8192 -malloc_limit_mb=64
 //! ```
 //!
-//! The target `capture` takes whole files (`-max_len=20000`). The others are `opening` and `batches`. The decoder has
-//! no unsafe code, so outside of the codecs a sanitizer can only find memory leaks. Without it, fuzzing is ten times
+//! The target `capture` takes whole files (`-max_len=20000`). The others are `opening`, `batches` and `avro`. The decoder
+//! has no unsafe code, so outside of the codecs a sanitizer can only find memory leaks. Without it, fuzzing is ten times
 //! faster. The other options reduce the work of libFuzzer itself.
 //!
 //! `codecs` needs the sanitizer, without which `-malloc_limit_mb` has no effect. The limit finds a library that expands
@@ -20,6 +20,7 @@
 //! corpora are not in the repository, but inputs that revealed bugs are: as captures `captures/bad/fuzz-*` or as cases
 //! in `tests/decoder/hostile.rs`.
 
+pub mod avro;
 pub mod batches;
 pub mod capture;
 pub mod codecs;

@@ -1,5 +1,6 @@
 //! Decodes the bytes of a PDU according to the schema. The result is a [tape](crate::bytes::tape) of events.
 
+pub mod avro;
 pub mod compression;
 mod connect;
 mod context;

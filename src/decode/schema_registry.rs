@@ -8,6 +8,9 @@
 use crate::bytes::reader::{ByteReader, zigzag_decode};
 use crate::schema::CoordinatorTopic;
 
+/// The length of the prefix in bytes.
+pub const PREFIX_LEN: u32 = 5;
+
 /// A registry counts its ids from 1, Confluent Cloud from 100,001. Text in UTF-16, and data after a version or length
 /// of two bytes, would have larger ones.
 const PLAUSIBLE_IDS: std::ops::Range<u32> = 1..1 << 24;
@@ -15,7 +18,7 @@ const PLAUSIBLE_IDS: std::ops::Range<u32> = 1..1 << 24;
 /// Splits bytes into a schema id and the data after it. `None` proves that there is no prefix; `Some` only means that
 /// there may be one.
 pub fn split_prefix(bytes: &[u8]) -> Option<(u32, &[u8])> {
-    let ([0, id @ ..], data) = bytes.split_first_chunk::<5>()? else {
+    let ([0, id @ ..], data) = bytes.split_first_chunk::<{ PREFIX_LEN as usize }>()? else {
         return None;
     };
     let id = u32::from_be_bytes(*id);
@@ -29,16 +32,37 @@ pub fn split_prefix(bytes: &[u8]) -> Option<(u32, &[u8])> {
 /// The schema id of a key or value; `None` if it has no prefix, or if its bytes may as well be big-endian numbers. Not
 /// meaningful for [internal topics](is_internal_topic).
 pub fn schema_id(bytes: &[u8]) -> Option<u32> {
-    let (id, data) = split_prefix(bytes)?;
-    // A time in milliseconds has the same first bytes as an id of Confluent Cloud.
-    let is_long = bytes.len() == size_of::<i64>();
-    let starts_with_length = (id >> 8) as usize == bytes.len() - size_of::<i32>();
-    // For example, Kafka Streams puts the time of a window after an integer key.
-    let are_numbers = bytes.len() % size_of::<i32>() == 0 && id & 0xff == 0 && data.first() == Some(&0);
-    if is_long || starts_with_length || are_numbers {
+    let (id, _) = split_prefix(bytes)?;
+    if may_be_numbers(bytes) || after_length(bytes).is_some() {
         return None;
     }
     Some(id)
+}
+
+/// Whether bytes that can have a prefix are more likely numbers, text after its length, or JSON after the prefix, than
+/// Avro.
+pub(crate) fn is_unlike_avro(bytes: &[u8]) -> bool {
+    let is_text = after_length(bytes).is_some_and(|text| std::str::from_utf8(text).is_ok());
+    let is_json = matches!(json_payload(bytes), [b'{', .., b'}'] | [b'[', .., b']']);
+    may_be_numbers(bytes) || is_text || is_json
+}
+
+fn may_be_numbers(bytes: &[u8]) -> bool {
+    // A time in milliseconds has the same first bytes as an id of Confluent Cloud.
+    let is_long = bytes.len() == size_of::<i64>();
+    // For example, Kafka Streams puts the time of a window after an integer key.
+    let are_several = bytes.len() % size_of::<i32>() == 0 && matches!(bytes, [_, _, _, _, 0, 0, ..]);
+    is_long || are_several
+}
+
+/// The bytes after the first four, if those are their length.
+fn after_length(bytes: &[u8]) -> Option<&[u8]> {
+    let (length, rest) = bytes.split_first_chunk()?;
+    if u32::from_be_bytes(*length) as usize == rest.len() {
+        Some(rest)
+    } else {
+        None
+    }
 }
 
 /// Whether a topic is one of Kafka's own. Their keys and values start with a version, which is often 0.

@@ -76,7 +76,7 @@ impl sys::kraft_pdu {
             }
         }
 
-        if self.is_visible != 0 || self.has_subdissectors != 0 || self.needs_all_faults != 0 {
+        if self.is_visible != 0 || self.needs_payloads != 0 || self.needs_all_faults != 0 {
             return || RecordsWanted::All;
         }
         let needs_fields = self.needs_fields != 0;

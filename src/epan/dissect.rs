@@ -1,10 +1,12 @@
 //! The entry points that the C shim calls for each file, frame, segment and PDU.
 
-use std::ffi::c_int;
+use std::ffi::{CStr, c_char, c_int};
+use std::path::Path;
 
 use super::frames::{Fingerprints, FrameNumbers};
 use super::panics::{catch_panic, panic_for_test};
 use super::plugin::{Plugin, with_plugin};
+use super::registry::registry;
 use super::stats_tree::StatsTrees;
 use super::{paint, sys};
 use crate::analysis::{Analysis, Pass};
@@ -12,6 +14,7 @@ use crate::bytes::fault::StopReason;
 use crate::bytes::pdu::{FrameRef, PduId};
 use crate::bytes::tape::DecodeStop;
 use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::decode::avro::AvroDecoder;
 use crate::net::framing::Segment;
 use crate::report::taps::Taps;
 
@@ -29,6 +32,26 @@ extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
         let ranges = (0..count as usize).map(|index| unsafe { &*ranges.add(index) });
         plugin.analysis.state.ports.controllers = ranges.map(|range| range.low as u16..=range.high as u16).collect();
     });
+}
+
+/// Sets the folder with the Avro schemas of the open file. `folder` is null if there is none.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_set_schema_folder(folder: *const c_char) {
+    with_plugin(|plugin| {
+        plugin.avro = None;
+        if !folder.is_null() {
+            // SAFETY: the shim passes the text of the preference, which ends with NUL.
+            let folder = unsafe { CStr::from_ptr(folder) }.to_string_lossy();
+            plugin.avro = Some(AvroDecoder::new(Path::new(&*folder)));
+        }
+    });
+}
+
+/// Whether a filter, column or output option needs a field that results from decoding Avro.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_is_avro_referenced() -> c_int {
+    let is_referenced = catch_panic(|| registry().is_some_and(|registry| registry.avro.is_referenced()));
+    is_referenced.unwrap_or(false).into()
 }
 
 /// The number in the file of the frame that Wireshark shows as `shown`. `offset` is its file offset.

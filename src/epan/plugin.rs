@@ -8,6 +8,7 @@ use super::panics::catch_panic;
 use super::stats_tree::StatsTrees;
 use crate::analysis::{Analysis, Summary};
 use crate::bytes::tape::Tape;
+use crate::decode::avro::AvroDecoder;
 use crate::report::taps::Taps;
 
 /// The state of the open capture file, and the result of the last dissection.
@@ -21,6 +22,8 @@ pub(super) struct Plugin {
     pub(super) tape: Tape,
     /// The summary of the last PDU; `None` after a panic in the decoder.
     pub(super) summary: Option<Summary>,
+    /// The decoder for the schema folder of the preference; `None` if that is not set.
+    pub(super) avro: Option<AvroDecoder>,
     /// A buffer for texts, to avoid an allocation for each item.
     pub(super) text: String,
     /// The open statistics trees.
@@ -39,6 +42,7 @@ impl Plugin {
             fingerprints: Fingerprints::default(),
             tape: Tape::new(),
             summary: None,
+            avro: None,
             text: String::new(),
             trees: StatsTrees::default(),
             taps: Taps::default(),

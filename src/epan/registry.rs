@@ -127,6 +127,27 @@ impl ExpertItem {
 /// Points to where epan stores whether a field is referenced, or to a constant. The memory is never freed.
 pub(super) type ReferenceFlag = *const sys::hf_ref_type;
 
+/// The fields and subtrees of keys and values that are Avro.
+pub(crate) struct AvroItems {
+    /// A whole key or value.
+    pub(crate) datum: HeaderField,
+    /// The subtree below `datum`.
+    pub(crate) datum_subtree: c_int,
+    /// A value at any depth.
+    pub(crate) field: HeaderField,
+    /// The subtree below a record, an array or a map.
+    pub(crate) field_subtree: c_int,
+    /// The fields of the notes about Avro.
+    pub(super) notes: Vec<HeaderField>,
+}
+
+impl AvroItems {
+    /// Whether a filter, column or output option needs one of these fields.
+    pub(crate) fn is_referenced(&self) -> bool {
+        self.datum.is_referenced() || self.field.is_referenced() || self.notes.iter().any(|hf| hf.is_referenced())
+    }
+}
+
 /// Everything that the plugin has registered.
 pub(crate) struct Registry {
     /// The fields of the schema, in the order of [`schema::FILTERS`].
@@ -144,6 +165,8 @@ pub(crate) struct Registry {
     pub(super) experts: HashMap<&'static str, ExpertItem>,
     /// The subtree of the protocol.
     pub(crate) ett: c_int,
+    /// The items of keys and values that are Avro.
+    pub(crate) avro: AvroItems,
 
     /// Marks a null value.
     pub(crate) null: HeaderField,

@@ -14,6 +14,7 @@ use crate::bytes::pdu::FrameRef;
 use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, contains_hidden, payload};
 use crate::bytes::text;
 use crate::bytes::time::Timestamp;
+use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::decode::sasl;
 use crate::facts::fetch::HIGH_WATERMARK;
 use crate::findings::problem::Finding;
@@ -47,6 +48,7 @@ use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, g
 ///   `kraft.response_to`.
 /// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](super::Report)
 ///   has these.
+/// - `kraft.avro`, `kraft.avro.field` and the notes about Avro. Records have the decoded keys and values.
 /// - `kraft` itself, `kraft.expert.internal_error`, and the names of other dissectors, such as `kafka.topic_name` and
 ///   `tcp.port`.
 ///
@@ -287,6 +289,11 @@ fn assert_is_filter_name(name: &str) {
     assert!(
         !NEEDING_LATER_FRAMES.contains(&name),
         "No message has {name}, because it needs later frames"
+    );
+    let is_avro_note = AVRO_EXPERT_INFOS.iter().any(|info| Some(info.name) == expert);
+    assert!(
+        !is_avro_note && name != generated::AVRO && name != generated::AVRO_FIELD,
+        "No message has {name}. To decode Avro, use Reader::schemas and Reader::records"
     );
     let is_connection_rule = rules::rules().any(|rule| Some(rule.name) == expert);
     assert!(

@@ -37,6 +37,10 @@ pub(crate) const SERVICE_TIME: &str = "kraft.service_time";
 pub(crate) const ERROR: &str = "kraft.error";
 /// How far a consumer or follower is behind the high watermark of a partition.
 pub(crate) const LAG: &str = "kraft.lag";
+/// A key or value that was decoded as Avro.
+pub(crate) const AVRO: &str = "kraft.avro";
+/// The path and the value of a field in such a key or value.
+pub(crate) const AVRO_FIELD: &str = "kraft.avro.field";
 /// The prefix of the filter names of all findings and faults.
 pub(crate) const EXPERT: &str = "kraft.expert.";
 

@@ -1,5 +1,7 @@
 //! Tests of the decoder: bytes in, fields and summaries out.
 
+mod avro;
+mod avro_oracle;
 mod broker_logs;
 mod captures;
 mod coordinators;

@@ -561,6 +561,7 @@ fn rules() -> Vec<&'static ExpertInfo> {
     let all = kraft::internals::rules::rules()
         .map(|rule| &rule.info)
         .chain(&fault::FAULT_EXPERT_INFOS)
+        .chain(&kraft::internals::decode::avro::AVRO_EXPERT_INFOS)
         .chain([&INTERNAL_ERROR]);
     // Some rules are about several messages.
     let mut names = BTreeSet::new();

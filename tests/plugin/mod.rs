@@ -1,5 +1,6 @@
 //! Tests of the plugin in a real tshark.
 
+mod avro;
 mod connect;
 mod coordinators;
 mod copies;

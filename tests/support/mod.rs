@@ -1,6 +1,7 @@
 //! Helpers that the tests share.
 
 pub mod accidents;
+pub mod avro;
 pub mod batches;
 pub mod bombs;
 #[cfg_attr(

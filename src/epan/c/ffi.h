@@ -27,6 +27,7 @@ typedef struct {
     gboolean needs_fields;                 /* a field of the plugin is needed */
     gboolean needs_builtin_fields;         /* a field of Wireshark's built-in Kafka dissector is needed */
     gboolean has_subdissectors;            /* keys or values are needed by subdissectors */
+    gboolean needs_payloads;               /* keys or values are needed by subdissectors, or to decode Avro */
     gboolean is_visible;                   /* the whole tree is visible, including texts */
     gboolean needs_protocol_item;          /* the protocol's item is needed, not only fields below it */
     gboolean needs_label;                  /* the text of that item is needed */
@@ -182,6 +183,8 @@ void kraft_register_items(void);
 void kraft_register_reports(void);
 void kraft_find_builtin_fields(void);
 void kraft_file_opened(const range_admin_t *controller_ports, guint32 count);
+void kraft_set_schema_folder(const char *folder);
+gboolean kraft_is_avro_referenced(void);
 void kraft_add_tls_ports(guint16 low, guint16 high);
 void kraft_file_closed(void);
 gboolean kraft_collect_pdu_stats(const kraft_pdu *pdu, kraft_pdu_stats *stats);

@@ -29,6 +29,18 @@ static kraft_bool desegment = TRUE;
 static guint max_message_size = 100 * 1024 * 1024;
 static guint session_timeout_ms = 9000;
 static kraft_bool verifies_all_records = FALSE;
+static const char *schema_folder = "";
+
+/* Whether the open file has a folder with Avro schemas. */
+static gboolean has_schema_folder;
+
+/* Called once per file, so a reload also finds schemas that were added to the folder. */
+static void
+read_schema_folder(void)
+{
+    has_schema_folder = schema_folder && schema_folder[0] != '\0';
+    kraft_set_schema_folder(has_schema_folder ? schema_folder : NULL);
+}
 
 /* The TCP preference for reassembly. Read once per file, because Wireshark reloads the file when preferences change. */
 static gboolean tcp_desegments;
@@ -151,15 +163,17 @@ determine_needs(kraft_pdu *pdu)
     if (pinfo->cinfo && col_get_writable(pinfo->cinfo, COL_INFO))
         pdu->columns = pinfo->cinfo;
     pdu->has_subdissectors = tree && kraft_has_subdissectors();
-    pdu->needs_builtin_fields = tree && are_builtin_fields_needed();
-    pdu->needs_fields = proto_field_is_referenced(tree, proto_kraft) || pdu->has_subdissectors
-        || pdu->needs_builtin_fields;
     pdu->is_visible = tree && PTREE_DATA(tree)->visible;
+    pdu->needs_experts = pdu->is_visible || needs_expert_fields || are_experts_tapped();
+    pdu->needs_payloads = pdu->has_subdissectors
+        || (has_schema_folder && (pdu->needs_experts || has_expert_column || (tree && kraft_is_avro_referenced())));
+    pdu->needs_builtin_fields = tree && are_builtin_fields_needed();
+    pdu->needs_fields = proto_field_is_referenced(tree, proto_kraft) || pdu->needs_payloads
+        || pdu->needs_builtin_fields;
     /* Only if a filter or output option names the protocol itself, not only one of its fields. */
     pdu->needs_label = pdu->is_visible
         || (pdu->needs_fields && ref_type_of(proto_kraft) > HF_REF_TYPE_INDIRECT);
     pdu->needs_protocol_item = pdu->needs_label || pdu->has_subdissectors || (tree && is_tree_read(tree));
-    pdu->needs_experts = pdu->is_visible || needs_expert_fields || are_experts_tapped();
     pdu->needs_all_faults = needs_expert_fields || has_expert_column;
     /*
      * Wireshark's main window shows the highest severity in the file. A column shows the highest severity of each
@@ -427,6 +441,10 @@ register_preferences(module_t *module)
         "By default, a report checks the header and the checksum of every batch, but the records only in the first 256 KiB of "
         "each connection, and again after a producer gets an error. The protocol tree always checks the batches that it shows.",
         &verifies_all_records);
+    prefs_register_directory_preference(module, "schemas", "Folder with Avro schemas",
+        "Keys and values with the prefix of a Schema Registry are decoded with the file ID.avsc in this folder, where ID is "
+        "their schema id.",
+        &schema_folder);
 }
 
 /* Registers the protocol. This is the first of two calls from Wireshark. */
@@ -462,6 +480,7 @@ kraft_register_plugin(void)
 
     register_init_routine(reset_first_pass);
     register_init_routine(read_tcp_preferences);
+    register_init_routine(read_schema_folder);
     register_init_routine(kraft_clear_connection_cache);
     register_cleanup_routine(kraft_file_closed);
     proto_register_plugin(&plugin);

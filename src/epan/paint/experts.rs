@@ -4,7 +4,7 @@ use std::ffi::c_int;
 use std::fmt::Write;
 
 use super::item::{PROTOCOL_LABEL, set_generated};
-use super::painter::Painter;
+use super::painter::{ITEMS_PER_FAULT, Painter};
 use crate::analysis::Analysis;
 use crate::bytes::fault::Fault;
 use crate::bytes::tape::{ByteRange, FieldId, TapeEvent};
@@ -15,10 +15,6 @@ use crate::epan::sys;
 use crate::findings::problem::Finding;
 use crate::findings::rule::Evidence;
 use crate::schema::{self, FieldSpec};
-
-/// The number of tree items that a fault takes: one at its bytes, the expert item, its text, its severity and its
-/// group.
-const ITEMS_PER_FAULT: u32 = 5;
 
 /// Shows the findings of a frame about its connection. Each gets a protocol item with an expert item, and a short text
 /// in the Info column.
@@ -189,12 +185,12 @@ impl Painter<'_> {
         unsafe { sys::kraft_add_expert_at(tree, self.pinfo, expert, self.tvb, start, captured, text) };
     }
 
-    fn needs_expert_text(&self, expert: ExpertItem) -> bool {
+    pub(super) fn needs_expert_text(&self, expert: ExpertItem) -> bool {
         self.needs_experts || self.needs(expert.hf())
     }
 
     /// Skips an expert item whose text is not needed, but remembers it if it is the most severe so far.
-    fn skip_expert(&mut self, expert: ExpertItem) {
+    pub(super) fn skip_expert(&mut self, expert: ExpertItem) {
         if expert.severity() > self.highest_severity {
             self.highest_severity = expert.severity();
             self.worst_skipped_expert = Some(expert);

@@ -10,6 +10,7 @@ use crate::analysis::Analysis;
 use crate::bytes::pdu::PduId;
 use crate::bytes::tape::{ByteRange, FieldId, FoundValue, Tape};
 use crate::bytes::text;
+use crate::decode::avro::AvroDecoder;
 use crate::epan::frames::FrameNumbers;
 use crate::epan::registry::{ExpertItem, HeaderField, Registry};
 use crate::epan::sys;
@@ -17,6 +18,11 @@ use crate::findings::problem::Finding;
 
 /// The maximum depth of the tree. A metadata record inside a batch inside a partition needs about twenty levels.
 pub(super) const MAX_DEPTH: usize = 24;
+/// From this number of items on, nothing more is shown.
+pub(super) const MAX_ITEMS: u32 = 900_000;
+/// The number of tree items that a fault takes: one at its bytes, the expert item, its text, its severity and its
+/// group.
+pub(super) const ITEMS_PER_FAULT: u32 = 5;
 
 /// The state of an open level of the tree.
 #[derive(Clone, Copy)]
@@ -44,6 +50,8 @@ pub(super) struct Painter<'p> {
     pub(super) pdu_id: Option<PduId>,
     /// The field that contains a SASL token, if there is one.
     pub(super) sasl_token: Option<FieldId>,
+    /// The decoder for keys and values; `None` if there is no schema folder.
+    pub(super) avro: Option<&'p mut AvroDecoder>,
 
     /// Whether all items are visible. If not, only referenced fields are needed.
     pub(super) is_visible: bool,
@@ -104,6 +112,15 @@ impl<'p> Painter<'p> {
     pub(super) fn level(&self) -> TreeLevel<'p> {
         // SAFETY: `paint` initializes the first level, and `push_level` each other one.
         unsafe { self.levels[self.depth].assume_init() }
+    }
+
+    /// Initializes the first level: the subtree of the protocol, with the bytes of the PDU.
+    pub(super) fn open_root_level(&mut self) {
+        self.replace_level(TreeLevel {
+            tree: self.root,
+            tvb: self.tvb,
+            bytes: self.bytes,
+        });
     }
 
     pub(super) fn replace_level(&mut self, level: TreeLevel<'p>) {

@@ -1,5 +1,5 @@
-//! Shows the payloads of records: keys, values, and values of headers. Below each are its schema id, its text, and the
-//! items of a subdissector.
+//! Shows the payloads of records: keys, values, and values of headers. Below each are its schema id, its text, its Avro
+//! fields, and the items of a subdissector.
 
 use std::ffi::{CStr, c_int};
 
@@ -83,8 +83,11 @@ impl Painter<'_> {
                 self.item_count += 1;
                 self.finish_item(id, range, item);
             }
-            if let Some(hf) = role.schema_id_field(registry).filter(|hf| self.needs(*hf)) {
-                self.add_schema_id(hf, tree, start, bytes);
+            if let Some(hf) = role.schema_id_field(registry) {
+                let needs_avro = self.avro.is_some() && self.packet.needs_payloads != 0;
+                if needs_avro || self.needs(hf) {
+                    self.add_schema_items(hf, tree, start, bytes);
+                }
             }
             // A visible tree alone does not need this field, because the label of the payload has the text already.
             if let Some(hf) = role.text_field(registry).filter(|hf| hf.is_requested()) {
@@ -112,18 +115,40 @@ impl Painter<'_> {
         unsafe { set_label(item, self.text) };
     }
 
-    /// Adds the schema id of the bytes at `start`, if they have one.
-    unsafe fn add_schema_id(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
-        let Some(id) = schema_registry::schema_id(bytes) else {
+    /// Adds the schema id of the bytes at `start`, if they have one, and then their Avro fields or a note. `hf` is the
+    /// field of the id.
+    unsafe fn add_schema_items(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
+        let Some((id, _)) = schema_registry::split_prefix(bytes) else {
             return;
         };
         let is_topic_known = self.load_topic_name();
         if is_topic_known && schema_registry::is_internal_topic(self.text.as_bytes()) {
             return;
         }
-        self.item_count += 1;
+
+        // The datum borrows the decoder while items are added.
+        let mut decoder = self.avro.take();
+        let decoded = decoder.as_mut().map_or(Ok(None), |decoder| decoder.decode(bytes));
+        // The decoder knows more: bytes that match their schema have a prefix, even if they look like numbers.
+        let has_id = !matches!(decoded, Ok(None)) || schema_registry::schema_id(bytes).is_some();
+        let range = ByteRange {
+            at: start,
+            len: bytes.len() as u32,
+        };
         // SAFETY: as the caller promises.
-        unsafe { set_generated(sys::kraft_add_uint(tree, hf.id(), self.tvb, start as c_int, 0, id)) };
+        unsafe {
+            if has_id && self.needs(hf) {
+                self.item_count += 1;
+                set_generated(sys::kraft_add_uint(tree, hf.id(), self.tvb, start as c_int, 0, id));
+            }
+            match decoded {
+                Ok(Some(datum)) => self.add_avro_datum(tree, range, datum),
+                Ok(None) => {}
+                Err(problem) => self.add_avro_problem(tree, range, &problem),
+            }
+        }
+        self.count_avro_values(decoder.as_ref().map_or(0, |decoder| decoder.values_read()));
+        self.avro = decoder;
     }
 
     /// Adds the bytes at `start` as a hidden string for filters and exports, if they are printable.

@@ -7,7 +7,7 @@ use std::ptr;
 use smallvec::SmallVec;
 
 use super::item::{PROTOCOL_LABEL, len_without_nul, set_label};
-use super::painter::{MAX_DEPTH, Painter, TreeLevel};
+use super::painter::{MAX_DEPTH, Painter};
 use super::payloads::needs_schema_ids;
 use crate::analysis::{Pdu, Summary};
 use crate::epan::plugin::Plugin;
@@ -55,6 +55,7 @@ pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: 
         attached_findings: SmallVec::new(),
         pdu_id: summary.id,
         sasl_token: summary.sasl_token_field(),
+        avro: plugin.avro.as_mut(),
         is_visible: packet.is_visible != 0,
         needs_experts: packet.needs_experts != 0,
         worst_skipped_expert: None,
@@ -74,12 +75,8 @@ pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: 
     if packet.needs_fields != 0 {
         levels = [MaybeUninit::uninit(); MAX_DEPTH];
         painter.levels = &mut levels;
-        painter.replace_level(TreeLevel {
-            tree: root,
-            tvb: packet.tvb,
-            bytes: pdu.captured,
-        });
-        if packet.is_visible != 0 || packet.has_subdissectors != 0 || needs_schema_ids(registry) {
+        painter.open_root_level();
+        if packet.is_visible != 0 || packet.needs_payloads != 0 || needs_schema_ids(registry) {
             struct_names = [None; MAX_DEPTH];
             painter.struct_names = &mut struct_names;
         }

@@ -4,7 +4,7 @@ use std::ffi::c_int;
 use std::ptr;
 
 use super::item::{set_generated, set_label};
-use super::painter::{Painter, TreeLevel};
+use super::painter::{MAX_ITEMS, Painter, TreeLevel};
 use super::payloads::PayloadRole;
 use crate::bytes::fault::Fault;
 use crate::bytes::tape::{
@@ -21,8 +21,6 @@ use crate::summary;
 /// Wireshark gives up on a packet with a million items (preference `gui.max_tree_items`). From this number of items on,
 /// nodes are shown without their content, so that there is a line for each record of a large cluster.
 const COLLAPSE_THRESHOLD: u32 = 400_000;
-/// From this number of items on, nothing more is shown.
-const MAX_ITEMS: u32 = 900_000;
 
 impl<'p> Painter<'p> {
     /// Adds the items for the events on the tape.
@@ -42,7 +40,7 @@ impl<'p> Painter<'p> {
     /// can occur anywhere, such as a fault or `kraft.null`.
     fn may_skip_unreferenced(&self) -> bool {
         let needs_all_nodes = self.is_visible
-            || self.packet.has_subdissectors != 0
+            || self.packet.needs_payloads != 0
             || self.tape.faults().next().is_some()
             || self.registry.is_ubiquitous_field_referenced();
         !needs_all_nodes

@@ -8,6 +8,7 @@ use foldhash::HashMap;
 use super::fields::leak_c_string;
 use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
+use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::epan::registry::{ExpertItem, INTERNAL_ERROR};
 use crate::epan::sys;
 use crate::rules;
@@ -19,6 +20,7 @@ use crate::schema::generated;
 /// Call this only during epan's registration.
 pub(super) unsafe fn register_experts() -> HashMap<&'static str, ExpertItem> {
     let mut infos: Vec<&'static ExpertInfo> = FAULT_EXPERT_INFOS.iter().collect();
+    infos.extend(&AVRO_EXPERT_INFOS);
     infos.push(&INTERNAL_ERROR);
     for rule in rules::rules() {
         // Some messages share rules.

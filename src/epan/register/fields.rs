@@ -7,8 +7,9 @@ use std::ptr;
 use foldhash::HashMap;
 
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
+use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::decode::records::{CONTROL_VALUES, RECORD_KEY, RECORD_VALUE, SET_VALUE};
-use crate::epan::registry::{ExpertItem, HeaderField, ReferenceFlag, Registry, subtree_range};
+use crate::epan::registry::{AvroItems, ExpertItem, HeaderField, ReferenceFlag, Registry, subtree_range};
 use crate::epan::sys;
 use crate::schema::messages::{GENERATED, TAGS};
 use crate::schema::subject::FieldSubject;
@@ -37,7 +38,7 @@ enum ExtraFieldType {
 }
 
 /// The fields that are registered after those of the schema, in this order.
-const EXTRA_FIELDS: [ExtraField; 17] = [
+const EXTRA_FIELDS: [ExtraField; 19] = [
     ExtraField {
         title: "Null",
         filter: generated::NULL,
@@ -140,6 +141,18 @@ const EXTRA_FIELDS: [ExtraField; 17] = [
         kind: ExtraFieldType::Plain(FilterType::Int64),
         description: "Consumer or replica lag: the high watermark minus the fetch offset",
     },
+    ExtraField {
+        title: "Avro",
+        filter: generated::AVRO,
+        kind: ExtraFieldType::Plain(FilterType::String),
+        description: "A key or value that was decoded as Avro: the full name of its type",
+    },
+    ExtraField {
+        title: "Avro field",
+        filter: generated::AVRO_FIELD,
+        kind: ExtraFieldType::Plain(FilterType::String),
+        description: "A field of an Avro key or value, with its path: customer.id=42",
+    },
 ];
 
 /// The reference flag of a field that always counts as referenced.
@@ -186,12 +199,12 @@ pub(super) unsafe fn register_fields() -> &'static [sys::hf_register_info] {
     fields
 }
 
-/// Registers a subtree for each of [`FILTERS`], and a last one for the protocol. Returns their ids.
+/// Registers a subtree for each of [`FILTERS`], then one for the protocol, and two for Avro. Returns their ids.
 ///
 /// # Safety
 /// Call this only during epan's registration.
 pub(super) unsafe fn register_subtrees() -> &'static [c_int] {
-    let subtrees = vec![-1; FILTERS.len() + 1].leak();
+    let subtrees = vec![-1; FILTERS.len() + 3].leak();
     let pointers: Vec<*mut c_int> = subtrees.iter_mut().map(ptr::from_mut).collect();
     // SAFETY: as the caller promises. The ids are leaked. The list of pointers to them is not, and epan does not keep
     // it.
@@ -214,6 +227,13 @@ pub(super) fn build_registry(
     let field_flags = field_flags(fields);
     let mut record_fields: Vec<HeaderField> = record_filters().map(|index| HeaderField::new(&fields[index])).collect();
     record_fields.extend(FAULT_EXPERT_INFOS.iter().map(|fault| experts[fault.name].hf()));
+    let avro = AvroItems {
+        datum: extra(generated::AVRO),
+        datum_subtree: subtrees[FILTERS.len() + 1],
+        field: extra(generated::AVRO_FIELD),
+        field_subtree: subtrees[FILTERS.len() + 2],
+        notes: AVRO_EXPERT_INFOS.iter().map(|info| experts[info.name].hf()).collect(),
+    };
 
     Registry {
         filters: &fields[..FILTERS.len()],
@@ -223,6 +243,7 @@ pub(super) fn build_registry(
         field_flags,
         experts,
         ett: subtrees[FILTERS.len()],
+        avro,
         null: extra(generated::NULL),
         secret: extra(generated::SECRET),
         uuid: extra(generated::UUID),
