@@ -20,6 +20,7 @@ setpriv      | setpriv (to run tests as non-root)       | util-linux            
 valgrind     | valgrind (to count instructions)         | valgrind                        | valgrind                    | valgrind
 time         | GNU time (to measure memory)             | time                            | time                        | time
 pytest       | pytest (to run an example in the docs)   | python3-pytest                  | python3-pytest              | python-pytest
+jq           | jq (to run examples in the docs)         | jq                              | jq                          | jq
 codespell    | codespell (to check the spelling)        | codespell                       | codespell                   | codespell
 java         | Java (to test the Spark job)             | default-jre-headless            | java-headless               | jre-openjdk-headless
 venv         | Python with venv (to test the Spark job) | python3-venv                    | python3                     | python

@@ -28,6 +28,23 @@
 //! }
 //! ```
 //!
+//! A message can also be [walked](Message::body) as nested values, and leads to its [request](Message::request) or
+//! [response](Message::response). [`records()`] gives the records that clients produce and consume:
+//!
+//! ```
+//! # fn main() -> std::io::Result<()> { all_orders_are_acknowledged() }
+//! fn all_orders_are_acknowledged() -> std::io::Result<()> {
+//!     let reader = kraft::Reader::new().file("captures/records/shop.pcap").topic("orders");
+//!     for record in reader.direction(kraft::RecordDirection::Produce).records()? {
+//!         assert_eq!(record.status, "ok", "{record:?}");
+//!     }
+//!     Ok(())
+//! }
+//! ```
+//!
+//! A test cannot pass by mistake: a misspelled name of a field, an API, an error or a rule panics, and so do the iterators
+//! over messages and records if they could not read everything.
+//!
 //! [`decode()`] needs no capture: it decodes and checks the messages in a byte slice, for the tests of a client or broker.
 //!
 //! [`report_from`] takes any reader. A [`Reader`] merges several captures, takes other ports, and follows a live capture. The
@@ -122,13 +139,18 @@ pub use diagnosis::component::ComponentKind;
 pub use diagnosis::status::Status;
 pub use findings::sentence::Certainty;
 pub use offline::decoder::{Decoder, decode};
-pub use offline::reader::{IncrementalReader, Messages, ReadStep, Reader, messages, report, report_from};
+pub use offline::messages::Messages;
+pub use offline::pipeline::ReadStep;
+pub use offline::reader::{IncrementalReader, Reader, messages, records, report, report_from};
+pub use offline::records::{RecordReader, Records};
 pub use report::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic, Validity};
 pub use report::entry::{Cause, ComponentName, Entry, EvidenceItem};
 pub use report::events::Event;
 pub use report::message::Message;
 pub use report::object_tree::DecodedField;
+pub use report::records::record::{Record, RecordDirection, RecordHeader, RecordStatus, TimestampType};
 pub use report::rows::{Cell, Cells};
+pub use report::rule_name::RuleName;
 pub use report::text::Style;
 pub use report::timeline::{GroupLag, Interval, Lane, LaneSegment, LaneState, Timeline};
 pub use report::updates::ProblemUpdate;

@@ -1,5 +1,5 @@
-//! Fuzzes whole capture files: the formats, tunnels, TCP, TLS, certificates and DNS, all rules, the tables, and the
-//! text report.
+//! Fuzzes whole capture files: the formats, tunnels, TCP, TLS, certificates and DNS, all rules, the tables, the
+//! text report, and the export of records.
 
 use kraft::internals::report::taps::Tap;
 use kraft::{ReadStep, Reader, Report, Style};
@@ -18,11 +18,13 @@ pub fn run(input: &[u8]) {
     }
     let report = reading.report();
     // Each of the remaining checks takes as long as the one above, so an input only gets one of them.
-    match input.len() / 4 % 3 {
+    match input.len() / 4 % 4 {
         0 => check_output(&report),
-        1 => assert!(
-            reader().messages().expect("the input should be a capture").count() as u64 <= report.capture.messages
-        ),
+        1 => {
+            let messages = reader().allow_incomplete().messages();
+            assert!(messages.expect("the input should be a capture").count() as u64 <= report.capture.messages);
+        }
+        2 => check_records(reader()),
         _ => {
             let mut run = reader()
                 .observe(Tap::unfiltered())
@@ -41,6 +43,19 @@ pub fn run(input: &[u8]) {
             );
         }
     }
+}
+
+fn check_records(reader: Reader) {
+    let mut records = reader
+        .allow_incomplete()
+        .records()
+        .expect("the input should be a capture");
+    for record in &mut records {
+        let mut line = Vec::new();
+        record.write_json(&mut line).expect("writing to a Vec should not fail");
+        assert_eq!(line.iter().position(|byte| *byte < b' '), Some(line.len() - 1));
+    }
+    records.not_read();
 }
 
 fn check_output(report: &Report) {

@@ -174,6 +174,7 @@ pub(crate) fn count_header(summary: &Summary, id: PduId, pdu: &Pdu, state: &mut 
 }
 
 fn count_request(pdu: &Pdu, api: (i16, i16), state: &mut State) {
+    state.coverage.has_requests = true;
     state.record_client_connection(pdu.connection, pdu.sender);
     if state.connection(pdu.connection).activity.is_some() {
         state.clients.has_any_bootstrapped = true;

@@ -369,7 +369,7 @@ impl TextSink for String {
 }
 
 /// A text that records where its names are, so that they can be masked without searching. Dereferences to `str`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct RedactableText {
     /// The text.
     pub text: String,
@@ -431,6 +431,13 @@ impl Deref for RedactableText {
 impl Display for RedactableText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.text)
+    }
+}
+
+impl fmt::Debug for RedactableText {
+    /// Only the text, which is easier to read in a failed assertion.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.text, f)
     }
 }
 

@@ -73,6 +73,11 @@ pub(super) fn hide_secrets(tape: &mut Tape, first_event: usize, pdu: &[u8]) {
     }
 }
 
+/// Whether `bytes`, the key or the value of a record with this `key`, are secret.
+pub(crate) fn is_secret(key: &[u8], bytes: &[u8]) -> bool {
+    value_signature(key).is_some_and(|signature| contains(bytes, signature))
+}
+
 /// Whether bytes that could not be decoded may contain a record with a secret.
 pub(super) fn may_contain_secret(bytes: &[u8]) -> bool {
     contains(bytes, CONFIG_SIGNATURE) || contains(bytes, SESSION_KEY)

@@ -2,7 +2,7 @@
 
 pub mod avro;
 pub mod compression;
-mod connect;
+pub(crate) mod connect;
 mod context;
 pub(crate) mod coordinator;
 pub mod crc;

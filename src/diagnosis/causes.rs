@@ -240,7 +240,6 @@ const fn outcomes_of(symptom: Symptom) -> &'static [&'static str] {
 }
 
 /// The causes that are looked up when a report is made.
-#[cfg(feature = "internals")]
 pub static RECORD_CAUSES: [&Rule; 2] = [&MISSING_SCHEMA_PREFIX, &UNKNOWN_CODEC];
 
 static MISSING_SCHEMA_PREFIX: Rule = record_cause(

@@ -265,7 +265,6 @@ impl Symptom {
 macro_rules! symptom_rules {
     ($($variant:ident => $name:literal, $summary:literal;)*) => {
         /// The name and the summary of each symptom.
-        #[cfg(feature = "internals")]
         pub static SYMPTOMS: &[&Rule] = &[$(symptom_rules!(@rule $name, $summary)),*];
 
         impl Symptom {

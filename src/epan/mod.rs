@@ -29,6 +29,7 @@ mod narrow;
 mod paint;
 mod panics;
 mod plugin;
+mod records;
 mod register;
 mod registry;
 mod rich_text;

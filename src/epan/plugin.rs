@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use super::diagnosis::DiagnosisWindow;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::panics::catch_panic;
+use super::records::RecordPrinter;
 use super::stats_tree::StatsTrees;
 use crate::analysis::{Analysis, Summary};
 use crate::bytes::tape::Tape;
@@ -30,6 +31,8 @@ pub(super) struct Plugin {
     pub(super) trees: StatsTrees,
     /// The open tables and reports.
     pub(super) taps: Taps,
+    /// The state of `-z kraft,records`, if that is given.
+    pub(super) records: Option<RecordPrinter>,
     /// The content of the Diagnosis window.
     pub(super) window: DiagnosisWindow,
 }
@@ -46,6 +49,7 @@ impl Plugin {
             text: String::new(),
             trees: StatsTrees::default(),
             taps: Taps::default(),
+            records: None,
             window: DiagnosisWindow::default(),
         }
     }

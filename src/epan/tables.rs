@@ -1,4 +1,4 @@
-//! The tables `-z kraft,NAME`, and the report as text, JSON and HTML. Their content comes from
+//! The tables `-z kraft,NAME`, the report as text, JSON and HTML, and the records. Their content comes from
 //! [`report`](mod@crate::report).
 //!
 //! While a packet is dissected, each PDU is stored if a tap is open. After the packet, epan calls the tap listeners
@@ -12,6 +12,7 @@ use std::io::{self, BufWriter, ErrorKind, Write};
 use super::narrow::fit_window;
 use super::panics::catch_panic;
 use super::plugin::with_plugin;
+use super::records::RecordPrinter;
 use super::registry::INTERNAL_ERROR;
 use super::sys;
 use crate::analysis::Analysis;
@@ -42,6 +43,7 @@ fn register() {
         (c"kraft,json", JSON_TAP),
         (c"kraft,html", HTML_TAP),
         (c"kraft,events", EVENTS_TAP),
+        (c"kraft,records", sys::KRAFT_RECORDS as usize),
     ];
     for (name, tap) in options {
         // SAFETY: the name is static.
@@ -135,6 +137,9 @@ extern "C" fn kraft_tap_pdu(packet: *const sys::kraft_pdu) {
         let Some(summary) = &plugin.summary else { return };
         // SAFETY: the shim passes its own struct, whose bytes are epan's for this packet.
         let pdu = unsafe { (*packet).as_pdu() };
+        if let Some(printer) = &mut plugin.records {
+            printer.on_pdu(summary, &pdu, &plugin.tape, &plugin.analysis);
+        }
         if let Some(tapped) = TappedPdu::new(summary, &pdu, &plugin.tape, &plugin.analysis.state) {
             plugin.taps.add_pdu(tapped, &plugin.analysis);
         }
@@ -279,4 +284,34 @@ fn show_text(row: &sys::kraft_row, column: u32, text: &str) {
     let text = text.replace('|', "\u{a6}") + "\0";
     // SAFETY: epan has created the table, and the shim copies the text.
     unsafe { sys::kraft_show_text(row, column, text.as_ptr().cast()) };
+}
+
+/// Starts `-z kraft,records`. tshark has opened the file, but has not read a frame.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_records_start() {
+    with_plugin(|plugin| plugin.records = Some(RecordPrinter::default()));
+}
+
+/// Exports the records in a frame that has matched the filter.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_records_packet(frame: u32) {
+    with_plugin(|plugin| {
+        if let Some(printer) = &mut plugin.records {
+            printer.on_filter_match(frame, &plugin.analysis);
+        }
+    });
+}
+
+/// Prints the remaining records, and reports what could not be read.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_records_finish() {
+    let messages = with_plugin(|plugin| Some(plugin.records.take()?.finish(&plugin.analysis)));
+    for message in messages
+        .flatten()
+        .unwrap_or_else(|| vec![INTERNAL_ERROR.summary.to_owned()])
+    {
+        let text = CString::new(message.replace(char::is_control, "\u{fffd}")).unwrap_or_default();
+        // SAFETY: the shim does not keep the text.
+        unsafe { sys::kraft_report_unread_records(text.as_ptr()) };
+    }
 }

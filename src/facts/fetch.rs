@@ -346,7 +346,6 @@ pub(crate) fn for_each_acquired(view: &StructView, names: &NameTable, mut visit:
     const ID: u16 = SHARE_FETCH_RESPONSE.ord("Responses.Response.TopicId");
     const PARTITIONS: u16 = SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions");
     const INDEX: u16 = SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.PartitionIndex");
-    const RANGES: u16 = SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.AcquiredRecords");
 
     for topic_view in view.structs(TOPICS) {
         let Some(id) = topic_view.uuid(ID) else { continue };
@@ -355,14 +354,22 @@ pub(crate) fn for_each_acquired(view: &StructView, names: &NameTable, mut visit:
                 topic: names.topic_name_or_id(id),
                 partition: partition.int(INDEX).and_then(|index| index.try_into().ok()),
             };
-            for acquired in partition
-                .structs(RANGES)
-                .filter_map(|range| AcquiredRecords::read(&range, target))
-            {
+            for acquired in acquired_records(&partition, target) {
                 visit(acquired);
             }
         }
     }
+}
+
+/// The ranges of acquired records in one partition of a ShareFetch response, which is that of `target`.
+pub(crate) fn acquired_records<'a>(
+    partition: &StructView<'a>,
+    target: TopicPartition,
+) -> impl Iterator<Item = AcquiredRecords> + use<'a> {
+    const RANGES: u16 = SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.AcquiredRecords");
+    partition
+        .structs(RANGES)
+        .filter_map(move |range| AcquiredRecords::read(&range, target))
 }
 
 impl AcquiredRecords {

@@ -21,6 +21,8 @@ const ACKS: u16 = REQUEST.ord("Acks");
 const TOPICS: u16 = REQUEST.ord("TopicData");
 const PARTITIONS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData");
 const RECORDS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records");
+const RESULT_ERROR: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
+const RESULT_BASE_OFFSET: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.BaseOffset");
 
 /// The size of the records that a request sends to one partition. Values are ordered by `bytes` first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -207,8 +209,6 @@ pub(crate) fn for_each_result(view: &StructView, names: &NameTable, mut visit: i
     const ID: u16 = RESPONSE.ord("Responses.Response.TopicId");
     const PARTITIONS: u16 = RESPONSE.ord("Responses.Response.PartitionResponses");
     const INDEX: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.Index");
-    const ERROR: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
-    const BASE_OFFSET: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.BaseOffset");
     const LOG_START: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.LogStartOffset");
 
     for topic_view in view.structs(TOPICS) {
@@ -217,9 +217,11 @@ pub(crate) fn for_each_result(view: &StructView, names: &NameTable, mut visit: i
             continue;
         };
         for partition in topic_view.structs(PARTITIONS) {
-            let (Some(index), Some(error), Some(base_offset)) =
-                (partition.int(INDEX), partition.int(ERROR), partition.int(BASE_OFFSET))
-            else {
+            let (Some(index), Some(error), Some(base_offset)) = (
+                partition.int(INDEX),
+                partition.int(RESULT_ERROR),
+                partition.int(RESULT_BASE_OFFSET),
+            ) else {
                 continue;
             };
             visit(ProduceResult {
@@ -232,5 +234,31 @@ pub(crate) fn for_each_result(view: &StructView, names: &NameTable, mut visit: i
                 log_start_offset: partition.int(LOG_START),
             });
         }
+    }
+}
+
+/// The answer of a broker for the records of one partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Acknowledgment {
+    /// The error code, which is 0 if the records were appended.
+    pub(crate) error: i16,
+    /// The offset of the first record; `None` after an error.
+    pub(crate) base_offset: Option<i64>,
+    /// The time in milliseconds that the broker has given the records; `None` unless the topic uses LogAppendTime.
+    pub(crate) log_append_time: Option<i64>,
+}
+
+impl Acknowledgment {
+    /// Reads a partition of a Produce response. Returns `None` if its error code was not captured.
+    pub(crate) fn read(partition: &StructView) -> Option<Acknowledgment> {
+        const APPEND_TIME: u16 =
+            RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.LogAppendTimeMs");
+        let error = partition.int(RESULT_ERROR)? as i16;
+        let if_appended = |ord| partition.int(ord).filter(|value| error == 0 && *value >= 0);
+        Some(Acknowledgment {
+            error,
+            base_offset: if_appended(RESULT_BASE_OFFSET),
+            log_append_time: if_appended(APPEND_TIME),
+        })
     }
 }

@@ -270,7 +270,7 @@ impl<'a> PartitionEntry<'a> {
     pub(crate) fn target(&self, names: &NameTable) -> Option<TopicPartition> {
         Some(TopicPartition {
             topic: resolve_topic(&self.topic, names)?,
-            partition: Some(self.view.int(self.fields.partition_index)? as i32),
+            partition: Some(self.index()?),
         })
     }
 
@@ -282,6 +282,16 @@ impl<'a> PartitionEntry<'a> {
     /// The field with the records, unless its batches are decoded. Null and empty records never are.
     pub(crate) fn undecoded_records(&self) -> Option<FoundValue<'a>> {
         self.view.find(self.fields.records?)
+    }
+
+    /// The partition index; `None` if it was not captured.
+    pub(crate) fn index(&self) -> Option<i32> {
+        self.view.int(self.fields.partition_index)?.try_into().ok()
+    }
+
+    /// The producer id and first offset of each transaction that a `read_committed` consumer skips.
+    pub(crate) fn aborted_transactions(&self) -> BTreeSet<(i64, i64)> {
+        self.fields.aborted_transactions(&self.view)
     }
 
     /// Whether the partition has an error code.

@@ -14,7 +14,8 @@ use crate::decode::sasl;
 use crate::findings::journal::Journal;
 use crate::net::framing::MAX_SIZE;
 use crate::net::recognize::Side;
-use crate::report::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic, TREE_BUDGET};
+use crate::report::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic};
+use crate::report::object_tree::TREE_BUDGET;
 use crate::schema::{self, APIS, header};
 
 const CLIENT: Side = Side::A;

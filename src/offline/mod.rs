@@ -10,7 +10,8 @@
 //!                         lookahead.rs
 //! ```
 //!
-//! The public API is in `reader.rs`. `decoder.rs` is that for bytes without a capture.
+//! The public API starts in `reader.rs`, and its iterators are in `messages.rs` and `records.rs`. `pipeline.rs` runs the
+//! steps above for all of them. `decoder.rs` is the API for bytes without a capture.
 
 pub(crate) mod decoder;
 pub mod dissect;
@@ -21,11 +22,14 @@ mod layers;
 mod link;
 mod lookahead;
 mod merge;
+pub(crate) mod messages;
 mod packet;
 mod pcapng;
+pub(crate) mod pipeline;
 mod processor;
 pub(crate) mod reader;
 mod reassembly;
+pub(crate) mod records;
 mod reorder;
 mod ring;
 mod streams;

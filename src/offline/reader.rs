@@ -1,34 +1,34 @@
 //! The public entry points for reading capture files.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::io::{self, Read};
 use std::path::Path;
-use std::task::Poll;
 use std::time::Duration;
 
 use super::dissect::PduObserver;
-use super::link::SkippedPackets;
-use super::merge::{CaptureSource, DamagedFile, MergedCaptures, MergedPacket};
+use super::merge::{CaptureSource, MergedCaptures};
+use super::messages::{MessageQueue, Messages};
+use super::pipeline::{Pipeline, ReadStep};
 use super::processor::FrameProcessor;
-use super::ring::RingGap;
+use super::records::{RecordReader, Records};
 use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::name::{NameKind, RedactableText, TextSink};
 use crate::bytes::tape::Tape;
-use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::bytes::time::TimeDelta;
 use crate::decode::message::RecordsWanted;
+use crate::report::Report;
 use crate::report::mask::NameMasker;
-use crate::report::message::Message;
+use crate::report::records::export::RecordExport;
+use crate::report::records::record::RecordDirection;
+use crate::report::records::transfer::RecordFilter;
 use crate::report::selection::TappedPdu;
 use crate::report::taps::Tap;
 use crate::report::updates::{ProblemTracker, ProblemUpdate};
-use crate::report::{NotRead, NotReadReason, Report};
-use crate::state::copies::OriginalsOnly;
 
 /// Analyzes a capture file: pcap or pcapng, optionally compressed with gzip.
 ///
 /// # Errors
 /// Fails if the file cannot be opened or is not a capture. A truncated or corrupt file is not an error: the report
-/// covers everything before the damage, and lists [`NotReadReason::FileDamaged`].
+/// covers everything before the damage, and lists [`NotReadReason::FileDamaged`](crate::NotReadReason::FileDamaged).
 pub fn report(path: impl AsRef<Path>) -> io::Result<Report> {
     Reader::new().file(path).report()
 }
@@ -44,9 +44,20 @@ pub fn report_from(capture: impl Read) -> io::Result<Report> {
 /// Iterates over the requests and responses in a capture file.
 ///
 /// # Errors
-/// Fails in the same cases as [`report`].
+/// Fails in the same cases as [`report`], and if the capture has no readable message, for example because of TLS. If
+/// only a part is unreadable, the iterator [panics at its end](Messages#panics).
 pub fn messages(path: impl AsRef<Path>) -> io::Result<Messages<'static>> {
     Reader::new().file(path).messages()
+}
+
+/// Iterates over the records that clients produce and consume in a capture file. These are the lines of
+/// `kraftshark records`.
+///
+/// # Errors
+/// Fails in the same cases as [`report`], and if the capture has no readable record although it may have some, for
+/// example because of TLS. If only a part is unreadable, the iterator [panics at its end](Records#panics).
+pub fn records(path: impl AsRef<Path>) -> io::Result<Records<'static>> {
+    Reader::new().file(path).records()
 }
 
 /// A builder for reading several captures as one, or for reading with other than the default settings.
@@ -57,11 +68,13 @@ pub fn messages(path: impl AsRef<Path>) -> io::Result<Messages<'static>> {
 /// # Ok::<(), std::io::Error>(())
 /// ```
 #[derive(Default)]
-#[must_use = "it reads nothing until it is asked for a report or for messages"]
+#[must_use = "it reads nothing until it is asked for a report, messages or records"]
 pub struct Reader<'a> {
     sources: Vec<CaptureSource<'a>>,
     analysis: Analysis,
     mask: Option<NameMasker>,
+    record_filter: RecordFilter,
+    allows_incomplete: bool,
 }
 
 impl<'a> Reader<'a> {
@@ -113,9 +126,29 @@ impl<'a> Reader<'a> {
 
     /// Masks the report and the problem updates, so that they can go into a ticket. Hosts, users, clients, groups,
     /// topics and ids become `host-1`, `topic-2` and so on, error messages from servers are omitted, and filters
-    /// contain only frame numbers. [Messages](Reader::messages) are never masked.
+    /// contain only frame numbers. [Messages](Reader::messages) and [records](Reader::records) are never masked.
     pub fn mask(mut self) -> Self {
         self.mask = Some(NameMasker::default());
+        self
+    }
+
+    /// Lets [`messages`](Reader::messages) and [`records`](Reader::records) skip what they cannot read, such as
+    /// encrypted connections and missing packets. A test can then no longer tell that something was never sent.
+    pub fn allow_incomplete(mut self) -> Self {
+        self.allows_incomplete = true;
+        self
+    }
+
+    /// Limits the [records](Reader::records) to a topic, given by its name or by its id in Kafka's form. Call this
+    /// again to add another topic.
+    pub fn topic(mut self, topic: &str) -> Self {
+        self.record_filter.topics.push(topic.to_owned());
+        self
+    }
+
+    /// Limits the [records](Reader::records) to those that are produced, or to those that are fetched.
+    pub fn direction(mut self, direction: RecordDirection) -> Self {
+        self.record_filter.direction = Some(direction);
         self
     }
 
@@ -132,9 +165,29 @@ impl<'a> Reader<'a> {
     /// Iterates over the requests and responses in all captures.
     ///
     /// # Errors
-    /// Fails in the same cases as [`report`].
+    /// Fails in the same cases as [`messages`].
     pub fn messages(self) -> io::Result<Messages<'a>> {
-        self.observe(MessageQueue::default()).map(Messages)
+        let allows_incomplete = self.allows_incomplete;
+        Messages::new(self.observe(MessageQueue::default())?, allows_incomplete)
+    }
+
+    /// Iterates over the records in all captures.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`records`].
+    pub fn records(self) -> io::Result<Records<'a>> {
+        let allows_incomplete = self.allows_incomplete;
+        Records::new(self.start_records()?, allows_incomplete)
+    }
+
+    /// Starts reading records frame by frame, for a progress bar or a live capture.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`report`].
+    pub fn start_records(mut self) -> io::Result<RecordReader<'a>> {
+        self.analysis.health.is_skipped = true;
+        let export = RecordExport::new(std::mem::take(&mut self.record_filter));
+        self.observe(export).map(RecordReader::new)
     }
 
     /// Starts reading frame by frame, for a progress bar or a live capture.
@@ -162,129 +215,6 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The result of an attempt to read a frame.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReadStep {
-    /// A frame with this time was read.
-    Frame(Timestamp),
-    /// A stream has no data yet: it failed with [`io::ErrorKind::WouldBlock`].
-    WouldBlock,
-    /// All captures were read to their end.
-    End,
-}
-
-/// Connects the merged captures to the analysis.
-pub struct Pipeline<'a, O> {
-    captures: MergedCaptures<'a>,
-    /// The consumer of the packets.
-    pub processor: FrameProcessor<O>,
-}
-
-impl<O: PduObserver> Pipeline<'_, O> {
-    /// Reads the next frame.
-    pub fn step(&mut self) -> ReadStep {
-        if self.processor.is_full() {
-            self.captures.abort("there are more frames than can be numbered");
-        }
-        match self.captures.next_packet() {
-            Poll::Ready(Some(MergedPacket { packet, follows_gap })) => {
-                if follows_gap {
-                    self.processor.on_missing_file(packet.time);
-                }
-                self.processor.process(&packet);
-                ReadStep::Frame(packet.time)
-            }
-            Poll::Ready(None) => {
-                self.processor.finish();
-                ReadStep::End
-            }
-            Poll::Pending => ReadStep::WouldBlock,
-        }
-    }
-
-    /// Adds the damaged and the missing files, and the packets that were skipped to a report.
-    fn add_not_read(&self, report: &mut Report) {
-        for file in &self.captures.damaged_files {
-            report.add_not_read(describe_damaged_file(file));
-        }
-        if let [first, ..] = self.captures.gaps() {
-            report.add_not_read(describe_gaps(first, self.captures.gaps().len()));
-        }
-        add_skipped_packets(self.processor.parser.skipped, report);
-    }
-}
-
-fn describe_damaged_file(file: &DamagedFile) -> NotRead {
-    let mut text = RedactableText::default();
-    text.write_name(NameKind::File, |out| out.push_str(&file.name));
-    match file.packets {
-        0 => text.text += " is truncated or corrupt before its first packet: ",
-        packets => text.text += &format!(" is truncated or corrupt after packet {packets}: "),
-    }
-    // The error may repeat the name of the file, so it has to be masked, too.
-    text.write_name(NameKind::ServerMessage, |out| out.push_str(&file.error.to_string()));
-    NotRead {
-        reason: NotReadReason::FileDamaged,
-        text,
-        remedy: "Stop the capture with Ctrl+C before you copy its file, and check that the disk is not full".into(),
-        count: 1,
-    }
-}
-
-fn describe_gaps(first: &RingGap, count: usize) -> NotRead {
-    let mut text = RedactableText::default();
-    text.text += &format!("No file covers the {:.1} s between ", first.duration.as_secs_f64());
-    text.write_name(NameKind::File, |out| out.push_str(&first.before));
-    text.text += " and ";
-    text.write_name(NameKind::File, |out| out.push_str(&first.after));
-    if count > 1 {
-        text.text += &format!(". The files have {count} such gaps");
-    }
-    NotRead {
-        reason: NotReadReason::PacketsMissing,
-        text,
-        remedy: "If a file of the ring buffer is missing, add it. Read unrelated captures one at a time".into(),
-        count: count as u64,
-    }
-}
-
-fn add_skipped_packets(skipped: SkippedPackets, report: &mut Report) {
-    let mut add = |reason, count, text: String, remedy: &str| {
-        report.add_not_read(NotRead {
-            reason,
-            text: text.into(),
-            remedy: remedy.to_owned(),
-            count,
-        });
-    };
-
-    if let Some((count, link)) = skipped.unknown_links {
-        let link = u32::from(link);
-        let text = format!("{count} of the frames have a link type that only Wireshark reads ({link})");
-        let remedy = "Use the plugin: tshark -q -r FILE -z kraft,report";
-        add(NotReadReason::Undecoded, count, text, remedy);
-    }
-    if let Some((count, frame)) = skipped.unknown_tunnels {
-        let text = format!(
-            "Kafka may be inside a tunnel that kraftshark does not read, in {count} of the frames, first in frame {frame}"
-        );
-        let remedy = "Use the plugin: tshark -q -r FILE -z kraft,report. A tunnel on an unusual port needs Decode As, \
-                      such as -d udp.port==4000,vxlan";
-        add(NotReadReason::Undecoded, count, text, remedy);
-    }
-    if let count @ 1.. = skipped.cut_headers {
-        let text = format!("The headers are cut in {count} of the frames, so they were skipped");
-        let remedy =
-            "Capture without a snap length: tcpdump -s 0. If a switch mirrors the traffic, turn off its truncation";
-        add(NotReadReason::PacketsCut, count, text, remedy);
-    }
-    if let count @ 1.. = skipped.incomplete_datagrams {
-        let text = format!("{count} of the fragmented IP packets could not be reassembled, and may have been Kafka's");
-        let remedy = "Capture with a filter for hosts, not for ports: only the first fragment of a packet has a port";
-        add(NotReadReason::PacketsMissing, count, text, remedy);
-    }
-}
-
 /// Reads captures one frame at a time. Created by [`Reader::start`].
 pub struct IncrementalReader<'a> {
     pipeline: Pipeline<'a, Tap>,
@@ -300,7 +230,7 @@ impl IncrementalReader<'_> {
 
     /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
     pub fn progress(&self) -> (u64, Option<u64>) {
-        (self.pipeline.captures.position(), self.pipeline.captures.size)
+        self.pipeline.progress()
     }
 
     /// Whether a capture has contained TLS keys so far. Only Wireshark can use them.
@@ -337,7 +267,9 @@ impl IncrementalReader<'_> {
         self.pipeline.processor.finish();
         let sink = &mut self.pipeline.processor.sink;
         let mut report = sink.observer.report(&sink.analysis);
-        self.pipeline.add_not_read(&mut report);
+        for entry in self.pipeline.unread_packets() {
+            report.add_not_read(entry);
+        }
         if let Some(mask) = &mut self.mask {
             mask.mask_report(&mut report);
         }
@@ -352,95 +284,6 @@ impl PduObserver for Tap {
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         if let Some(tapped) = TappedPdu::new(summary, pdu, tape, &analysis.state) {
             self.add_pdu(&tapped, analysis);
-        }
-    }
-}
-
-/// A lazy iterator over the messages of captures, in frame order.
-///
-/// A message may refer to any earlier one as evidence, so 24 bytes are kept for each. Like tshark, the iterator ends
-/// where a file is truncated or corrupt, and skips encrypted data. [`Report::not_read`] lists both.
-///
-/// A message that was captured twice, as on both sides of a NAT or a TCP proxy, is returned once. One that merely looks
-/// like such a copy at first is returned when that is refuted.
-pub struct Messages<'a>(Pipeline<'a, MessageQueue>);
-
-impl Iterator for Messages<'_> {
-    type Item = Message;
-
-    fn next(&mut self) -> Option<Message> {
-        let pipeline = &mut self.0;
-        while pipeline.processor.sink.observer.ready.is_empty() {
-            if pipeline.step() == ReadStep::End {
-                let sink = &mut pipeline.processor.sink;
-                let undecided = sink.observer.originals.release_all(&sink.analysis.state.copies);
-                sink.observer.ready.extend(undecided);
-                break;
-            }
-        }
-        pipeline.processor.sink.observer.ready.pop_front()
-    }
-}
-
-/// The messages that were dissected, but not returned yet.
-#[derive(Default)]
-struct MessageQueue {
-    ready: VecDeque<Message>,
-    originals: OriginalsOnly<Message>,
-}
-
-impl PduObserver for MessageQueue {
-    const RECORDS: RecordsWanted = RecordsWanted::All;
-    const NEEDS_HISTORY: bool = true;
-
-    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        let copies = &analysis.state.copies;
-        while let Some(released) = self.originals.next_released(copies) {
-            self.ready.push_back(released);
-        }
-        let (Some(id), false) = (summary.id, pdu.is_stray) else {
-            return;
-        };
-        let to_message = || Message::from_pdu(summary, pdu, tape, analysis);
-        if self.originals.admits(id, copies, to_message) {
-            self.ready.push_back(to_message());
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// If this fails, a rule or a table looks up a PDU that `State::referenced_pdus` does not have.
-    #[test]
-    fn evicting_after_each_frame_does_not_change_the_report() {
-        let captures = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
-        let mut files = Vec::new();
-        for folder in ["ok", "bad", "cases"] {
-            for entry in captures.join(folder).read_dir().expect("the folder exists") {
-                let path = entry.expect("the folder can be listed").path();
-                if path
-                    .extension()
-                    .is_some_and(|extension| extension == "pcap" || extension == "pcapng")
-                {
-                    files.push(path);
-                }
-            }
-        }
-        assert!(files.len() > 100);
-
-        for path in files {
-            let mut reader = Reader::new().file(&path).start().expect("it is a capture");
-            while reader.step() != ReadStep::End {
-                reader.pipeline.processor.evict_old_state();
-            }
-            assert_eq!(
-                reader.report(),
-                report(&path).expect("it is a capture"),
-                "{}",
-                path.display()
-            );
         }
     }
 }

@@ -6,7 +6,10 @@ use std::ops::Index;
 
 use serde::Serialize;
 
-use super::object_tree::{DecodedField, FIELD_COST, ObjectTreeBuilder, field_name, write_fields};
+use super::object_tree::{
+    DecodedField, FIELD_COST, ObjectTreeBuilder, TREE_BUDGET, field_name, is_field_name, write_fields,
+};
+use super::rule_name::RuleName;
 use super::value::Value;
 use crate::analysis::{Pdu, Summary};
 use crate::bytes::expert::{ExpertGroup, Severity};
@@ -17,8 +20,6 @@ use crate::schema::{self, Direction};
 
 /// The version of the JSON of [`Decoded`]. It changes only if a script could break.
 const DECODED_FORMAT: u32 = 1;
-/// The memory in bytes that the trees of one input may take: about a million fields.
-pub(crate) const TREE_BUDGET: usize = 256 << 20;
 
 /// The messages in some bytes. [`Display`] prints them as `kraftshark decode` does.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -91,7 +92,7 @@ pub struct Diagnostic {
     /// [`Severity::Error`] if the message is malformed because of this.
     pub severity: Severity,
     /// The name of the check, such as `truncated` or `wrong_crc`.
-    pub rule: &'static str,
+    pub rule: RuleName,
     /// The offset of the first offending byte, counted from the start of the message.
     pub offset: u32,
     /// The number of offending bytes.
@@ -108,7 +109,7 @@ impl Diagnostic {
     pub(crate) fn new(severity: Severity, rule: &'static str, range: ByteRange, text: String) -> Diagnostic {
         Diagnostic {
             severity,
-            rule,
+            rule: RuleName::of_diagnostic(rule),
             offset: range.at,
             size: range.len,
             is_decompressed: false,
@@ -159,13 +160,7 @@ impl DecodedMessage {
         budget: &mut usize,
     ) -> DecodedMessage {
         let added_prefix = if has_size_prefix { 0 } else { 4 };
-        let mut builder = ObjectTreeBuilder {
-            tape,
-            summary,
-            added_prefix,
-            budget: *budget,
-            is_cut: false,
-        };
+        let mut builder = ObjectTreeBuilder::new(summary, tape, added_prefix, *budget);
         let mut message = DecodedMessage {
             kind: match (summary.kind, summary.direction) {
                 (PduKind::Message, Direction::Request) => DecodedKind::Request,
@@ -255,8 +250,17 @@ impl DecodedMessage {
     }
 
     /// The first field at any depth with this [name](DecodedField::name), or `None` if there is none.
+    ///
+    /// # Panics
+    /// If no message has such a field. Otherwise, a test with a misspelled name could never fail.
+    #[track_caller]
     pub fn field(&self, name: &str) -> Option<&DecodedField> {
-        self.all_fields().find(|field| field.name == name)
+        let field = self.all_fields().find(|field| field.name == name);
+        assert!(
+            field.is_some() || is_field_name(name),
+            "No message has a field {name:?}:\n{self}"
+        );
+        field
     }
 
     fn title(&self) -> String {

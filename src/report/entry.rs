@@ -7,6 +7,7 @@ use foldhash::{HashMap, HashSet};
 
 use super::filter;
 use super::rows::{Cell, Cells};
+use super::rule_name::RuleName;
 use crate::bytes::expert::Severity;
 use crate::bytes::name::{Name, NameKind, NameTable, RedactableText};
 use crate::bytes::pdu::FrameRef;
@@ -32,7 +33,7 @@ pub(crate) const MAX_ENTRIES_SHOWN: usize = 50;
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Entry {
     /// The name of the cause, or else of the symptom. A finding has this name in the filter `kraft.expert.NAME`.
-    pub rule: String,
+    pub rule: RuleName,
     /// The component. If the entry stands for several, this is the first one.
     pub component: ComponentName,
     /// The severity.
@@ -216,7 +217,7 @@ impl<'a> EntryBuilder<'a> {
         }
 
         Entry {
-            rule: explanation.rule.name.to_owned(),
+            rule: RuleName::of_entry(explanation.rule.name),
             component: ComponentName {
                 kind: main.component.kind(),
                 name: build_text(|out| main.component.name().write(names, out)),

@@ -1,10 +1,12 @@
 //! The library's view of a request or response, with its fields by display filter name.
 
 use std::borrow::Cow;
-use std::fmt::{self, Display};
+use std::fmt::{self, Debug, Display};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::Index;
+use std::sync::Arc;
 
+use super::object_tree::{DecodedField, ObjectTreeBuilder, TREE_BUDGET};
 use super::value::Value;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::expert::ExpertInfo;
@@ -44,8 +46,8 @@ use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, g
 /// As in tshark without `-2`, these depend only on earlier frames: a topic id has no name until a message has revealed
 /// it. The following fields never exist:
 ///
-/// - `kraft.response_in`, `kraft.occurrences` and `kraft.last_occurrence`, which need later frames. A response has
-///   `kraft.response_to`.
+/// - `kraft.response_in`, `kraft.occurrences` and `kraft.last_occurrence`, which need later frames. Use
+///   [`response`](Message::response) instead of the first.
 /// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](super::Report)
 ///   has these.
 /// - `kraft.avro`, `kraft.avro.field` and the notes about Avro. Records have the decoded keys and values.
@@ -55,8 +57,25 @@ use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, g
 /// # Panics
 /// Each method that takes a name panics if no message can have that name. Otherwise, a test with a misspelled name
 /// could never fail.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, PartialEq)]
 pub struct Message {
+    content: Arc<MessageData>,
+    counterpart: Counterpart,
+}
+
+/// The request of a response, or the response to a request.
+#[derive(Clone, PartialEq)]
+enum Counterpart {
+    /// The capture has none.
+    Missing,
+    Found(Arc<MessageData>),
+    /// The reader could not wait for the response.
+    NotAwaited,
+}
+
+/// Everything about a message but its counterpart.
+#[derive(PartialEq)]
+struct MessageData {
     frame_ref: FrameRef,
     source: SocketAddr,
     destination: SocketAddr,
@@ -64,6 +83,10 @@ pub struct Message {
     api: Option<(i16, i16)>,
     info: String,
     fields: Vec<(Cow<'static, str>, Value)>,
+    /// The object tree of the body, or why there is none.
+    body: Result<DecodedField, &'static str>,
+    /// An estimate of the memory that all this takes, in bytes.
+    memory_usage: usize,
 }
 
 impl Message {
@@ -94,7 +117,9 @@ impl Message {
         let source = address(endpoints[pdu.sender as usize], analysis);
         let destination = address(endpoints[pdu.sender.other() as usize], analysis);
         let Summary { direction, api, .. } = *summary;
-        Message {
+        let mut tree = ObjectTreeBuilder::new(summary, tape, 0, TREE_BUDGET);
+        let body = tree.build_body(pdu.captured);
+        let content = MessageData {
             frame_ref: pdu.frame,
             source,
             destination,
@@ -102,38 +127,124 @@ impl Message {
             api,
             info,
             fields: collector.fields,
+            body,
+            // The list of fields has the same values as the tree.
+            memory_usage: size_of::<MessageData>() + pdu.captured.len() + 2 * (TREE_BUDGET - tree.budget),
+        };
+        Message {
+            content: Arc::new(content),
+            counterpart: Counterpart::Missing,
         }
+    }
+
+    /// Makes `other` the request or the response of this message.
+    pub(crate) fn link_to(&mut self, other: &Message) {
+        self.counterpart = Counterpart::Found(Arc::clone(&other.content));
+    }
+
+    /// Records that it is unknown whether this request has a response.
+    pub(crate) fn give_up_response(&mut self) {
+        self.counterpart = Counterpart::NotAwaited;
+    }
+
+    /// An estimate of the memory that the message takes without its counterpart, in bytes.
+    pub(crate) fn memory_usage(&self) -> usize {
+        self.content.memory_usage
+    }
+
+    /// The request that this response answers; `None` if it was not captured.
+    ///
+    /// # Panics
+    /// If this message is a request.
+    #[track_caller]
+    pub fn request(&self) -> Option<Message> {
+        assert!(self.is_response(), "Only a response has a request, not {self}");
+        self.to_counterpart()
+    }
+
+    /// The response to this request; `None` if the capture has none, as with `acks=0`.
+    ///
+    /// # Panics
+    /// If this message is a response. Also if its connection is open, but the messages after it have filled 256 MiB of
+    /// memory without its response. [`request`](Message::request) has no such limit.
+    #[track_caller]
+    pub fn response(&self) -> Option<Message> {
+        assert!(self.is_request(), "Only a request has a response, not {self}");
+        assert!(
+            self.counterpart != Counterpart::NotAwaited,
+            "Too many messages follow {self} to wait for its response. Look for the response, and call request()"
+        );
+        self.to_counterpart()
+    }
+
+    fn to_counterpart(&self) -> Option<Message> {
+        let Counterpart::Found(other) = &self.counterpart else {
+            return None;
+        };
+        Some(Message {
+            content: Arc::clone(other),
+            counterpart: Counterpart::Found(Arc::clone(&self.content)),
+        })
+    }
+
+    /// The body as nested values, with the names of Kafka's message definitions.
+    ///
+    /// ```
+    /// let request = kraft::messages("captures/ok/v4-kafka-4.4.pcap")?
+    ///     .find(|message| message.is_request_of("BrokerRegistration"))
+    ///     .expect("a broker registers");
+    /// for listener in request.body()["Listeners"].elements() {
+    ///     assert_eq!(listener["SecurityProtocol"], "PLAINTEXT");
+    /// }
+    /// assert_eq!(request.response().expect("it is answered").body()["ErrorCode"], "NONE");
+    /// # Ok::<(), std::io::Error>(())
+    /// ```
+    ///
+    /// # Panics
+    /// If the body was not decoded to its end, because a loop over its elements would then miss some. That is so if it
+    /// is cut or malformed, if its API or version is unknown, or if it has more than a million fields.
+    #[track_caller]
+    pub fn body(&self) -> &DecodedField {
+        match &self.content.body {
+            Ok(body) => body,
+            Err(reason) => panic!("The body {reason}: {self}"),
+        }
+    }
+
+    /// Whether the [`body`](Message::body) was decoded to its end.
+    pub fn has_body(&self) -> bool {
+        self.content.body.is_ok()
     }
 
     /// The number of the frame that completes the message. The first frame is 1.
     pub fn frame(&self) -> u32 {
-        self.frame_ref.frame
+        self.content.frame_ref.frame
     }
 
     /// The time of the frame that completes the message.
     pub fn time(&self) -> Timestamp {
-        self.frame_ref.time
+        self.content.frame_ref.time
     }
 
     /// The sender's address. If the capture has more hosts than can be tracked, which the report mentions, the others
     /// have the IP address `0.0.0.0`.
     pub fn source(&self) -> SocketAddr {
-        self.source
+        self.content.source
     }
 
     /// The receiver's address. See [`source`](Message::source).
     pub fn destination(&self) -> SocketAddr {
-        self.destination
+        self.content.destination
     }
 
     /// Whether the message is a request.
     pub fn is_request(&self) -> bool {
-        self.direction == Direction::Request
+        self.content.direction == Direction::Request
     }
 
     /// Whether the message is a response.
     pub fn is_response(&self) -> bool {
-        self.direction == Direction::Response
+        self.content.direction == Direction::Response
     }
 
     /// Whether the message is a request of the API with this name, such as `BrokerRegistration`.
@@ -164,17 +275,17 @@ impl Message {
 
     /// The API key. A response has the key of its request, or `None` if the request was not captured.
     pub fn api_key(&self) -> Option<i16> {
-        Some(self.api?.0)
+        Some(self.content.api?.0)
     }
 
     /// The API version. Returns `None` in the same cases as [`api_key`](Message::api_key).
     pub fn api_version(&self) -> Option<i16> {
-        Some(self.api?.1)
+        Some(self.content.api?.1)
     }
 
     /// The text in Wireshark's Info column: `BrokerRegistration v4 Response, epoch 6`.
     pub fn info(&self) -> &str {
-        &self.info
+        &self.content.info
     }
 
     /// Whether the message has a field with this filter name.
@@ -192,8 +303,13 @@ impl Message {
     /// All values with this filter name.
     #[track_caller]
     pub fn values(&self, name: &str) -> impl Iterator<Item = &Value> + use<'_> {
-        let fields = match self.fields.iter().position(|(field_name, _)| field_name == name) {
-            Some(first) => &self.fields[first..],
+        let fields = match self
+            .content
+            .fields
+            .iter()
+            .position(|(field_name, _)| field_name == name)
+        {
+            Some(first) => &self.content.fields[first..],
             None => {
                 assert_is_filter_name(name);
                 &[]
@@ -208,7 +324,7 @@ impl Message {
 
     /// All fields with their filter names, in wire order. Generated fields about the whole message come last.
     pub fn fields(&self) -> impl Iterator<Item = (&str, &Value)> {
-        self.fields.iter().map(|(name, value)| (&**name, value))
+        self.content.fields.iter().map(|(name, value)| (&**name, value))
     }
 }
 
@@ -231,9 +347,9 @@ impl Display for Message {
             f,
             "frame {}, {} > {}: {}",
             self.frame(),
-            self.source,
-            self.destination,
-            self.info
+            self.content.source,
+            self.content.destination,
+            self.content.info
         )?;
         if f.alternate() {
             for (name, value) in self.fields() {
@@ -241,6 +357,13 @@ impl Display for Message {
             }
         }
         Ok(())
+    }
+}
+
+impl Debug for Message {
+    /// The text of [`Display`], which is easier to read in a failed assertion.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Display::fmt(self, f)
     }
 }
 

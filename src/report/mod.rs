@@ -12,11 +12,13 @@ mod filter;
 mod html;
 pub(crate) mod mask;
 pub mod message;
-mod not_read;
+pub(crate) mod not_read;
 pub(crate) mod object_tree;
 mod overview;
+pub(crate) mod records;
 mod row_entries;
 pub mod rows;
+pub(crate) mod rule_name;
 pub mod selection;
 pub mod statistics;
 pub(crate) mod tables;
@@ -27,7 +29,7 @@ pub(crate) mod updates;
 pub mod value;
 
 use std::collections::BTreeMap;
-use std::io;
+use std::{fmt, io};
 
 use self::entry::{Entry, EntryBuilder, MAX_ENTRIES_SHOWN};
 use self::events::{Event, EventList};
@@ -148,6 +150,17 @@ pub struct NotRead {
     pub remedy: String,
     /// The number of affected connections, packets or other items, depending on the reason.
     pub count: u64,
+}
+
+impl fmt::Display for NotRead {
+    /// One line with the text and the remedy.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.", self.text)?;
+        if self.remedy.is_empty() {
+            return Ok(());
+        }
+        write!(f, " {}", self.remedy)
+    }
 }
 
 /// Collects the parts that only a full report has: the evidence for its entries, and the timeline.

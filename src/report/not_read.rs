@@ -8,7 +8,7 @@ use crate::schema;
 use crate::state::State;
 
 /// The entries of [`Report::not_read`](super::Report::not_read).
-pub(super) fn collect(analysis: &Analysis) -> Vec<NotRead> {
+pub(crate) fn collect(analysis: &Analysis) -> Vec<NotRead> {
     let mut list = NotReadList {
         state: &analysis.state,
         entries: Vec::new(),
@@ -30,6 +30,64 @@ pub(super) fn collect(analysis: &Analysis) -> Vec<NotRead> {
     }
     list.add_evictions("components with symptoms", analysis.health.evictions());
     list.entries
+}
+
+/// The entries for a view without a verdict. `of_host` has those that only the reader of the files knows. A capture
+/// without Kafka gets an entry, too, so that an empty result always has an explanation.
+pub(crate) fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<NotRead> {
+    let mut entries = collect(analysis);
+    entries.extend(of_host);
+    if entries.is_empty() && !analysis.state.coverage.has_requests {
+        entries.push(NotRead {
+            reason: NotReadReason::Undecoded,
+            text: "The capture has no Kafka requests".to_owned().into(),
+            remedy: "Check the capture filter. If Kafka uses another port than 9092, name that port".to_owned(),
+            count: 1,
+        });
+    }
+    entries
+}
+
+/// The remedy for messages of which the capture lacks a part.
+pub(super) const START_EARLIER: &str = "Start the capture before the client connects, and use no snap length";
+
+/// Messages or batches that could not be read for one reason.
+pub(super) struct CountedItems {
+    /// Their number and the frame of the first one; `None` if there are none.
+    pub(super) count_and_frame: Option<(u64, u32)>,
+    /// Their name in the singular, at the start of a sentence, and in the plural.
+    pub(super) nouns: [&'static str; 2],
+}
+
+impl CountedItems {
+    /// The entry for the items; `None` if there are none. `predicate` must fit both the singular and the plural.
+    pub(super) fn describe(&self, reason: NotReadReason, predicate: &str, remedy: &str) -> Option<NotRead> {
+        let (count, frame) = self.count_and_frame?;
+        let [one, many] = self.nouns;
+        let text = match count {
+            1 => format!("{one} in frame {frame} {predicate}"),
+            _ => format!("{count} {many}, the first one in frame {frame}, {predicate}"),
+        };
+        Some(NotRead {
+            reason,
+            text: text.into(),
+            remedy: remedy.to_owned(),
+            count,
+        })
+    }
+}
+
+/// The entry for a number of batches that are too large, and the frame of the first one; `None` if there are none.
+pub(super) fn describe_oversized_batches(count_and_frame: Option<(u64, u32)>) -> Option<NotRead> {
+    let batches = CountedItems {
+        count_and_frame,
+        nouns: ["A record batch", "record batches"],
+    };
+    batches.describe(
+        NotReadReason::Limit,
+        "exceeded the limits of decompression, so not all records were read",
+        "Read the records on the broker, with kafka-dump-log.sh. For the limits, see docs/performance.md",
+    )
 }
 
 struct NotReadList<'a> {
@@ -214,45 +272,21 @@ impl NotReadList<'_> {
 
     /// Adds the messages that are malformed or invalid, on connections of which the capture lacks a part.
     fn add_doubtful_messages(&mut self) {
-        let Some((count, frame)) = self.state.coverage.doubtful_messages else {
-            return;
+        let messages = CountedItems {
+            count_and_frame: self.state.coverage.doubtful_messages,
+            nouns: ["A message", "messages"],
         };
-        let frame = i64::from(frame);
-        let messages = match count {
-            1 => say!("A message in frame {frame}", frame),
-            _ => say!(
-                "{count} messages, the first one in frame {frame},",
-                count = count as i64,
-                frame
-            ),
-        };
-        let text = say!(
-            "{messages} could not be read as valid Kafka. The capture lacks a part of the connection, so the sender may not be at fault",
-            messages
-        );
-        let remedy = "Start the capture before the client connects, and use no snap length";
-        self.push(NotReadReason::Undecoded, count, text, remedy);
+        self.entries.extend(messages.describe(
+            NotReadReason::Undecoded,
+            "could not be read as valid Kafka. The capture lacks a part of the connection, so the sender may not be at fault",
+            START_EARLIER,
+        ));
     }
 
     /// Adds the batches whose records were needed, but exceed the limits of decompression.
     fn add_oversized_batches(&mut self) {
-        let Some((count, frame)) = self.state.coverage.oversized_batches else {
-            return;
-        };
-        let batches = match count {
-            1 => say!("A record batch in frame {frame} exceeds", frame),
-            _ => say!(
-                "{count} record batches, the first one in frame {frame}, exceed",
-                count = count as i64,
-                frame
-            ),
-        };
-        let text = say!(
-            "{batches} the limits of decompression, so not all records were read",
-            batches
-        );
-        let remedy = "Read the records on the broker, with kafka-dump-log.sh. For the limits, see docs/performance.md";
-        self.push(NotReadReason::Limit, count, text, remedy);
+        self.entries
+            .extend(describe_oversized_batches(self.state.coverage.oversized_batches));
     }
 
     /// Adds evictions of one kind, unless there were none. `what` is a plural noun.

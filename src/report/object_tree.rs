@@ -6,6 +6,7 @@
 //! ```
 
 use std::fmt::{self, Write};
+use std::ops::Index;
 
 use data_encoding::HEXLOWER;
 use serde::ser::{Serialize, SerializeStruct, Serializer};
@@ -23,8 +24,14 @@ const MAX_BYTES_SHOWN: usize = 32;
 /// The memory in bytes that a field is assumed to take, in addition to the bytes of its value.
 pub(crate) const FIELD_COST: usize = 256;
 
+/// The memory in bytes that the trees of one input may take: about a million fields.
+pub(crate) const TREE_BUDGET: usize = 256 << 20;
+
 /// A node of the object tree: a value, or a struct or array with its children.
-#[derive(Clone, Debug, PartialEq)]
+///
+/// `node["Name"]` is a field of a struct, and `node[0]` an element of an array. Both panic if there is none. A node can
+/// be compared like its [`value`](DecodedField::value): `body["Listeners"][0]["Port"] == 9092`.
+#[derive(Clone, PartialEq)]
 #[non_exhaustive]
 pub struct DecodedField {
     /// The name in Kafka's message definitions, such as `BrokerId`. An element of an array has its index:
@@ -44,14 +51,113 @@ pub struct DecodedField {
     pub children: Vec<DecodedField>,
     /// The text between the name and the offset.
     details: String,
+    /// The definition of the field; `None` for the length of an array.
+    id: Option<FieldId>,
 }
 
 impl DecodedField {
+    /// The field of this struct with the given name, tagged or not. Returns `None` if this message or its version lacks
+    /// it. A message inside of bytes has the name of its type: `member["Metadata"]["ConsumerProtocolSubscription"]`.
+    ///
+    /// # Panics
+    /// If no version of the struct has such a field. Otherwise, a test with a misspelled name could never fail.
+    #[track_caller]
+    pub fn get(&self, name: &str) -> Option<&DecodedField> {
+        let sections = self
+            .children
+            .iter()
+            .filter(|child| child.id == Some(header::TAGGED_FIELDS));
+        let mut fields = self
+            .children
+            .iter()
+            .chain(sections.flat_map(|section| &section.children));
+        if let Some(field) = fields.find(|field| field.name == name) {
+            return Some(field);
+        }
+        let Some(FieldType::Struct(defined)) = self.id.map(|id| spec_of(id).kind) else {
+            panic!("{} is no struct, so it has no field {name}:\n{self:?}", self.name)
+        };
+        let names: Vec<&str> = defined.iter().map(|field| field.name).collect();
+        assert!(
+            names.contains(&name),
+            "{} has no field {name:?}, only {}",
+            self.name,
+            names.join(", ")
+        );
+        None
+    }
+
+    /// The elements of an array, or the batches of a `records` field. There are none if the field is null.
+    ///
+    /// # Panics
+    /// If this is another kind of field.
+    #[track_caller]
+    pub fn elements(&self) -> impl Iterator<Item = &DecodedField> {
+        let element = match self.id.map(|id| spec_of(id).kind) {
+            Some(FieldType::Array(element)) => Some(element.name),
+            Some(FieldType::Records) => None,
+            _ => panic!("{} is no array:\n{self:?}", self.name),
+        };
+        // The other children are the length of an array, and bytes that were not decoded.
+        self.children.iter().filter(move |child| match element {
+            Some(name) => child.id.is_some_and(|id| spec_of(id).name == name),
+            None => child.value == Value::Struct,
+        })
+    }
+
     /// Adds the value to a leaf or an array. `shown` is its text.
     fn with_value(mut self, value: Value, shown: &str) -> DecodedField {
         self.details = format!("{} = {shown}", self.type_name);
         self.value = value;
         self
+    }
+}
+
+impl Index<&str> for DecodedField {
+    type Output = DecodedField;
+
+    #[track_caller]
+    fn index(&self, name: &str) -> &DecodedField {
+        let Some(field) = self.get(name) else {
+            panic!("{name} is missing in\n{self:?}")
+        };
+        field
+    }
+}
+
+impl Index<usize> for DecodedField {
+    type Output = DecodedField;
+
+    #[track_caller]
+    fn index(&self, index: usize) -> &DecodedField {
+        let Some(element) = self.elements().nth(index) else {
+            panic!("There is no element {index} in\n{self:?}")
+        };
+        element
+    }
+}
+
+/// Compares a field with each type that its value can be compared with.
+macro_rules! compare_like_value {
+    ($($type:ty),*) => {$(
+        impl PartialEq<$type> for DecodedField {
+            #[track_caller]
+            fn eq(&self, other: &$type) -> bool {
+                self.value == *other
+            }
+        }
+    )*};
+}
+
+compare_like_value!(i64, f64, bool, str, &str, Value);
+
+impl fmt::Debug for DecodedField {
+    /// The value of a leaf, or the tree of a struct or an array.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.children.is_empty() {
+            return fmt::Debug::fmt(&self.value, f);
+        }
+        write_fields(std::slice::from_ref(self), &mut String::new(), f)
     }
 }
 
@@ -112,6 +218,16 @@ pub(super) fn field_name(id: FieldId, field: &FieldSpec) -> String {
     name
 }
 
+/// Whether any message can have a field with this name in its tree.
+pub(super) fn is_field_name(name: &str) -> bool {
+    // The name of an element ends with its index.
+    let name = name.split_once('[').map_or(name, |(element, _)| element);
+    schema::MESSAGES.iter().any(|message| {
+        let mut fields = (0..).zip(message.fields());
+        fields.any(|(ord, field)| field_name(message.field_id(ord), field) == name || kind_name(field.kind) == name)
+    })
+}
+
 /// The bytes that offsets refer to.
 #[derive(Clone, Copy)]
 struct OffsetBase<'a> {
@@ -122,10 +238,10 @@ struct OffsetBase<'a> {
 
 /// Builds the object tree of one PDU.
 pub(super) struct ObjectTreeBuilder<'a> {
-    pub(super) tape: &'a Tape,
-    pub(super) summary: &'a Summary,
+    tape: &'a Tape,
+    summary: &'a Summary,
     /// The length of a size prefix that the PDU has, but the user's bytes do not: 0 or 4.
-    pub(super) added_prefix: u32,
+    added_prefix: u32,
     /// The memory in bytes that further fields may take. Those that do not fit are left out.
     pub(super) budget: usize,
     /// Whether a field was left out.
@@ -133,6 +249,37 @@ pub(super) struct ObjectTreeBuilder<'a> {
 }
 
 impl<'a> ObjectTreeBuilder<'a> {
+    /// Creates a builder for the PDU on `tape`. For the last two arguments, see the fields.
+    pub(super) fn new(summary: &'a Summary, tape: &'a Tape, added_prefix: u32, budget: usize) -> ObjectTreeBuilder<'a> {
+        ObjectTreeBuilder {
+            tape,
+            summary,
+            added_prefix,
+            budget,
+            is_cut: false,
+        }
+    }
+
+    /// Returns the tree of the body. If that would be incomplete, returns the reason, in words that follow "The body".
+    pub(super) fn build_body(&mut self, pdu: &'a [u8]) -> Result<DecodedField, &'static str> {
+        if self.summary.body.is_none() {
+            return Err("was not decoded");
+        }
+        if self.tape.stop().is_some() {
+            return Err("is cut or malformed");
+        }
+        let base = OffsetBase {
+            bytes: pdu,
+            is_buffer: false,
+        };
+        let body = self.container(node_events(self.tape.body()), base, false);
+        if self.is_cut {
+            Err("has too many fields")
+        } else {
+            Ok(body)
+        }
+    }
+
     /// Returns the top-level fields: size prefix, header, body, and any bytes after it.
     pub(super) fn build(&mut self, pdu: &'a [u8]) -> Vec<DecodedField> {
         let mut events = self.tape.events();
@@ -189,13 +336,14 @@ impl<'a> ObjectTreeBuilder<'a> {
         fields
     }
 
-    /// Creates a field without a value, and deducts it from the budget.
-    fn new_field(&mut self, name: String, type_name: &str, range: ByteRange, base: OffsetBase) -> DecodedField {
+    /// Creates a field without a value, and deducts it from the budget. Without an `id`, it is the length of an array.
+    fn new_field(&mut self, id: Option<FieldId>, type_name: &str, range: ByteRange, base: OffsetBase) -> DecodedField {
         self.budget = self.budget.saturating_sub(FIELD_COST);
         let shift = if base.is_buffer { 0 } else { self.added_prefix };
         let offset = range.at.saturating_sub(shift);
         DecodedField {
-            name,
+            id,
+            name: id.map_or_else(|| "length".to_owned(), |id| field_name(id, spec_of(id))),
             type_name: type_name.to_owned(),
             offset,
             size: (range.at + range.len).saturating_sub(shift) - offset,
@@ -225,7 +373,7 @@ impl<'a> ObjectTreeBuilder<'a> {
             FieldType::Array(element) => format!("[]{}", kind_name(element.kind)),
             kind => kind_name(kind).to_owned(),
         };
-        let mut field = self.new_field(field_name(id, spec), &type_name, ByteRange { at, len }, base);
+        let mut field = self.new_field(Some(id), &type_name, ByteRange { at, len }, base);
 
         if matches!(spec.kind, FieldType::Array(_)) {
             let plural = if count == 1 { "" } else { "s" };
@@ -272,7 +420,7 @@ impl<'a> ObjectTreeBuilder<'a> {
         } else {
             ("uvarint", i64::from(count) + 1, " (compact, n+1)")
         };
-        let field = self.new_field("length".to_owned(), type_name, range, base);
+        let field = self.new_field(None, type_name, range, base);
         field.with_value(unnamed_int(number), &format!("{number}{note}"))
     }
 
@@ -283,7 +431,7 @@ impl<'a> ObjectTreeBuilder<'a> {
         } else {
             kind_name(spec.kind)
         };
-        let field = self.new_field(field_name(id, spec), type_name, range, base);
+        let field = self.new_field(Some(id), type_name, range, base);
         let encoded = payload(base.bytes, range.at, range.len, 0);
         let (prefix, content) = encoded.split_at_checked(value.prefix().into()).unwrap_or_default();
         self.budget = self.budget.saturating_sub(content.len());

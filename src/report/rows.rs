@@ -22,6 +22,7 @@ use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::diagnosis::fold::Diagnosis;
 use crate::diagnosis::status::Status;
 use crate::facts::client::ClientKey;
+use crate::schema::error_codes::ERROR_CODES;
 
 /// The maximum number of rows in a section.
 pub(crate) const MAX_ROWS: usize = 11_000;
@@ -93,8 +94,19 @@ impl PartialEq<i64> for Cell {
 }
 
 impl PartialEq<&str> for Cell {
+    /// Panics if the cell is the name of an error, and `other` looks like one but is none. Otherwise, a test with a
+    /// misspelled error could never fail.
+    #[track_caller]
     fn eq(&self, other: &&str) -> bool {
-        matches!(self, Cell::Text(text) if **text == *other)
+        let Cell::Text(text) = self else { return false };
+        let is_error = |name: &str| ERROR_CODES.iter().any(|error| error.name == name);
+        let is_upper_case = !other.is_empty() && other.chars().all(|c| c.is_ascii_uppercase() || c == '_');
+        let is_misspelled = is_upper_case && is_error(text) && !is_error(other);
+        assert!(
+            !is_misspelled,
+            "{text} is compared with {other:?}, which is no error of Kafka"
+        );
+        **text == *other
     }
 }
 

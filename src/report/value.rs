@@ -1,8 +1,13 @@
 //! The value of a field in a [`Message`](super::message::Message).
 
-use std::fmt::{self, Display};
+use std::fmt::{self, Debug, Display};
+use std::sync::LazyLock;
+
+use foldhash::HashSet;
 
 use crate::bytes::text;
+use crate::schema::MESSAGES;
+use crate::schema::values::ValueNames;
 
 /// The value of a field.
 ///
@@ -11,7 +16,11 @@ use crate::bytes::text;
 /// - the same text, or its bytes,
 /// - a number with this name: `"NOT_CONTROLLER"`,
 /// - a UUID in Kafka's form or in that of RFC 4122.
-#[derive(Clone, Debug, PartialEq)]
+///
+/// # Panics
+/// A comparison panics if a number is compared with a string that is not the name of any number, or a secret with any
+/// string. Otherwise, a test with a misspelled error could never fail.
+#[derive(Clone, PartialEq)]
 #[non_exhaustive]
 pub enum Value {
     /// An integer of any width. For an array, it is the number of elements.
@@ -105,36 +114,71 @@ impl Display for Value {
                 number,
                 name: Some(name),
             } => write!(f, "{name} ({number})"),
-            Value::Int { number, name: None } => number.fmt(f),
-            Value::Bool(value) => value.fmt(f),
-            Value::Float(number) => number.fmt(f),
+            Value::Int { number, name: None } => Display::fmt(number, f),
+            Value::Bool(value) => Display::fmt(value, f),
+            Value::Float(number) => Display::fmt(number, f),
             Value::Text(raw) | Value::Finding(raw) => {
                 let mut visible = String::new();
                 text::write_text(raw.as_bytes(), &mut visible);
-                visible.fmt(f)
+                f.pad(&visible)
             }
-            Value::Bytes(bytes) => data_encoding::HEXLOWER.encode(bytes).fmt(f),
-            Value::Uuid(id) => text::kafka_uuid(*id).fmt(f),
-            Value::Null => "(null)".fmt(f),
-            Value::Hidden => "(not shown)".fmt(f),
-            Value::Struct => "(struct)".fmt(f),
+            Value::Bytes(bytes) => Display::fmt(&data_encoding::HEXLOWER.encode(bytes), f),
+            Value::Uuid(id) => Display::fmt(&text::kafka_uuid(*id), f),
+            Value::Null => f.pad("(null)"),
+            Value::Hidden => f.pad("(not shown)"),
+            Value::Struct => f.pad("(struct)"),
         }
     }
 }
 
+impl Debug for Value {
+    /// Like [`Display`], but texts and bytes are literals of Rust: `"orders"`, `b"key\x00"`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Value::Text(text) | Value::Finding(text) => Debug::fmt(text, f),
+            Value::Bytes(bytes) => write!(f, "b\"{}\"", bytes.escape_ascii()),
+            _ => Display::fmt(self, f),
+        }
+    }
+}
+
+/// Panics unless Kafka has a number with this name: an error code, an API key, or a value of an enumeration.
+#[track_caller]
+fn assert_is_value_name(name: &str) {
+    static NAMES: LazyLock<HashSet<&str>> = LazyLock::new(|| {
+        let fields = MESSAGES.iter().flat_map(|message| message.fields());
+        let tables: HashSet<ValueNames> = fields.map(|field| field.names).collect();
+        tables
+            .into_iter()
+            .flat_map(ValueNames::all)
+            .map(|(_, name)| name)
+            .collect()
+    });
+    assert!(
+        NAMES.contains(name),
+        "A number is compared with {name:?}, which is no name of an error, an API or another value of Kafka"
+    );
+}
+
 impl PartialEq<str> for Value {
+    #[track_caller]
     fn eq(&self, other: &str) -> bool {
         match self {
             Value::Text(text) | Value::Finding(text) => text == other,
             Value::Bytes(bytes) => bytes == other.as_bytes(),
-            Value::Int { name, .. } => *name == Some(other),
+            Value::Int { name, .. } => {
+                assert_is_value_name(other);
+                *name == Some(other)
+            }
+            Value::Hidden => panic!("A secret is not kept, so it cannot be compared with {other:?}"),
             Value::Uuid(id) => *text::kafka_uuid(*id) == *other || text::rfc4122(*id).eq_ignore_ascii_case(other),
-            Value::Bool(_) | Value::Float(_) | Value::Null | Value::Hidden | Value::Struct => false,
+            Value::Bool(_) | Value::Float(_) | Value::Null | Value::Struct => false,
         }
     }
 }
 
 impl PartialEq<&str> for Value {
+    #[track_caller]
     fn eq(&self, other: &&str) -> bool {
         *self == **other
     }

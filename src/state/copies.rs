@@ -161,16 +161,21 @@ impl<T> OriginalsOnly<T> {
         status == CopyStatus::Original
     }
 
+    /// Adds a PDU for [`next_released`](Self::next_released), unless it is a copy. A suspected one is held back.
+    pub(crate) fn push(&mut self, pdu: PduId, copies: &Copies, value: T) {
+        match copies.status(pdu) {
+            CopyStatus::Original => self.released.push_back(value),
+            CopyStatus::Suspected => self.suspected.push((pdu, value)),
+            CopyStatus::Copy => {}
+        }
+    }
+
     /// Removes the next PDU that was held back and has turned out to be an original. Returns `None` if there is none.
     pub(crate) fn next_released(&mut self, copies: &Copies) -> Option<T> {
         if self.decisions != copies.decisions {
             self.decisions = copies.decisions;
             for (pdu, value) in std::mem::take(&mut self.suspected) {
-                match copies.status(pdu) {
-                    CopyStatus::Original => self.released.push_back(value),
-                    CopyStatus::Suspected => self.suspected.push((pdu, value)),
-                    CopyStatus::Copy => {}
-                }
+                self.push(pdu, copies, value);
             }
         }
         self.released.pop_front()

@@ -11,6 +11,8 @@ pub(crate) struct Coverage {
     pub(crate) start: Timestamp,
     /// The number of frames.
     pub(crate) frames: u32,
+    /// Whether any request has had a readable header.
+    pub(crate) has_requests: bool,
     /// The number of TLS connections that were not decrypted, and the server of the first one.
     pub(crate) encrypted: Option<(u64, Endpoint)>,
     /// The number of requests with an unknown API key or version, and the key and version of the first one.
@@ -117,7 +119,7 @@ impl Coverage {
 }
 
 /// Increments a counter that also remembers the first thing that it counted.
-fn count_with_example<T>(counter: &mut Option<(u64, T)>, example: T) {
+pub(crate) fn count_with_example<T>(counter: &mut Option<(u64, T)>, example: T) {
     let (count, _) = counter.get_or_insert((0, example));
     *count += 1;
 }

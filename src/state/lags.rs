@@ -2,6 +2,7 @@
 
 use crate::bytes::cursor::SearchCursor;
 use crate::bytes::pdu::PduId;
+use crate::bytes::tape::FoundValue;
 
 /// The lag of one partition in one Fetch response.
 #[derive(Clone, Copy, Debug)]
@@ -46,5 +47,12 @@ impl FetchLags {
         let index = self.cursor.partition_point(&self.entries, |entry| entry.key() < key);
         let entry = self.entries.get(index)?;
         if entry.key() == key { Some(entry.lag) } else { None }
+    }
+
+    /// The offset from which a client has fetched the partition with this `high_watermark` in `response`. Returns
+    /// `None` if that was not captured.
+    pub(crate) fn fetch_offset(&self, response: PduId, high_watermark: &FoundValue) -> Option<i64> {
+        let lag = self.get(response, high_watermark.at)?;
+        Some(high_watermark.int()?.saturating_sub(lag))
     }
 }

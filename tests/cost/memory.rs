@@ -3,11 +3,12 @@
 use std::io::{self, Read};
 use std::time::Duration;
 
-use kraft::{NotReadReason, Report, report_from};
+use kraft::{NotReadReason, Reader, Report, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::encapsulation::{fragments, gre};
 use crate::support::frames::pcap;
+use crate::support::produce;
 use crate::support::produce_v3::{request, response};
 
 /// A capture that is generated round by round while it is read.
@@ -47,6 +48,31 @@ fn measure_rounds(rounds: u32, round: impl FnMut(&mut CaptureWriter, u32)) -> (R
         round,
         bytes: io::Cursor::default(),
     })
+}
+
+#[test]
+fn exporting_records_takes_little_memory_even_without_responses() {
+    const REQUESTS: u32 = 3000;
+    let mut connection = Connection::midstream(40_000, 9092);
+    let capture = GeneratedCapture {
+        writer: CaptureWriter::new(),
+        rounds: 0..REQUESTS,
+        round: |capture: &mut CaptureWriter, id| {
+            capture.send(
+                &mut connection,
+                End::Client,
+                &produce::request(9, id as i32, "app", 60_000),
+            );
+        },
+        bytes: io::Cursor::default(),
+    };
+    let mut count = 0;
+    let allocations = allocation_counter::measure(|| {
+        let records = Reader::new().stream("", capture).allow_incomplete().records();
+        count = records.expect("the capture should be valid").count();
+    });
+    assert_eq!(count, REQUESTS as usize);
+    assert!(allocations.bytes_max >> 20 < 80, "{allocations:?}");
 }
 
 #[test]

@@ -125,6 +125,50 @@ fn every_record_of_a_dump_is_in_the_messages_that_old_clients_fetched() {
     }
 }
 
+#[test]
+fn the_export_has_every_record_of_a_dump_that_a_client_fetched() {
+    for (name, ..) in DUMPS
+        .iter()
+        .filter(|(name, ..)| name.starts_with("codecs-") || is_converted(name))
+    {
+        let mut expected = BTreeSet::new();
+        for batch in dumped(name)
+            .iter()
+            .filter(|batch| batch.fields.get("isControl").is_none_or(|flag| flag == "false"))
+        {
+            for record in &batch.records {
+                expected.insert((
+                    batch.topic.clone(),
+                    record.field("offset").clone(),
+                    record.key.clone(),
+                    record.value.clone(),
+                ));
+            }
+        }
+        let text = |value: &kraft::Value| Some(String::from_utf8_lossy(value.as_bytes()?).into_owned());
+        let mut exported = BTreeSet::new();
+        let reader = kraft::Reader::new().file(format!("captures/ok/{name}.pcap"));
+        for record in reader
+            .direction(kraft::RecordDirection::Fetch)
+            .records()
+            .expect("readable")
+        {
+            let offset = record.offset.expect("a fetched record has an offset").to_string();
+            exported.insert((
+                record.topic.expect("it is named"),
+                offset,
+                text(&record.key),
+                text(&record.payload),
+            ));
+        }
+        let differences: Vec<_> = expected.symmetric_difference(&exported).collect();
+        assert!(
+            differences.is_empty() && !exported.is_empty(),
+            "{name}: {differences:?}"
+        );
+    }
+}
+
 /// Describes the values of a batch that differ between the dump and the decoder.
 fn describe_differences(pairs: Vec<ValuePair>, batch: &Batch) -> Vec<String> {
     let topic = &batch.topic;

@@ -23,9 +23,9 @@ fn run(arguments: &[&str], stdin: impl AsRef<[u8]>) -> Outcome {
     wait_for(child)
 }
 
-fn rules(decoded: &kraft::Decoded) -> Vec<&'static str> {
+fn rules(decoded: &kraft::Decoded) -> Vec<&str> {
     let diagnostics = decoded.messages.iter().flat_map(|message| &message.diagnostics);
-    diagnostics.map(|diagnostic| diagnostic.rule).collect()
+    diagnostics.map(|diagnostic| diagnostic.rule.as_str()).collect()
 }
 
 /// A Produce v3 request without a client id.

@@ -21,7 +21,7 @@ fn report(write_packets: impl FnOnce(&mut CaptureWriter)) -> Report {
 /// The rules of the problems, then those of the warnings in brackets, and those of resolved problems in parentheses.
 fn problem_rules(write_packets: impl FnOnce(&mut CaptureWriter)) -> Vec<String> {
     let report = report(write_packets);
-    let problems = report.problems.iter().map(|entry| entry.rule.clone());
+    let problems = report.problems.iter().map(|entry| entry.rule.to_string());
     let warnings = report.warnings.iter().map(|entry| format!("[{}]", entry.rule));
     let resolved = report.resolved.iter().map(|entry| format!("({})", entry.rule));
     problems.chain(warnings).chain(resolved).collect()

@@ -200,7 +200,7 @@ fn a_configured_port_is_treated_as_a_kafka_port() {
             .problems
             .into_iter()
             .chain(report.notes)
-            .map(|entry| entry.rule)
+            .map(|entry| entry.rule.to_string())
             .collect()
     };
     assert_eq!(rules(Reader::new()), [""; 0]);

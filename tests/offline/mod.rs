@@ -22,6 +22,7 @@ mod old_clients;
 mod overview;
 pub(crate) mod protocol;
 mod rebalances;
+mod records;
 mod report;
 mod tcp;
 mod testing_page;

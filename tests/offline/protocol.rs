@@ -246,7 +246,7 @@ fn rules(entries: &[Entry]) -> Vec<&str> {
 
 fn is_violation(entry: &Entry) -> bool {
     let is_about_size = ["wrong_request_size", "wrong_response_size"].contains(&entry.rule.as_str());
-    is_about_size || VIOLATIONS.iter().any(|rule| rule.name == entry.rule)
+    is_about_size || VIOLATIONS.iter().any(|rule| entry.rule == rule.name)
 }
 
 #[track_caller]
@@ -272,10 +272,11 @@ fn run(arguments: &[&str], stdin: &[u8]) -> Outcome {
 }
 
 /// The severity and the rule of each diagnostic of `kraft::decode`.
-fn diagnostics(bytes: &[u8]) -> Vec<(Severity, &'static str)> {
+fn diagnostics(bytes: &[u8]) -> Vec<(Severity, String)> {
     let decoded = kraft::decode(bytes);
     let all = decoded.messages.iter().flat_map(|message| &message.diagnostics);
-    all.map(|diagnostic| (diagnostic.severity, diagnostic.rule)).collect()
+    all.map(|diagnostic| (diagnostic.severity, diagnostic.rule.to_string()))
+        .collect()
 }
 
 #[test]
@@ -654,7 +655,7 @@ fn a_cut_batch_is_an_error_in_a_request_but_not_in_a_response() {
     let batch = valid_batch(1);
     let cut = &batch[..batch.len() - 3];
     let in_request = diagnostics(&produce_request(1, -1, cut.to_vec()));
-    assert_eq!(in_request, [(Severity::Error, "invalid_batch")]);
+    assert_eq!(in_request, [(Severity::Error, "invalid_batch".to_owned())]);
     let exchange = [fetch_request(1), fetch_response(1, cut)].concat();
     assert!(kraft::decode(&exchange).is_valid());
 }
@@ -664,9 +665,12 @@ fn bytes_left_in_a_record_are_an_error_but_those_after_the_body_are_a_note() {
     let fields = &record(0, b"one")[1..];
     let padded = [&varint(fields.len() as i32 + 2), fields, &[0, 0]].concat();
     let in_record = produce_request(1, -1, batch_of(0, &[padded]));
-    assert_eq!(diagnostics(&in_record), [(Severity::Error, "unused_bytes")]);
+    assert_eq!(diagnostics(&in_record), [(Severity::Error, "unused_bytes".to_owned())]);
     let after_body = with_end(&produce_request(1, -1, valid_batch(1)), 0, &[0, 0]);
-    assert_eq!(diagnostics(&after_body), [(Severity::Note, "trailing_bytes")]);
+    assert_eq!(
+        diagnostics(&after_body),
+        [(Severity::Note, "trailing_bytes".to_owned())]
+    );
 }
 
 /// BrokerHeartbeat with tag 0, which v1 has added. Its value is an empty array, of one byte.
@@ -679,7 +683,7 @@ fn heartbeat_with_tag(version: i16, declared_size: u8) -> Vec<u8> {
 fn a_known_tag_in_too_early_a_version_is_an_error() {
     assert_eq!(diagnostics(&heartbeat_with_tag(1, 1)), []);
     let too_early = diagnostics(&heartbeat_with_tag(0, 1));
-    assert_eq!(too_early, [(Severity::Error, "tag_not_in_version")]);
+    assert_eq!(too_early, [(Severity::Error, "tag_not_in_version".to_owned())]);
 }
 
 #[test]
@@ -687,7 +691,7 @@ fn a_wrong_size_of_a_known_tag_is_only_a_note() {
     for size in [0, 40] {
         assert_eq!(
             diagnostics(&heartbeat_with_tag(1, size)),
-            [(Severity::Note, "tag_size")]
+            [(Severity::Note, "tag_size".to_owned())]
         );
     }
 }

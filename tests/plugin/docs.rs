@@ -622,7 +622,7 @@ fn problems_in(capture: &Path) -> Vec<(String, String)> {
         };
         let text = without_symptom.to_string();
         (
-            without_symptom.rule,
+            without_symptom.rule.to_string(),
             strip_prefixes(&text).trim_end_matches('.').to_owned(),
         )
     };

@@ -54,7 +54,7 @@ pub fn problem_rules(scenario: &Scenario) -> Vec<String> {
         .problems
         .iter()
         .flat_map(kraft::Entry::with_related)
-        .map(|entry| entry.rule.clone())
+        .map(|entry| entry.rule.to_string())
         .collect()
 }
 

@@ -21,7 +21,7 @@ use crate::support::scenario::{Address, CONTROLLER, CONTROLLER_2, HOST_2, Scenar
 /// The rules of the report's problems, warnings and notes: `group_stuck`, `[member_idle]`, `(offset_rewind)`.
 fn reported_rules(scenario: &Scenario) -> Vec<String> {
     let report = report(scenario);
-    let problems = report.problems.iter().map(|problem| problem.rule.clone());
+    let problems = report.problems.iter().map(|problem| problem.rule.to_string());
     let warnings = report.warnings.iter().map(|warning| format!("[{}]", warning.rule));
     let notes = report.notes.iter().map(|note| format!("({})", note.rule));
     problems.chain(warnings).chain(notes).collect()

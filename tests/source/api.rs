@@ -4,8 +4,9 @@ const PUBLIC_NAMES: &str = "\
     CaptureSummary Cause Cell Cells Certainty ComponentKind ComponentName Decoded DecodedField DecodedKind \
     DecodedMessage Decoder Diagnostic Entry Event EvidenceItem GroupLag \
     IncrementalReader Interval Lane LaneSegment LaneState Message Messages NotRead NotReadReason ProblemUpdate ReadStep \
-    Reader RedactableText Report Severity Status Style TimeDelta Timeline Timestamp Validity Value Verdict decode \
-    messages report report_from";
+    Reader Record RecordDirection RecordHeader RecordReader RecordStatus Records RedactableText Report RuleName \
+    Severity Status Style TimeDelta Timeline Timestamp TimestampType Validity Value Verdict decode messages records \
+    report report_from";
 
 #[test]
 fn the_library_has_these_public_names() {

@@ -38,7 +38,20 @@ pub fn response(version: i16, id: i32, partitions: i32) -> Vec<u8> {
     framed(&ResponseHeader::default().with_correlation_id(id), &body, version)
 }
 
-fn framed<B: Encodable + HeaderVersion>(header: &impl Encodable, body: &B, version: i16) -> Vec<u8> {
+/// The response to [`request`] for partition 0, with an error code and the offset of the first record.
+pub fn result(version: i16, id: i32, error: i16, base_offset: i64) -> Vec<u8> {
+    let partition = PartitionProduceResponse::default()
+        .with_error_code(error)
+        .with_base_offset(base_offset);
+    let topic = TopicProduceResponse::default()
+        .with_name(TopicName("orders".into()))
+        .with_partition_responses(vec![partition]);
+    let body = ProduceResponse::default().with_responses(vec![topic]);
+    framed(&ResponseHeader::default().with_correlation_id(id), &body, version)
+}
+
+/// A header and a body of any API, after their size prefix.
+pub fn framed<B: Encodable + HeaderVersion>(header: &impl Encodable, body: &B, version: i16) -> Vec<u8> {
     let mut message = Vec::new();
     header
         .encode(&mut message, B::header_version(version))

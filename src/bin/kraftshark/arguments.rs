@@ -9,8 +9,20 @@ use kraft::Report;
 
 const USAGE: &str = "\
 kraftshark [report] [OPTIONS] FILE...
+       kraftshark records [OPTIONS] FILE...
        kraftshark capture [OPTIONS] FILE -- PROGRAM...
        kraftshark decode [OPTIONS] [INPUT]...";
+
+const RECORDS_EXAMPLES_AND_EXIT_STATUS: &str = "\
+Examples of records:
+  kraftshark records --topic orders --direction produce kafka.pcap > orders.jsonl
+  kraftshark records kafka.pcap | jq -c 'select(.key == \"order-17\")'
+  sudo tcpdump -i any -U -w - port 9092 | kraftshark records -
+
+Exit status of records:
+  0  All records were printed, or the reader of the output has closed it
+  2  Wrong usage, a file cannot be read, or the output cannot be written
+  3  Some traffic could not be read, so records may be missing. Standard error says why";
 
 const DECODE_EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples of decode:
@@ -74,6 +86,14 @@ pub enum Action {
     #[command(after_help = EXAMPLES_AND_EXIT_STATUS)]
     Report(ReportArguments),
 
+    /// Print each record that a client has produced or consumed, as a line of JSON
+    ///
+    /// The keys are those of kcat -J, and also direction, frame, client_id and status. A produced record is printed
+    /// when its response comes, with the offset that the broker has assigned, and each attempt is a line. Replication
+    /// is left out. For TLS, use tshark with the plugin and the keys: tshark -q -r FILE -z kraft,records.
+    #[command(after_help = RECORDS_EXAMPLES_AND_EXIT_STATUS)]
+    Records(RecordsArguments),
+
     /// Capture the traffic and TLS keys of a program, then print the report (Linux only)
     ///
     /// Starts dumpcap, runs PROGRAM with the settings that make Python and Node log their TLS keys, adds the keys to
@@ -89,6 +109,36 @@ pub enum Action {
     /// --api-version. Passwords and tokens are not shown.
     #[command(after_help = DECODE_EXAMPLES_AND_EXIT_STATUS)]
     Decode(DecodeArguments),
+}
+
+/// The arguments of `kraftshark records`.
+#[derive(Debug, Args)]
+pub struct RecordsArguments {
+    /// Captures: pcap or pcapng, with or without gzip, or - for standard input. Several files are merged by time
+    #[arg(value_name = "FILE", required = true)]
+    pub files: Vec<PathBuf>,
+
+    /// Print only the records of this topic, given by name or by id; repeatable
+    #[arg(long, short, value_name = "TOPIC", value_delimiter = ',')]
+    pub topic: Vec<String>,
+
+    /// Print only the records that are produced, or only those that are fetched
+    #[arg(long)]
+    pub direction: Option<DirectionArgument>,
+
+    /// A broker port, in addition to 9092, for connections that were opened before the capture began
+    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
+    pub port: Vec<u16>,
+}
+
+/// The values of `--direction`.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub enum DirectionArgument {
+    /// From producers to brokers
+    Produce,
+    /// From brokers to consumers
+    #[value(alias = "consume")]
+    Fetch,
 }
 
 /// The arguments of `kraftshark decode`.
@@ -278,6 +328,8 @@ mod tests {
     const SYNOPSIS: &str = r".SH SYNOPSIS
 \fBkraftshark\fR [\fBreport\fR] [\fIOPTIONS\fR] \fIFILE\fR...
 .br
+\fBkraftshark records\fR [\fIOPTIONS\fR] \fIFILE\fR...
+.br
 \fBkraftshark capture\fR [\fIOPTIONS\fR] \fIFILE\fR \-\- \fIPROGRAM\fR...
 .br
 \fBkraftshark decode\fR [\fIOPTIONS\fR] [\fIINPUT\fR]...
@@ -305,6 +357,15 @@ mod tests {
         })
     }
 
+    /// The description and the options of a subcommand that shares none with `report`.
+    fn subcommand_section(name: &str) -> String {
+        let command = CommandLine::command().find_subcommand(name).cloned();
+        let manual = Man::new(command.expect("it is defined above").disable_help_flag(true));
+        let description = section(&manual, Man::render_description_section);
+        let options = section(&manual, Man::render_options_section);
+        description.replace("DESCRIPTION", &name.to_uppercase()) + &options.replace(".SH OPTIONS\n", "")
+    }
+
     /// The examples and the exit status as sections in which `man` does not fill the lines.
     fn literal_sections(help: &str) -> String {
         let mut text = String::new();
@@ -323,8 +384,6 @@ mod tests {
     fn the_manual_page_matches_the_help() {
         let report = Man::new(CommandLine::command());
         let capture = Man::new(capture_command());
-        let decode = CommandLine::command().find_subcommand("decode").cloned();
-        let decode = Man::new(decode.expect("it is defined above").disable_help_flag(true));
         let page = [
             section(&report, Man::render_title),
             section(&report, Man::render_name_section),
@@ -334,9 +393,10 @@ mod tests {
             section(&capture, Man::render_description_section).replace(".SH DESCRIPTION", ".SH CAPTURE"),
             ".PP\nThe options above apply, except \\-\\-follow and \\-\\-keys.\n".to_owned(),
             section(&capture, Man::render_options_section).replace(".SH OPTIONS\n", ""),
-            section(&decode, Man::render_description_section).replace(".SH DESCRIPTION", ".SH DECODE"),
-            section(&decode, Man::render_options_section).replace(".SH OPTIONS\n", ""),
+            subcommand_section("records"),
+            subcommand_section("decode"),
             literal_sections(EXAMPLES_AND_EXIT_STATUS),
+            literal_sections(RECORDS_EXAMPLES_AND_EXIT_STATUS),
             literal_sections(DECODE_EXAMPLES_AND_EXIT_STATUS),
             SEE_ALSO.to_owned(),
         ];

@@ -6,30 +6,32 @@ mod arguments;
 #[cfg(target_os = "linux")]
 mod capture;
 mod decode;
+mod files;
 mod hex;
 mod messages;
 mod pipe;
 mod progress;
+mod records;
 mod tshark;
 
-use std::io::{self, BufWriter, ErrorKind, IsTerminal, Write};
+use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
-use kraft::{NotRead, NotReadReason, Reader, Report, Style, Verdict};
+use kraft::{Reader, Report, Style, Verdict};
 
 use crate::arguments::{Action, CaptureArguments, CheckLevel, CommandLine, ReportArguments};
+use crate::files::{is_pipe, reader_of};
 use crate::messages::{open, print_message};
-use crate::pipe::Pipe;
 
 /// The exit status with `--check` if there is a problem, and of `decode` for a malformed message.
 const EXIT_PROBLEMS: u8 = 1;
 /// The exit status if a file cannot be read or written. clap uses the same one for wrong usage.
 const EXIT_FAILURE: u8 = 2;
 /// The exit status with `--check` if some traffic could not be read, or there is no Kafka traffic. Also that
-/// of `decode` if some bytes could not be checked.
+/// of `records` in these cases, and of `decode` if some bytes could not be checked.
 const EXIT_INCOMPLETE: u8 = 3;
 
 fn main() -> ExitCode {
@@ -45,6 +47,7 @@ fn main() -> ExitCode {
 fn run(action: Action) -> io::Result<ExitCode> {
     let arguments = match action {
         Action::Report(arguments) => arguments,
+        Action::Records(arguments) => return records::run(&arguments),
         Action::Capture(arguments) => run_capture(arguments)?,
         Action::Decode(arguments) => return decode::run(&arguments),
     };
@@ -101,67 +104,16 @@ fn build_report(arguments: &ReportArguments) -> io::Result<Report> {
     let mut report = reader.report();
 
     if was_interrupted {
-        report.add_not_read(NotRead {
-            reason: NotReadReason::Limit,
-            text: "Ctrl+C stopped the analysis before the end of the capture"
-                .to_owned()
-                .into(),
-            remedy: String::new(),
-            count: 1,
-        });
+        report.add_not_read(pipe::describe_interruption());
     } else if has_secrets {
         report = tshark::decrypt(report, &detected_ports, arguments);
     }
     Ok(report)
 }
 
-fn is_stdin(file: &Path) -> bool {
-    file == Path::new("-")
-}
-
-fn is_pipe(file: &Path) -> bool {
-    is_stdin(file)
-        || file
-            .metadata()
-            .is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
-}
-
-/// Rejects mistakes in the list of files that clap cannot see.
-fn check_files(arguments: &ReportArguments) -> io::Result<()> {
-    let stdin_count = arguments.files.iter().filter(|file| is_stdin(file)).count();
-    if stdin_count > 1 {
-        return Err(io::Error::other("- can be given only once"));
-    }
-    if stdin_count == 1 && io::stdin().is_terminal() {
-        return Err(io::Error::other("- is for a pipe: tcpdump -U -w - | kraftshark -"));
-    }
-
-    // After an option, clap takes the name of a subcommand for that of a file.
-    for command in ["report", "capture", "decode"] {
-        let path = Path::new(command);
-        if arguments.files.first().is_some_and(|file| file == path) && !path.exists() {
-            return Err(io::Error::other(format!(
-                "Put options after the command: kraftshark {command} [OPTIONS] ..."
-            )));
-        }
-    }
-    Ok(())
-}
-
 fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> {
-    check_files(arguments)?;
     let options = &arguments.options;
-
-    let mut reader = Reader::new();
-    for file in &arguments.files {
-        reader = if is_stdin(file) {
-            reader.stream("The standard input", Pipe::new(io::stdin()))
-        } else if is_pipe(file) {
-            reader.stream(&file.to_string_lossy(), Pipe::new(open(file)?))
-        } else {
-            reader.file(file)
-        };
-    }
+    let mut reader = reader_of(&arguments.files)?;
     if arguments.follow || arguments.files.iter().any(|file| is_pipe(file)) {
         pipe::catch_interrupts()?;
     }

@@ -7,6 +7,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 use std::{process, thread};
 
+use kraft::{NotRead, NotReadReason};
+
 /// How long a read blocks. This is also the time that tcpdump gets after Ctrl+C to write its last packets.
 const READ_TIMEOUT: Duration = Duration::from_millis(200);
 /// How long after Ctrl+C a pipe is read if packets keep arriving.
@@ -47,6 +49,18 @@ pub fn should_stop(is_idle: bool) -> bool {
 pub fn has_unread_input() -> bool {
     let blocked = Duration::from_micros(BLOCKED_MICROS.load(Ordering::Relaxed));
     should_stop(false) && blocked < GRACE_PERIOD / 3
+}
+
+/// The entry for the input that is left if [`has_unread_input`] holds.
+pub fn describe_interruption() -> NotRead {
+    NotRead {
+        reason: NotReadReason::Limit,
+        text: "Ctrl+C stopped the analysis before the end of the capture"
+            .to_owned()
+            .into(),
+        remedy: String::new(),
+        count: 1,
+    }
 }
 
 /// A pipe that a thread reads. A read fails with [`ErrorKind::WouldBlock`] if nothing arrives within [`READ_TIMEOUT`].

@@ -60,28 +60,54 @@ pub fn read_all(reader: &mut IncrementalReader, arguments: &ReportArguments) {
     }
 }
 
-/// Reads the rest of the input. The bar is drawn on standard error, and only if that is a terminal.
+/// Reads the rest of the input.
 fn read_with_progress_bar(reader: &mut IncrementalReader) {
-    let started_at = Instant::now();
-    let mut bar = None;
-    let mut last_position = 0;
+    let mut bar = DelayedBar::new("Ctrl+C prints the report");
     while next_step(reader).is_some() {
-        let (position, size) = reader.progress();
-        if position != last_position && started_at.elapsed() > PROGRESS_BAR_DELAY {
-            bar.get_or_insert_with(|| progress_bar(size)).set_position(position);
-        }
-        last_position = position;
+        bar.update(reader.progress());
     }
 }
 
-fn progress_bar(size: Option<u64>) -> ProgressBar {
+/// A progress bar that appears if reading takes long. It is drawn on standard error, and only if that is a terminal.
+pub struct DelayedBar {
+    started_at: Instant,
+    /// The text after the position in a pipe.
+    hint: &'static str,
+    last_position: u64,
+    bar: Option<ProgressBar>,
+}
+
+impl DelayedBar {
+    /// Starts the delay. `hint` says how to end the reading of a pipe.
+    pub fn new(hint: &'static str) -> DelayedBar {
+        DelayedBar {
+            started_at: Instant::now(),
+            hint,
+            last_position: 0,
+            bar: None,
+        }
+    }
+
+    /// Shows the number of bytes that were read, and the total if it is known.
+    pub fn update(&mut self, (position, size): (u64, Option<u64>)) {
+        if position != self.last_position && self.started_at.elapsed() > PROGRESS_BAR_DELAY {
+            let bar = self.bar.get_or_insert_with(|| progress_bar(size, self.hint));
+            bar.set_position(position);
+        }
+        self.last_position = position;
+    }
+}
+
+fn progress_bar(size: Option<u64>, hint: &'static str) -> ProgressBar {
     let template = match size {
         Some(_) => "Reading {wide_bar} {decimal_bytes} of {decimal_total_bytes}",
-        None => "Reading: {decimal_bytes} so far. Ctrl+C prints the report",
+        None => "Reading: {decimal_bytes} so far. {msg}",
     };
     let style = ProgressStyle::with_template(template).expect("the template is valid");
     let bar = size.map_or_else(ProgressBar::no_length, ProgressBar::new);
-    bar.with_style(style).with_finish(ProgressFinish::AndClear)
+    bar.with_style(style)
+        .with_message(hint)
+        .with_finish(ProgressFinish::AndClear)
 }
 
 /// Reads the input, and prints the problem updates after each second of capture time and when the traffic pauses.

@@ -35,9 +35,10 @@ pub(crate) fn batch_headers(bytes: &[u8]) -> impl Iterator<Item = BatchHeader<'_
 }
 
 impl<'a> BatchHeader<'a> {
-    fn parse(batch: &'a [u8]) -> Option<BatchHeader<'a>> {
+    /// Reads the header of a complete batch. Returns `None` if it is too short for its format.
+    pub(crate) fn parse(batch: &'a [u8]) -> Option<BatchHeader<'a>> {
         let base_offset = i64::from_be_bytes(bytes_at(batch, 0)?);
-        if batch[MAGIC_AT] != 2 {
+        if *batch.get(MAGIC_AT)? != 2 {
             // The formats before magic 2 start with the offset of their last message.
             return Some(BatchHeader {
                 base_offset,
@@ -92,6 +93,22 @@ impl<'a> BatchHeader<'a> {
         if id >= 0 { Some(id) } else { None }
     }
 
+    /// Whether the batch belongs to one of the `aborted` transactions, each of which is a producer id and a first
+    /// offset. Call this for each batch in order: a marker removes its transaction.
+    pub(crate) fn is_aborted(&self, aborted: &mut BTreeSet<(i64, i64)>) -> bool {
+        let Some(producer_id) = self.producer_id() else {
+            return false;
+        };
+        let started_earlier = (producer_id, i64::MIN)..=(producer_id, self.base_offset);
+        let Some(&transaction) = aborted.range(started_earlier).next() else {
+            return false;
+        };
+        if self.is_control {
+            aborted.remove(&transaction);
+        }
+        true
+    }
+
     /// Whether this is the marker that aborts a transaction. Its key has the version 0 and the type 0
     /// (`ControlRecordType`).
     pub(crate) fn is_abort_marker(&self) -> bool {
@@ -101,10 +118,8 @@ impl<'a> BatchHeader<'a> {
     /// The key of the first record, if the batch is not compressed.
     fn first_key(&self) -> Option<&'a [u8]> {
         let mut records = self.bytes?.get(RECORDS_AT..)?;
-        let (_attributes, mut fields) = take_nullable_bytes(&mut records)??.split_first()?;
-        let _timestamp_delta = take_varlong(&mut fields)?;
-        let _offset_delta = take_varlong(&mut fields)?;
-        take_nullable_bytes(&mut fields)?
+        let (_, fields) = take_record(&mut records)?;
+        fields.key
     }
 
     /// The timestamp of the first record, in milliseconds since the Unix epoch; `None` unless the magic is 2.
@@ -139,20 +154,79 @@ impl<'a> BatchHeader<'a> {
         }
 
         while !records.is_empty() {
-            let record = take_nullable_bytes(&mut records)??;
-            let (_attributes, mut fields) = record.split_first()?;
-            let _timestamp_delta = take_varlong(&mut fields)?;
-            let offset_delta = take_varlong(&mut fields)?;
-            let _key = take_nullable_bytes(&mut fields)?;
-            let Some(value) = take_nullable_bytes(&mut fields)? else {
+            let (deltas, fields) = take_record(&mut records)?;
+            let Some(value) = fields.value else {
                 continue;
             };
-            if !visit(self.base_offset.saturating_add(offset_delta), value) {
+            if !visit(self.base_offset.saturating_add(deltas.offset), value) {
                 return None;
             }
         }
         Some(())
     }
+}
+
+/// The timestamp and the offset of a record, relative to those of its batch.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RecordDeltas {
+    /// In milliseconds.
+    pub(super) timestamp: i64,
+    pub(super) offset: i64,
+}
+
+/// The content of a record. `None` stands for null.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RecordFields<'a> {
+    /// The key.
+    pub(crate) key: Option<&'a [u8]>,
+    /// The value.
+    pub(crate) value: Option<&'a [u8]>,
+    /// The encoded headers, starting with their count.
+    headers: &'a [u8],
+}
+
+impl<'a> RecordFields<'a> {
+    /// The content of a message of magic 0 or 1.
+    pub(super) fn without_headers(key: Option<&'a [u8]>, value: Option<&'a [u8]>) -> RecordFields<'a> {
+        RecordFields {
+            key,
+            value,
+            headers: &[0],
+        }
+    }
+
+    /// The declared number of headers; `None` if it is missing or negative.
+    pub(crate) fn header_count(&self) -> Option<u32> {
+        take_varlong(&mut { self.headers })?.try_into().ok()
+    }
+
+    /// Calls `visit` with the key and the value of each header. Returns `None` if they are malformed, or do not fill
+    /// the record.
+    pub(crate) fn visit_headers(&self, mut visit: impl FnMut(&'a [u8], Option<&'a [u8]>)) -> Option<()> {
+        let mut rest = self.headers;
+        let count = u32::try_from(take_varlong(&mut rest)?).ok()?;
+        for _ in 0..count {
+            let key = take_nullable_bytes(&mut rest)??;
+            let value = take_nullable_bytes(&mut rest)?;
+            visit(key, value);
+        }
+        if rest.is_empty() { Some(()) } else { None }
+    }
+}
+
+/// Takes a record of magic 2 from the start of `records`. Returns `None` if it is malformed before its headers.
+pub(super) fn take_record<'a>(records: &mut &'a [u8]) -> Option<(RecordDeltas, RecordFields<'a>)> {
+    let (_attributes, mut rest) = take_nullable_bytes(records)??.split_first()?;
+    let deltas = RecordDeltas {
+        timestamp: take_varlong(&mut rest)?,
+        offset: take_varlong(&mut rest)?,
+    };
+    let fields = RecordFields {
+        key: take_nullable_bytes(&mut rest)?,
+        value: take_nullable_bytes(&mut rest)?,
+        headers: rest,
+    };
+    Some((deltas, fields))
 }
 
 /// The records of a compressed batch, for measuring its compression ratio later, or not at all.
@@ -201,26 +275,16 @@ pub(crate) fn count_records(bytes: &[u8], length: u32, mut aborted: BTreeSet<(i6
     total
 }
 
-/// Counts the records that an application gets from one batch. A transaction marker removes its transaction from
-/// `aborted`. Returns `None` if the header is incomplete or the count is negative.
+/// Counts the records that an application gets from one batch. Returns `None` if the header is incomplete or the count
+/// is negative.
 fn count_batch(batch: &[u8], aborted: &mut BTreeSet<(i64, i64)>) -> Option<u32> {
     if *batch.get(MAGIC_AT)? < 2 {
         return Some(1);
     }
     let count = u32::try_from(i32::from_be_bytes(bytes_at(batch, RECORD_COUNT_AT)?)).ok()?;
-    let base_offset = i64::from_be_bytes(bytes_at(batch, 0)?);
-    let producer_id = i64::from_be_bytes(bytes_at(batch, PRODUCER_ID_AT)?);
-    let attributes = u16::from_be_bytes(bytes_at(batch, ATTRIBUTES_AT)?);
-    let is_marker = i64::from(attributes) & CONTROL_BIT != 0;
-
-    let started_earlier = (producer_id, i64::MIN)..=(producer_id, base_offset);
-    if let Some(&transaction) = aborted.range(started_earlier).next() {
-        if is_marker {
-            aborted.remove(&transaction);
-        }
-        return Some(0);
-    }
-    Some(if is_marker { 0 } else { count })
+    let header = BatchHeader::parse(batch)?;
+    let is_skipped = header.is_aborted(aborted) || header.is_control;
+    Some(if is_skipped { 0 } else { count })
 }
 
 /// Iterates over the checksums of the complete batches of magic 2. A checksum does not cover the offset, so a consumer

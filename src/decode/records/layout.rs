@@ -17,7 +17,8 @@ pub(super) const BASE_TIMESTAMP_AT: usize = 27;
 pub(super) const MAX_TIMESTAMP_AT: usize = 35;
 pub(super) const PRODUCER_ID_AT: usize = 43;
 pub(super) const RECORD_COUNT_AT: usize = 57;
-pub(super) const RECORDS_AT: usize = 61;
+/// The records follow the header, so no batch is smaller than this.
+pub(crate) const RECORDS_AT: usize = 61;
 
 /// The minimum length of a batch of magic 2, without [`LOG_OVERHEAD`].
 pub(super) const MIN_BATCH_LENGTH: i32 = 49;
@@ -55,4 +56,9 @@ pub(crate) fn batch_size(bytes: &[u8]) -> Option<usize> {
         return None;
     }
     Some(LOG_OVERHEAD + length as usize)
+}
+
+/// Whether `bytes` can be the start of a batch: they end before its magic byte, or have a possible length.
+pub(crate) fn may_start_batch(bytes: &[u8]) -> bool {
+    bytes.len() <= MAGIC_AT || batch_size(bytes).is_some()
 }

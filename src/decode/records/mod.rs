@@ -12,6 +12,7 @@ mod batch;
 mod compressed;
 mod control;
 mod coordinator;
+mod cursor;
 mod decoder;
 mod fields;
 mod header;
@@ -22,6 +23,7 @@ mod record;
 #[cfg(feature = "plugin")]
 pub(crate) use self::control::CONTROL_VALUES;
 pub(super) use self::coordinator::recognize_topic;
+pub(crate) use self::cursor::{BatchError, RawRecord, RecordCursor, RecordTime};
 pub(super) use self::decoder::BatchDecoder;
 pub(crate) use self::decoder::{BatchDepth, BatchOrigin};
 pub(crate) use self::fields::{
@@ -30,4 +32,4 @@ pub(crate) use self::fields::{
 };
 pub use self::fields::{RECORD_BATCH, SET_VALUE};
 pub(crate) use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_headers, count_records};
-pub(crate) use self::layout::batch_size;
+pub(crate) use self::layout::{RECORDS_AT, batch_size, may_start_batch};

@@ -16,7 +16,6 @@ use crate::findings::rule::Rule;
 use crate::state::State;
 
 /// The names and summaries of these causes.
-#[cfg(feature = "internals")]
 pub static DATA_CAUSES: [&Rule; 5] = [
     &unclean_election::RULE,
     &no_idempotence::RULE,

@@ -198,6 +198,9 @@ tap_packet_status kraft_srt_packet(void *data, packet_info *pinfo, epan_dissect_
 void kraft_tap_pdu(const kraft_pdu *pdu);
 void kraft_table_packet(guint32 listener, guint32 frame);
 gboolean kraft_print_report(guint32 listener, gboolean is_masked);
+void kraft_records_start(void);
+void kraft_records_packet(guint32 frame);
+void kraft_records_finish(void);
 void kraft_table_show(guint32 table);
 void kraft_table_reset(guint32 table);
 void kraft_window_reset(void);
@@ -218,7 +221,10 @@ dissector_handle_t kraft_find_subdissector(const kraft_pdu *pdu, const char *top
 void kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start,
     guint32 length, proto_tree *tree);
 void kraft_register_tables(const kraft_table *tables, guint32 count);
+#define KRAFT_RECORDS 1000 /* the listener of -z kraft,records, which is no report */
 void kraft_register_option(const char *name, guint32 listener);
+void kraft_flush_stdout(void);
+void kraft_report_unread_records(const char *text);
 void kraft_clear_table(guint32 table);
 void kraft_show_text(const kraft_row *position, guint32 column, const char *text);
 void kraft_show_number(const kraft_row *position, guint32 column, double number);

@@ -396,7 +396,7 @@ register_table(table_state *state, const kraft_table *table)
 /* An option -z NAME[,mask][,FILTER] whose output the plugin prints itself. */
 typedef struct {
     stat_tap_ui ui;
-    guint32 listener;
+    guint32 listener; /* KRAFT_RECORDS, or the index of a report */
     gboolean is_given;
     gboolean is_masked;
 } printed_option;
@@ -418,6 +418,33 @@ print_option(void *data)
         report_failure("The report of -z %s could not be printed.", option->ui.cli_string);
 }
 
+static tap_packet_status
+records_packet(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_,
+    tap_flags_t flags _U_)
+{
+    kraft_records_packet(kraft_frame_of(pinfo));
+    return TAP_PACKET_REDRAW;
+}
+
+static void
+finish_records(void *data _U_)
+{
+    kraft_records_finish();
+}
+
+/* Writes what tshark has printed so far, so that a line from Rust does not land in the middle of one of its lines. */
+void
+kraft_flush_stdout(void)
+{
+    fflush(stdout);
+}
+
+void
+kraft_report_unread_records(const char *text)
+{
+    report_failure("-z kraft,records: %s", text);
+}
+
 /* Each program has a fixed name, whatever its file is called. */
 gboolean
 kraft_is_tshark(void)
@@ -437,6 +464,7 @@ start_option(printed_option *option, const char *argument)
 {
     const char *name = option->ui.cli_string;
     const char *rest = argument + strlen(name);
+    const gboolean is_records = option->listener == KRAFT_RECORDS;
     const char *filter;
     GString *error;
 
@@ -446,17 +474,24 @@ start_option(printed_option *option, const char *argument)
     }
     option->is_given = TRUE;
     option->is_masked = strcmp(rest, ",mask") == 0 || g_str_has_prefix(rest, ",mask,");
+    if (option->is_masked && is_records) {
+        report_failure("-z %s: records cannot be masked.", name);
+        return FALSE;
+    }
     if (option->is_masked)
         rest += strlen(",mask");
     filter = *rest == ',' ? rest + 1 : NULL;
-    error = register_tap_listener(KRAFT_TAP, option, filter, TL_REQUIRES_NOTHING, NULL, option_packet, print_option,
-        NULL);
+    error = register_tap_listener(KRAFT_TAP, option, filter, TL_REQUIRES_NOTHING, NULL,
+        is_records ? records_packet : option_packet, is_records ? finish_records : print_option, NULL);
     if (error) {
         report_failure("-z %s: %s", name, error->str);
         g_string_free(error, TRUE);
         return FALSE;
     }
-    expect_printed_option();
+    if (is_records)
+        kraft_records_start();
+    else
+        expect_printed_option();
     /* The report says how long the capture is, also if there is no Kafka in it. */
     kraft_enable_postdissector();
     return TRUE;

@@ -1,0 +1,63 @@
+//! Opens the captures that the command line names.
+
+use std::io::{self, IsTerminal};
+use std::path::{Path, PathBuf};
+
+use kraft::Reader;
+
+use crate::messages::open;
+use crate::pipe::Pipe;
+
+/// Returns a reader for files, named pipes, and `-` for standard input.
+///
+/// # Errors
+/// If the list has a mistake, or a named pipe cannot be opened.
+pub fn reader_of(files: &[PathBuf]) -> io::Result<Reader<'static>> {
+    check_files(files)?;
+    let mut reader = Reader::new();
+    for file in files {
+        reader = if is_stdin(file) {
+            reader.stream("The standard input", Pipe::new(io::stdin()))
+        } else if is_pipe(file) {
+            reader.stream(&file.to_string_lossy(), Pipe::new(open(file)?))
+        } else {
+            reader.file(file)
+        };
+    }
+    Ok(reader)
+}
+
+/// Whether a name on the command line stands for standard input.
+pub fn is_stdin(file: &Path) -> bool {
+    file == Path::new("-")
+}
+
+/// Whether a capture can be read only once, and may be live.
+pub fn is_pipe(file: &Path) -> bool {
+    is_stdin(file)
+        || file
+            .metadata()
+            .is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
+}
+
+/// Rejects mistakes in the list of files that clap cannot see.
+fn check_files(files: &[PathBuf]) -> io::Result<()> {
+    let stdin_count = files.iter().filter(|file| is_stdin(file)).count();
+    if stdin_count > 1 {
+        return Err(io::Error::other("- can be given only once"));
+    }
+    if stdin_count == 1 && io::stdin().is_terminal() {
+        return Err(io::Error::other("- is for a pipe: tcpdump -U -w - | kraftshark -"));
+    }
+
+    // After an option, clap takes the name of a subcommand for that of a file.
+    for command in ["report", "records", "capture", "decode"] {
+        let path = Path::new(command);
+        if files.first().is_some_and(|file| file == path) && !path.exists() {
+            return Err(io::Error::other(format!(
+                "Put options after the command: kraftshark {command} [OPTIONS] ..."
+            )));
+        }
+    }
+    Ok(())
+}

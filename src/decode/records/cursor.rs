@@ -1,0 +1,263 @@
+//! Reads the records of a batch one at a time, directly from its bytes. Unlike a tape, this needs no memory for each
+//! record, so that batches of any size can be exported.
+
+use super::header::{BatchHeader, RecordFields, take_record};
+use super::layout::{ATTRIBUTES_AT, CODEC_BITS, LOG_APPEND_TIME_BIT, MAGIC_AT, RECORDS_AT, batch_size, bytes_at};
+use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
+
+/// The position of the attributes in a message of magic 0 or 1.
+const LEGACY_ATTRIBUTES_AT: usize = MAGIC_AT + 1;
+
+/// Why the records of a batch cannot be read, or not all of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BatchError {
+    /// The format or the codec is unknown, or the bytes do not follow it.
+    Malformed,
+    /// The records exceed the limits of decompression.
+    TooLarge,
+}
+
+/// The timestamp of a record, in milliseconds since the Unix epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct RecordTime {
+    /// The value. Kafka uses -1 for a record without a timestamp.
+    pub(crate) millis: i64,
+    /// Whether the broker has set it (`message.timestamp.type=LogAppendTime`).
+    pub(crate) is_log_append_time: bool,
+}
+
+/// A record of any format. It borrows its bytes from a [`RecordCursor`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RawRecord<'a> {
+    /// The offset according to the batch. In a Produce request, it is not the one that the broker assigns.
+    pub(crate) offset: i64,
+    /// The timestamp; `None` for magic 0.
+    pub(crate) time: Option<RecordTime>,
+    /// The key, the value and the headers.
+    pub(crate) fields: RecordFields<'a>,
+}
+
+/// The encoding of the records in a [`RecordCursor`], and the fields of their batch that they depend on.
+#[derive(Clone, Copy, Debug)]
+enum RecordEncoding {
+    /// Records of magic 2.
+    V2 {
+        base_offset: i64,
+        base_timestamp: i64,
+        log_append_time: Option<i64>,
+        /// The number of records that the header declares, and that were not read yet.
+        remaining: u32,
+    },
+    /// Messages of magic 0 or 1.
+    Legacy {
+        /// The number to add to the offset in each message.
+        base_offset: i64,
+        log_append_time: Option<i64>,
+    },
+}
+
+/// A position in the records of one batch. Its buffer is reused for the next batch.
+#[derive(Debug, Default)]
+pub(crate) struct RecordCursor {
+    /// The uncompressed records.
+    buffer: Vec<u8>,
+    position: usize,
+    /// `None` if there is no batch, or nothing more can be read from it.
+    encoding: Option<RecordEncoding>,
+}
+
+impl RecordCursor {
+    /// Moves to the first record of a complete batch, or of a message of magic 0 or 1.
+    ///
+    /// # Errors
+    /// If the batch cannot be decompressed or has an unknown format. The cursor then has no records.
+    pub(crate) fn open(&mut self, batch: &[u8]) -> Result<(), BatchError> {
+        self.encoding = None;
+        self.position = 0;
+        let encoding = match batch.get(MAGIC_AT) {
+            Some(0 | 1) => self.open_legacy(batch)?,
+            Some(2) => self.open_v2(batch)?,
+            _ => return Err(BatchError::Malformed),
+        };
+        self.encoding = Some(encoding);
+        Ok(())
+    }
+
+    fn open_v2(&mut self, batch: &[u8]) -> Result<RecordEncoding, BatchError> {
+        let header = BatchHeader::parse(batch).ok_or(BatchError::Malformed)?;
+        let attributes = bytes_at(batch, ATTRIBUTES_AT).map_or(0, i16::from_be_bytes);
+        let records = batch.get(RECORDS_AT..).ok_or(BatchError::Malformed)?;
+        self.fill_buffer(records, attributes.into(), false)?;
+        let is_log_append_time = i64::from(attributes) & LOG_APPEND_TIME_BIT != 0;
+        Ok(RecordEncoding::V2 {
+            base_offset: header.base_offset,
+            base_timestamp: header.base_timestamp().ok_or(BatchError::Malformed)?,
+            log_append_time: if is_log_append_time {
+                header.max_timestamp()
+            } else {
+                None
+            },
+            remaining: header.record_count(),
+        })
+    }
+
+    /// Opens a plain message, or a wrapper whose value is a compressed message set (`AbstractLegacyRecordBatch`).
+    fn open_legacy(&mut self, batch: &[u8]) -> Result<RecordEncoding, BatchError> {
+        let wrapper = take_legacy_message(&mut { batch }).ok_or(BatchError::Malformed)?;
+        if wrapper.attributes & CODEC_BITS == 0 {
+            self.fill_buffer(batch, 0, true)?;
+            return Ok(RecordEncoding::Legacy {
+                base_offset: 0,
+                log_append_time: None,
+            });
+        }
+        let compressed = wrapper.record.fields.value.ok_or(BatchError::Malformed)?;
+        self.fill_buffer(compressed, wrapper.attributes, true)?;
+
+        // In magic 1, the inner offsets are relative, and the wrapper has the absolute offset of the last message.
+        let mut base_offset = 0;
+        if wrapper.record.time.is_some() && wrapper.record.offset != 0 {
+            let mut messages = &self.buffer[..];
+            let last = std::iter::from_fn(|| take_legacy_message(&mut messages)).last();
+            let last = last.filter(|last| last.record.offset <= wrapper.record.offset);
+            let (Some(last), true) = (last, messages.is_empty()) else {
+                return Err(BatchError::Malformed);
+            };
+            base_offset = wrapper.record.offset.wrapping_sub(last.record.offset);
+        }
+        let time = wrapper.record.time.filter(|time| time.is_log_append_time);
+        Ok(RecordEncoding::Legacy {
+            base_offset,
+            log_append_time: time.map(|time| time.millis),
+        })
+    }
+
+    /// Copies `records` into the buffer, or decompresses them with the codec in `attributes`.
+    fn fill_buffer(&mut self, records: &[u8], attributes: i64, is_legacy: bool) -> Result<(), BatchError> {
+        self.buffer.clear();
+        if attributes & CODEC_BITS == 0 {
+            self.buffer.extend_from_slice(records);
+            return Ok(());
+        }
+        let codec = Codec::from_attributes(attributes as u16).ok_or(BatchError::Malformed)?;
+        let mut limits = DecompressLimits::default();
+        match decompress(codec, records, is_legacy, &mut limits, &mut self.buffer) {
+            DecompressOutcome::Complete => Ok(()),
+            DecompressOutcome::LimitReached(_) => Err(BatchError::TooLarge),
+            DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated => Err(BatchError::Malformed),
+        }
+    }
+
+    /// Reads the next record. Returns `None` after the last one, and after an error.
+    pub(crate) fn next_record(&mut self) -> Option<Result<RawRecord<'_>, BatchError>> {
+        let mut encoding = self.encoding.take()?;
+        let mut rest = &self.buffer[self.position..];
+        let expects_more = matches!(encoding, RecordEncoding::V2 { remaining: 1.., .. });
+        if rest.is_empty() && !expects_more {
+            return None;
+        }
+        let Some(record) = encoding.take_record(&mut rest) else {
+            return Some(Err(BatchError::Malformed));
+        };
+        self.position = self.buffer.len() - rest.len();
+        self.encoding = Some(encoding);
+        Some(Ok(record))
+    }
+
+    /// Skips the remaining records of the batch.
+    pub(crate) fn close(&mut self) {
+        self.encoding = None;
+    }
+}
+
+impl RecordEncoding {
+    /// Takes a record from the start of `bytes`. Returns `None` if it is malformed, or was not declared.
+    fn take_record<'a>(&mut self, bytes: &mut &'a [u8]) -> Option<RawRecord<'a>> {
+        let (mut record, log_append_time) = match self {
+            RecordEncoding::V2 {
+                base_offset,
+                base_timestamp,
+                log_append_time,
+                remaining,
+            } => {
+                *remaining = remaining.checked_sub(1)?;
+                let (deltas, fields) = take_record(bytes)?;
+                let time = RecordTime {
+                    millis: base_timestamp.wrapping_add(deltas.timestamp),
+                    is_log_append_time: false,
+                };
+                let record = RawRecord {
+                    offset: base_offset.wrapping_add(deltas.offset),
+                    time: Some(time),
+                    fields,
+                };
+                (record, *log_append_time)
+            }
+            RecordEncoding::Legacy {
+                base_offset,
+                log_append_time,
+            } => {
+                // Kafka allows only one level of compression.
+                let message = take_legacy_message(bytes).filter(|message| message.attributes & CODEC_BITS == 0)?;
+                let record = RawRecord {
+                    offset: base_offset.wrapping_add(message.record.offset),
+                    ..message.record
+                };
+                (record, *log_append_time)
+            }
+        };
+        if let Some(millis) = log_append_time {
+            record.time = Some(RecordTime {
+                millis,
+                is_log_append_time: true,
+            });
+        }
+        Some(record)
+    }
+}
+
+/// A message of magic 0 or 1 (Kafka's `LegacyRecord`).
+struct LegacyMessage<'a> {
+    attributes: i64,
+    record: RawRecord<'a>,
+}
+
+/// Takes a message of magic 0 or 1 from the start of `bytes`. Returns `None` if it is malformed.
+fn take_legacy_message<'a>(bytes: &mut &'a [u8]) -> Option<LegacyMessage<'a>> {
+    let (message, rest) = bytes.split_at_checked(batch_size(bytes)?)?;
+    let (&attributes, mut fields) = message.get(LEGACY_ATTRIBUTES_AT..)?.split_first()?;
+    let attributes = i64::from(attributes);
+    let time = match message[MAGIC_AT] {
+        0 => None,
+        1 => Some(RecordTime {
+            millis: i64::from_be_bytes(take_array(&mut fields)?),
+            is_log_append_time: attributes & LOG_APPEND_TIME_BIT != 0,
+        }),
+        _ => return None,
+    };
+    let key = take_legacy_bytes(&mut fields)?;
+    let value = take_legacy_bytes(&mut fields)?;
+    let record = RawRecord {
+        offset: i64::from_be_bytes(bytes_at(message, 0)?),
+        time,
+        fields: RecordFields::without_headers(key, value),
+    };
+    *bytes = rest;
+    Some(LegacyMessage { attributes, record })
+}
+
+/// Takes an int32 length and that many bytes. Returns `Some(None)` for null, and `None` if bytes are missing.
+fn take_legacy_bytes<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
+    let Ok(length) = usize::try_from(i32::from_be_bytes(take_array(bytes)?)) else {
+        return Some(None);
+    };
+    let (taken, rest) = bytes.split_at_checked(length)?;
+    *bytes = rest;
+    Some(Some(taken))
+}
+
+fn take_array<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
+    let (taken, rest) = bytes.split_first_chunk()?;
+    *bytes = rest;
+    Some(*taken)
+}

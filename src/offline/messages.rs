@@ -1,0 +1,179 @@
+//! Iterates over the messages of captures, each linked to its request or response.
+
+use std::collections::VecDeque;
+use std::io;
+
+use foldhash::HashMap;
+
+use super::dissect::PduObserver;
+use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
+use crate::analysis::{Analysis, Pdu, Summary};
+use crate::bytes::pdu::{ConnectionId, Direction, PduId};
+use crate::bytes::tape::Tape;
+use crate::decode::message::RecordsWanted;
+use crate::net::recognize::expects_no_response;
+use crate::report::NotRead;
+use crate::report::message::Message;
+use crate::state::State;
+use crate::state::copies::OriginalsOnly;
+
+/// The memory in bytes that the messages behind a request may take while it waits for its response.
+const MAX_QUEUED_BYTES: usize = 256 << 20;
+
+/// A lazy iterator over the messages of captures, in frame order. It reads ahead to the response of each request.
+///
+/// A message may refer to any earlier one as evidence, so 24 bytes are kept for each.
+///
+/// A message that was captured twice, as on both sides of a NAT or a TCP proxy, is returned once. One that merely looks
+/// like such a copy at first is returned when that is refuted.
+///
+/// # Panics
+/// After the last message, if a part of the captures could not be read. Otherwise, a test that no response has an error
+/// would pass on an encrypted capture. [`Reader::allow_incomplete`](crate::Reader::allow_incomplete) turns this off.
+pub struct Messages<'a> {
+    pipeline: Pipeline<'a, MessageQueue>,
+    is_finished: bool,
+    allows_incomplete: bool,
+}
+
+impl<'a> Messages<'a> {
+    /// Reads up to the first message.
+    pub(super) fn new(pipeline: Pipeline<'a, MessageQueue>, allows_incomplete: bool) -> io::Result<Messages<'a>> {
+        let mut messages = Messages {
+            pipeline,
+            is_finished: false,
+            allows_incomplete,
+        };
+        if !messages.read_ahead() && !allows_incomplete {
+            require_complete(&messages.not_read())?;
+        }
+        Ok(messages)
+    }
+
+    /// The parts of the captures that could not be read. The list is complete after the last message.
+    pub fn not_read(&self) -> Vec<NotRead> {
+        self.pipeline.not_read()
+    }
+
+    /// Reads until the next message can be returned. Returns false if there is none.
+    fn read_ahead(&mut self) -> bool {
+        while !self.is_finished && !self.pipeline.processor.sink.observer.is_ready() {
+            self.is_finished = self.pipeline.step() == ReadStep::End;
+        }
+        let sink = &mut self.pipeline.processor.sink;
+        if self.is_finished {
+            for undecided in sink.observer.originals.release_all(&sink.analysis.state.copies) {
+                sink.observer.push(undecided);
+            }
+        }
+        !sink.observer.queued.is_empty()
+    }
+}
+
+impl Iterator for Messages<'_> {
+    type Item = Message;
+
+    fn next(&mut self) -> Option<Message> {
+        if !self.read_ahead() && !self.allows_incomplete {
+            assert_complete(&self.not_read());
+        }
+        let sink = &mut self.pipeline.processor.sink;
+        sink.observer.pop(self.is_finished, &sink.analysis.state)
+    }
+}
+
+/// A message that was not returned yet.
+struct QueuedMessage {
+    message: Message,
+    id: PduId,
+    connection: ConnectionId,
+    /// For a response: its request, if that was captured.
+    request: Option<PduId>,
+    /// Whether this is a request whose response may still come.
+    awaits_response: bool,
+}
+
+/// A request without a response so far.
+struct OpenRequest {
+    message: Message,
+    /// The number of messages that were queued before it.
+    number: usize,
+}
+
+/// The messages that were dissected, but not returned yet.
+#[derive(Default)]
+pub(super) struct MessageQueue {
+    originals: OriginalsOnly<QueuedMessage>,
+    queued: VecDeque<QueuedMessage>,
+    /// The memory that the messages in `queued` take.
+    queued_bytes: usize,
+    /// The number of messages that were returned.
+    returned: usize,
+    open_requests: HashMap<PduId, OpenRequest>,
+}
+
+impl MessageQueue {
+    /// Adds a message. A response is linked to its request.
+    fn push(&mut self, mut queued: QueuedMessage) {
+        if queued.awaits_response {
+            let request = OpenRequest {
+                message: queued.message.clone(),
+                number: self.returned + self.queued.len(),
+            };
+            self.open_requests.insert(queued.id, request);
+        }
+        if let Some(request) = queued.request.and_then(|request| self.open_requests.remove(&request)) {
+            queued.message.link_to(&request.message);
+            if let Some(index) = request.number.checked_sub(self.returned) {
+                self.queued[index].message.link_to(&queued.message);
+                self.queued[index].awaits_response = false;
+            }
+        }
+        self.queued_bytes += queued.message.memory_usage();
+        self.queued.push_back(queued);
+    }
+
+    /// Whether the first message has nothing to wait for, or cannot wait any longer.
+    fn is_ready(&self) -> bool {
+        self.queued_bytes > MAX_QUEUED_BYTES || self.queued.front().is_some_and(|first| !first.awaits_response)
+    }
+
+    /// Removes the first message. `is_finished` says that no more messages will be added.
+    fn pop(&mut self, is_finished: bool, state: &State) -> Option<Message> {
+        let mut first = self.queued.pop_front()?;
+        self.returned += 1;
+        self.queued_bytes -= first.message.memory_usage();
+        if first.awaits_response && !is_finished && !state.connection(first.connection).is_closed() {
+            first.message.give_up_response();
+        }
+        Some(first.message)
+    }
+}
+
+impl PduObserver for MessageQueue {
+    const RECORDS: RecordsWanted = RecordsWanted::All;
+    const NEEDS_HISTORY: bool = true;
+
+    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        let copies = &analysis.state.copies;
+        // The PDU may have shown that earlier ones are no copies.
+        while let Some(released) = self.originals.next_released(copies) {
+            self.push(released);
+        }
+        let (Some(id), false) = (summary.id, pdu.is_stray) else {
+            return;
+        };
+        let body = summary.body.zip(summary.evidence(pdu.captured, tape));
+        let is_one_way = body.is_some_and(|(kind, view)| expects_no_response(kind, || view));
+        let to_queued = || QueuedMessage {
+            message: Message::from_pdu(summary, pdu, tape, analysis),
+            id,
+            connection: pdu.connection,
+            request: summary.request,
+            awaits_response: summary.direction == Direction::Request && summary.api.is_some() && !is_one_way,
+        };
+        if self.originals.admits(id, copies, to_queued) {
+            self.push(to_queued());
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! Reads the packets of all captures into the analysis, and describes the files and packets that could not be read.
+
+use std::io;
+use std::task::Poll;
+
+use super::dissect::PduObserver;
+use super::link::SkippedPackets;
+use super::merge::{DamagedFile, MergedCaptures, MergedPacket};
+use super::processor::FrameProcessor;
+use super::ring::RingGap;
+use crate::bytes::name::{NameKind, RedactableText, TextSink};
+use crate::bytes::time::Timestamp;
+use crate::report::{NotRead, NotReadReason, not_read};
+
+/// The result of an attempt to read a frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadStep {
+    /// A frame with this time was read.
+    Frame(Timestamp),
+    /// A stream has no data yet: it failed with [`io::ErrorKind::WouldBlock`].
+    WouldBlock,
+    /// All captures were read to their end.
+    End,
+}
+
+/// Connects the merged captures to the analysis.
+pub struct Pipeline<'a, O> {
+    pub(super) captures: MergedCaptures<'a>,
+    /// The consumer of the packets.
+    pub processor: FrameProcessor<O>,
+}
+
+impl<O: PduObserver> Pipeline<'_, O> {
+    /// Reads the next frame.
+    pub fn step(&mut self) -> ReadStep {
+        if self.processor.is_full() {
+            self.captures.abort("there are more frames than can be numbered");
+        }
+        match self.captures.next_packet() {
+            Poll::Ready(Some(MergedPacket { packet, follows_gap })) => {
+                if follows_gap {
+                    self.processor.on_missing_file(packet.time);
+                }
+                self.processor.process(&packet);
+                ReadStep::Frame(packet.time)
+            }
+            Poll::Ready(None) => {
+                self.processor.finish();
+                ReadStep::End
+            }
+            Poll::Pending => ReadStep::WouldBlock,
+        }
+    }
+
+    /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
+    pub(super) fn progress(&self) -> (u64, Option<u64>) {
+        (self.captures.position(), self.captures.size)
+    }
+
+    /// Describes the damaged and the missing files, and the packets that were skipped.
+    pub(super) fn unread_packets(&self) -> Vec<NotRead> {
+        let mut entries: Vec<NotRead> = self.captures.damaged_files.iter().map(describe_damaged_file).collect();
+        if let [first, ..] = self.captures.gaps() {
+            entries.push(describe_gaps(first, self.captures.gaps().len()));
+        }
+        add_skipped_packets(self.processor.parser.skipped, &mut entries);
+        entries
+    }
+
+    /// Describes all that could not be read, for a reader that makes no report.
+    pub(super) fn not_read(&self) -> Vec<NotRead> {
+        not_read::without_report(&self.processor.sink.analysis, self.unread_packets())
+    }
+}
+
+/// Fails unless the whole capture was read. `not_read` has the parts that were not.
+///
+/// # Errors
+/// [`io::ErrorKind::InvalidData`], with all parts and their remedies in the message.
+pub(super) fn require_complete(not_read: &[NotRead]) -> io::Result<()> {
+    if not_read.is_empty() {
+        return Ok(());
+    }
+    let mut text = "The capture could not be read completely:".to_owned();
+    for entry in not_read {
+        text += &format!("\n  {entry}");
+    }
+    text += "\nTo accept that, use kraft::Reader::allow_incomplete";
+    Err(io::Error::new(io::ErrorKind::InvalidData, text))
+}
+
+/// Panics where [`require_complete`] fails. An iterator calls this at its end, where it cannot return an error.
+pub(super) fn assert_complete(not_read: &[NotRead]) {
+    if let Err(error) = require_complete(not_read) {
+        panic!("{error}");
+    }
+}
+
+fn describe_damaged_file(file: &DamagedFile) -> NotRead {
+    let mut text = RedactableText::default();
+    text.write_name(NameKind::File, |out| out.push_str(&file.name));
+    match file.packets {
+        0 => text.text += " is truncated or corrupt before its first packet: ",
+        packets => text.text += &format!(" is truncated or corrupt after packet {packets}: "),
+    }
+    // The error may repeat the name of the file, so it has to be masked, too.
+    text.write_name(NameKind::ServerMessage, |out| out.push_str(&file.error.to_string()));
+    NotRead {
+        reason: NotReadReason::FileDamaged,
+        text,
+        remedy: "Stop the capture with Ctrl+C before you copy its file, and check that the disk is not full".into(),
+        count: 1,
+    }
+}
+
+fn describe_gaps(first: &RingGap, count: usize) -> NotRead {
+    let mut text = RedactableText::default();
+    text.text += &format!("No file covers the {:.1} s between ", first.duration.as_secs_f64());
+    text.write_name(NameKind::File, |out| out.push_str(&first.before));
+    text.text += " and ";
+    text.write_name(NameKind::File, |out| out.push_str(&first.after));
+    if count > 1 {
+        text.text += &format!(". The files have {count} such gaps");
+    }
+    NotRead {
+        reason: NotReadReason::PacketsMissing,
+        text,
+        remedy: "If a file of the ring buffer is missing, add it. Read unrelated captures one at a time".into(),
+        count: count as u64,
+    }
+}
+
+fn add_skipped_packets(skipped: SkippedPackets, entries: &mut Vec<NotRead>) {
+    let mut add = |reason, count, text: String, remedy: &str| {
+        entries.push(NotRead {
+            reason,
+            text: text.into(),
+            remedy: remedy.to_owned(),
+            count,
+        });
+    };
+
+    if let Some((count, link)) = skipped.unknown_links {
+        let link = u32::from(link);
+        let text = format!("{count} of the frames have a link type that only Wireshark reads ({link})");
+        let remedy = "Use the plugin: tshark -q -r FILE -z kraft,report";
+        add(NotReadReason::Undecoded, count, text, remedy);
+    }
+    if let Some((count, frame)) = skipped.unknown_tunnels {
+        let text = format!(
+            "Kafka may be inside a tunnel that kraftshark does not read, in {count} of the frames, first in frame {frame}"
+        );
+        let remedy = "Use the plugin: tshark -q -r FILE -z kraft,report. A tunnel on an unusual port needs Decode As, \
+                      such as -d udp.port==4000,vxlan";
+        add(NotReadReason::Undecoded, count, text, remedy);
+    }
+    if let count @ 1.. = skipped.cut_headers {
+        let text = format!("The headers are cut in {count} of the frames, so they were skipped");
+        let remedy =
+            "Capture without a snap length: tcpdump -s 0. If a switch mirrors the traffic, turn off its truncation";
+        add(NotReadReason::PacketsCut, count, text, remedy);
+    }
+    if let count @ 1.. = skipped.incomplete_datagrams {
+        let text = format!("{count} of the fragmented IP packets could not be reassembled, and may have been Kafka's");
+        let remedy = "Capture with a filter for hosts, not for ports: only the first fragment of a packet has a port";
+        add(NotReadReason::PacketsMissing, count, text, remedy);
+    }
+}

@@ -1,0 +1,141 @@
+//! Reads the records of captures: as an iterator, or frame by frame.
+
+use std::io;
+
+use super::dissect::PduObserver;
+use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
+use crate::analysis::{Analysis, Pdu, Summary};
+use crate::bytes::tape::Tape;
+use crate::decode::message::RecordsWanted;
+use crate::report::NotRead;
+use crate::report::records::export::RecordExport;
+use crate::report::records::record::Record;
+
+impl PduObserver for RecordExport {
+    // The export reads batches by itself.
+    const RECORDS: RecordsWanted = RecordsWanted::Metadata;
+    const NEEDS_HISTORY: bool = false;
+
+    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        if let Some(transfer) = self.read_pdu(summary, pdu, tape, &analysis.state) {
+            self.add(transfer, &analysis.state);
+        }
+    }
+}
+
+/// Reads the records of captures one frame at a time. Created by [`Reader::start_records`](crate::Reader::start_records).
+///
+/// Take all records after each step. The memory is then bounded, however long the captures are.
+pub struct RecordReader<'a> {
+    pipeline: Pipeline<'a, RecordExport>,
+    is_finished: bool,
+}
+
+impl<'a> RecordReader<'a> {
+    pub(super) fn new(pipeline: Pipeline<'a, RecordExport>) -> RecordReader<'a> {
+        RecordReader {
+            pipeline,
+            is_finished: false,
+        }
+    }
+
+    /// Reads the next frame. At the end of the captures, it calls [`finish`](RecordReader::finish).
+    pub fn step(&mut self) -> ReadStep {
+        if self.is_finished {
+            return ReadStep::End;
+        }
+        let step = self.pipeline.step();
+        match step {
+            ReadStep::Frame(_) => {}
+            ReadStep::WouldBlock => {
+                let sink = &mut self.pipeline.processor.sink;
+                sink.observer.release_closed(&sink.analysis.state);
+            }
+            ReadStep::End => self.finish(),
+        }
+        step
+    }
+
+    /// Stops reading. The produced records that still wait for a response become unacknowledged.
+    pub fn finish(&mut self) {
+        self.is_finished = true;
+        self.pipeline.processor.finish();
+        let sink = &mut self.pipeline.processor.sink;
+        sink.observer.finish(&sink.analysis.state);
+    }
+
+    /// Takes the next record whose outcome is known. Returns `None` if that needs another step.
+    pub fn next_record(&mut self) -> Option<Record> {
+        self.pipeline.processor.sink.observer.next_record()
+    }
+
+    /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
+    pub fn progress(&self) -> (u64, Option<u64>) {
+        self.pipeline.progress()
+    }
+
+    /// The parts of the captures that may have records, but could not be read. The list is complete after the last
+    /// record was taken.
+    pub fn not_read(&self) -> Vec<NotRead> {
+        let sink = &self.pipeline.processor.sink;
+        sink.observer.not_read(self.pipeline.not_read(), &sink.analysis.state)
+    }
+
+    /// Reads until there is a record. Returns `None` after the last one.
+    fn read_record(&mut self) -> Option<Record> {
+        loop {
+            let record = self.next_record();
+            if record.is_some() || self.is_finished {
+                return record;
+            }
+            self.step();
+        }
+    }
+}
+
+/// A lazy iterator over the records that clients produce and consume, in bounded memory.
+///
+/// A fetched record comes with its Fetch response, and a produced one with the response to its request, so each attempt
+/// of a producer is an item. Without a response, a record is [unacknowledged](crate::RecordStatus::Unacknowledged).
+///
+/// # Panics
+/// After the last record, if a part of the captures could not be read. Otherwise, a test that a record was never sent
+/// would pass on an encrypted capture. [`Reader::allow_incomplete`](crate::Reader::allow_incomplete) turns this off.
+pub struct Records<'a> {
+    reader: RecordReader<'a>,
+    /// The record that was read to see if there is any.
+    first: Option<Record>,
+    allows_incomplete: bool,
+}
+
+impl<'a> Records<'a> {
+    /// Reads up to the first record.
+    pub(super) fn new(mut reader: RecordReader<'a>, allows_incomplete: bool) -> io::Result<Records<'a>> {
+        let first = reader.read_record();
+        if first.is_none() && !allows_incomplete {
+            require_complete(&reader.not_read())?;
+        }
+        Ok(Records {
+            reader,
+            first,
+            allows_incomplete,
+        })
+    }
+
+    /// The parts of the captures that could not be read. The list is complete after the last record.
+    pub fn not_read(&self) -> Vec<NotRead> {
+        self.reader.not_read()
+    }
+}
+
+impl Iterator for Records<'_> {
+    type Item = Record;
+
+    fn next(&mut self) -> Option<Record> {
+        let record = self.first.take().or_else(|| self.reader.read_record());
+        if record.is_none() && !self.allows_incomplete {
+            assert_complete(&self.not_read());
+        }
+        record
+    }
+}

@@ -1,0 +1,210 @@
+//! Decides when the records of a message are exported: a fetched record at once, and a produced one with its response.
+
+use std::collections::BTreeMap;
+
+use foldhash::HashMap;
+
+use super::queue::RecordQueue;
+use super::record::Record;
+use super::transfer::{Delivery, RecordFilter, RecordMessage, Transfer, record_direction};
+use super::unread::UnreadRecords;
+use crate::analysis::{Pdu, Summary};
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::pdu::{ConnectionId, PduId};
+use crate::bytes::tape::{StructView, Tape};
+use crate::decode::records::RECORDS_AT;
+use crate::facts::produce::Acknowledgment;
+use crate::facts::traffic::partition_entries;
+use crate::net::pdus::PduKind;
+use crate::report::{NotRead, NotReadReason};
+use crate::schema::Direction;
+use crate::schema::messages::PRODUCE_RESPONSE;
+use crate::state::State;
+use crate::state::copies::{CopyStatus, OriginalsOnly};
+use crate::state::coverage::count_with_example;
+
+/// If Produce requests of more than this many bytes wait for their responses, the oldest ones are given up.
+const MAX_WAITING_BYTES: usize = 64_000_000;
+
+/// The number of waiting requests that are checked for a closed connection, for each message.
+const CLOSE_CHECKS: usize = 8;
+
+/// The maximum number of connections for which an unidentified message is remembered.
+const MAX_UNIDENTIFIED: usize = 100_000;
+
+/// The remedy for encrypted connections.
+const DECRYPT_WITH_TSHARK: &str = "With the keys (docs/tls.md), tshark exports their records: \
+    tshark -q -r FILE -o tls.keylog_file:KEYLOG -z kraft,records";
+
+/// Collects the records of clients from the messages of a capture.
+#[derive(Debug, Default)]
+pub(crate) struct RecordExport {
+    filter: RecordFilter,
+    /// The Produce requests that have no response yet.
+    waiting: BTreeMap<PduId, Transfer>,
+    waiting_bytes: usize,
+    /// The waiting request that is checked next for a closed connection.
+    next_to_check: PduId,
+    /// The frame of the last message that could not be identified and is large enough for a batch. The next message
+    /// in the same direction shows whether it matters.
+    unidentified: BoundedMap<(ConnectionId, Direction), u32, MAX_UNIDENTIFIED>,
+    originals: OriginalsOnly<Transfer>,
+    queue: RecordQueue,
+    unread: UnreadRecords,
+}
+
+impl RecordExport {
+    /// Creates an export of the records that pass `filter`.
+    pub(crate) fn new(filter: RecordFilter) -> RecordExport {
+        RecordExport {
+            filter,
+            ..RecordExport::default()
+        }
+    }
+
+    /// Processes the PDU that was dissected last. If it has records, returns them for [`add`](RecordExport::add), so
+    /// that the host can apply its own filter.
+    pub(crate) fn read_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<Transfer> {
+        self.release_closed(state);
+        let id = summary.id?;
+        let body = summary.body.zip(summary.evidence(pdu.captured, tape));
+        if let Some(request) = summary.request {
+            let response = body.filter(|(kind, _)| kind.id == PRODUCE_RESPONSE.id);
+            self.on_response(request, response.map(|(_, view)| view), state);
+        }
+        if state.copies.status(id) == CopyStatus::Copy {
+            return None;
+        }
+        if summary.api.is_none() && summary.kind != PduKind::SaslToken && pdu.length as usize > RECORDS_AT {
+            self.unidentified
+                .insert((pdu.connection, summary.direction), pdu.frame.frame);
+        }
+
+        let direction = record_direction(summary, pdu, state)?;
+        if !self.filter.has_direction(direction) {
+            return None;
+        }
+        if let Some(frame) = self.unidentified.remove(&(pdu.connection, summary.direction)) {
+            count_with_example(&mut self.unread.partial_messages, frame);
+        }
+        if body.is_none() || tape.stop().is_some() {
+            count_with_example(&mut self.unread.messages, pdu.frame.frame);
+        }
+        let (kind, body) = body?;
+        let message = RecordMessage {
+            id,
+            summary,
+            pdu,
+            direction,
+            kind: kind.id,
+            body,
+        };
+        Some(message.to_transfer(&self.filter, state))
+    }
+
+    /// Adds the records of a message to the export.
+    pub(crate) fn add(&mut self, mut transfer: Transfer, state: &State) {
+        self.unread.skipped_ids.extend(transfer.skipped_ids.drain(..));
+        if transfer.partitions.is_empty() {
+            return;
+        }
+        if !transfer.expects_response {
+            self.release(transfer, state);
+            return;
+        }
+        self.waiting_bytes += transfer.memory_usage();
+        self.waiting.insert(transfer.pdu, transfer);
+        while self.waiting_bytes > MAX_WAITING_BYTES {
+            self.give_up_oldest(state);
+        }
+    }
+
+    /// Removes the next record whose outcome is known. Returns `None` if there is none for now.
+    pub(crate) fn next_record(&mut self) -> Option<Record> {
+        self.queue.pop(&mut self.unread)
+    }
+
+    /// Gives up some of the requests whose connections are closed. Repeated calls find all of them.
+    pub(crate) fn release_closed(&mut self, state: &State) {
+        for _ in 0..self.waiting.len().min(CLOSE_CHECKS) {
+            let next = self.waiting.range(self.next_to_check..).next();
+            let Some((&request, transfer)) = next.or(self.waiting.first_key_value()) else {
+                break;
+            };
+            self.next_to_check = PduId(request.0.wrapping_add(1));
+            if is_abandoned(transfer, state) {
+                self.on_response(request, None, state);
+            }
+        }
+        self.queue_originals(state);
+    }
+
+    /// Gives up all requests that still wait. Call this after the last frame.
+    pub(crate) fn finish(&mut self, state: &State) {
+        while !self.waiting.is_empty() {
+            self.give_up_oldest(state);
+        }
+        for transfer in self.originals.release_all(&state.copies) {
+            self.queue.push(transfer);
+        }
+    }
+
+    /// Everything that may hide records: the defects of the capture, which the host passes in, and the messages and
+    /// batches that could not be exported.
+    pub(crate) fn not_read(&self, mut entries: Vec<NotRead>, state: &State) -> Vec<NotRead> {
+        for entry in &mut entries {
+            if entry.reason == NotReadReason::Encrypted {
+                DECRYPT_WITH_TSHARK.clone_into(&mut entry.remedy);
+            }
+        }
+        entries.extend(self.unread.describe(&self.filter, state));
+        entries
+    }
+
+    fn give_up_oldest(&mut self, state: &State) {
+        if let Some(&request) = self.waiting.keys().next() {
+            self.on_response(request, None, state);
+        }
+    }
+
+    /// Ends the wait of a request, if it waits. Without a readable `response`, its records are unacknowledged.
+    fn on_response(&mut self, request: PduId, response: Option<StructView>, state: &State) {
+        let Some(mut transfer) = self.waiting.remove(&request) else {
+            return;
+        };
+        self.waiting_bytes -= transfer.memory_usage();
+        if let (Some(response), false) = (response, is_abandoned(&transfer, state)) {
+            acknowledge(&mut transfer, &response);
+        }
+        self.release(transfer, state);
+    }
+
+    fn release(&mut self, transfer: Transfer, state: &State) {
+        self.originals.push(transfer.pdu, &state.copies, transfer);
+        self.queue_originals(state);
+    }
+
+    fn queue_originals(&mut self, state: &State) {
+        while let Some(transfer) = self.originals.next_released(&state.copies) {
+            self.queue.push(transfer);
+        }
+    }
+}
+
+/// Whether the client of a waiting request cannot get a response any more. In a second pass, connections are in their
+/// final state, so the first pass has to tell.
+fn is_abandoned(request: &Transfer, state: &State) -> bool {
+    !request.has_response && state.connection(request.connection).is_closed()
+}
+
+/// Gives each partition of a Produce request its result from the response.
+fn acknowledge(request: &mut Transfer, response: &StructView) {
+    let mut results = HashMap::default();
+    for entry in partition_entries(PRODUCE_RESPONSE.id, response) {
+        results.insert(entry.key(), Acknowledgment::read(&entry.view));
+    }
+    // If a request names a partition twice, Kafka takes the last records.
+    for partition in request.partitions.iter_mut().rev() {
+        partition.delivery = Delivery::Produced(results.remove(&partition.key).flatten());
+    }
+}

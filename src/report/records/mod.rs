@@ -1,0 +1,16 @@
+//! Exports the records that clients produce and consume: `kraftshark records`, `tshark -z kraft,records` and
+//! [`records()`](crate::records()).
+//!
+//! ```text
+//! PDU ──► transfer.rs ──► export.rs ──────────────► queue.rs ────────► record.rs
+//!         the batches     Produce requests wait     one batch at a     a Record, and
+//!         in a message    for their responses       time is decoded    its line of JSON
+//! ```
+//!
+//! Batches stay as they are on the wire until their records are asked for, so a compressed one takes no more memory.
+
+pub(crate) mod export;
+mod queue;
+pub(crate) mod record;
+pub(crate) mod transfer;
+mod unread;

@@ -1,0 +1,263 @@
+//! Turns batches whose outcome is known into records, one at a time.
+
+use std::collections::VecDeque;
+
+use super::record::{Record, RecordHeader, RecordStatus, TimestampType};
+use super::transfer::{Delivery, PartitionBatches, Transfer};
+use super::unread::UnreadRecords;
+use crate::decode::connect;
+use crate::decode::message::METADATA_TOPIC;
+use crate::decode::records::{
+    BatchError, BatchHeader, RawRecord, RecordCursor, RecordTime, batch_size, may_start_batch,
+};
+use crate::facts::produce::Acknowledgment;
+use crate::report::value::Value;
+
+/// The maximum number of headers in a record. A header may have two bytes on the wire, and takes 64 in memory.
+const MAX_HEADERS: u32 = 100_000;
+
+/// The transfers whose records were not all returned yet.
+#[derive(Debug, Default)]
+pub(super) struct RecordQueue {
+    transfers: VecDeque<Transfer>,
+    /// The position in the first transfer.
+    position: QueuePosition,
+    cursor: RecordCursor,
+}
+
+/// A position in a [`Transfer`].
+#[derive(Clone, Copy, Debug, Default)]
+struct QueuePosition {
+    /// The index in [`Transfer::partitions`].
+    partition: usize,
+    /// The byte offset of the next batch in that partition.
+    next_batch: usize,
+    /// The number of records that were read from that partition.
+    records_read: i64,
+    /// The status of all fetched records in the current batch, unless it is `Ok`.
+    batch_status: Option<RecordStatus>,
+}
+
+impl RecordQueue {
+    pub(super) fn push(&mut self, transfer: Transfer) {
+        self.transfers.push_back(transfer);
+    }
+
+    /// Removes the next record. Returns `None` if the queue is empty. Batches that cannot be read are counted in
+    /// `unread`.
+    pub(super) fn pop(&mut self, unread: &mut UnreadRecords) -> Option<Record> {
+        loop {
+            let transfer = self.transfers.front()?;
+            let Some(raw) = self.cursor.next_record() else {
+                self.open_next_batch(unread);
+                continue;
+            };
+            let result = raw.and_then(|raw| self.position.to_record(&raw, transfer));
+            self.position.records_read += 1;
+            match result {
+                Ok(Some(record)) => return Some(record),
+                Ok(None) => {}
+                Err(error) => {
+                    unread.add_batch(error, transfer.frame);
+                    self.cursor.close();
+                    self.position.forget_offsets(&mut self.transfers[0]);
+                }
+            }
+        }
+    }
+
+    /// Moves to the next batch, partition or transfer. The queue must not be empty.
+    fn open_next_batch(&mut self, unread: &mut UnreadRecords) {
+        let position = &mut self.position;
+        let transfer = &mut self.transfers[0];
+        let Some(partition) = transfer.partitions.get_mut(position.partition) else {
+            self.transfers.pop_front();
+            *position = QueuePosition::default();
+            return;
+        };
+        let rest = &partition.bytes[position.next_batch..];
+        let Some(batch) = batch_size(rest).and_then(|size| rest.get(..size)) else {
+            if !is_normal_end(rest, &partition.delivery) {
+                unread.add_batch(BatchError::Malformed, transfer.frame);
+            }
+            *position = QueuePosition {
+                partition: position.partition + 1,
+                ..QueuePosition::default()
+            };
+            return;
+        };
+        position.next_batch += batch.len();
+
+        let header = BatchHeader::parse(batch);
+        position.batch_status = header.and_then(|header| batch_status(&header, &mut partition.delivery));
+        // Transaction markers never reach an application. A producer that sends one gets an error, which is shown.
+        let is_fetched = !matches!(partition.delivery, Delivery::Produced(_));
+        if is_fetched && header.is_some_and(|header| header.is_control) {
+            return;
+        }
+        if let Err(error) = self.cursor.open(batch) {
+            unread.add_batch(error, transfer.frame);
+            position.forget_offsets(transfer);
+        }
+    }
+}
+
+/// Whether the bytes after the last complete batch hide no records. A broker cuts a response at its size limit, and
+/// the consumer fetches that batch again.
+fn is_normal_end(rest: &[u8], delivery: &Delivery) -> bool {
+    match delivery {
+        Delivery::Produced(_) => rest.is_empty(),
+        Delivery::Fetched { .. } | Delivery::Acquired(_) => may_start_batch(rest),
+    }
+}
+
+/// The status of the records in a fetched batch; `None` if they are fine, or were produced.
+fn batch_status(header: &BatchHeader, delivery: &mut Delivery) -> Option<RecordStatus> {
+    let is_aborted = match delivery {
+        Delivery::Produced(_) => return None,
+        Delivery::Fetched { aborted, .. } => header.is_aborted(aborted),
+        Delivery::Acquired(_) => false,
+    };
+    if header.is_corrupt() {
+        Some(RecordStatus::Corrupt)
+    } else if is_aborted {
+        Some(RecordStatus::Aborted)
+    } else {
+        None
+    }
+}
+
+/// The values of a record that depend on its [`Delivery`].
+struct RecordOutcome {
+    offset: Option<i64>,
+    time: Option<RecordTime>,
+    status: RecordStatus,
+}
+
+impl QueuePosition {
+    /// Gives up the offsets of the remaining produced records in the partition, after some could not be counted.
+    fn forget_offsets(&self, transfer: &mut Transfer) {
+        if let Delivery::Produced(Some(acknowledgment)) = &mut transfer.partitions[self.partition].delivery {
+            acknowledgment.base_offset = None;
+        }
+    }
+
+    /// Converts the record at this position. Returns `Ok(None)` if the client has not asked for it.
+    fn to_record(self, raw: &RawRecord, transfer: &Transfer) -> Result<Option<Record>, BatchError> {
+        let partition = &transfer.partitions[self.partition];
+        let Some(outcome) = self.outcome(raw, &partition.delivery) else {
+            return Ok(None);
+        };
+        let topic = Some(String::from_utf8_lossy(&partition.topic).into_owned());
+        let (topic, topic_id) = if partition.is_unnamed {
+            (None, topic)
+        } else {
+            (topic, None)
+        };
+        let client_id = transfer.client_id.as_deref().map(String::from_utf8_lossy);
+        let mut record = Record {
+            topic,
+            topic_id,
+            partition: partition.index,
+            offset: outcome.offset,
+            timestamp: outcome.time.and_then(to_timestamp),
+            broker: transfer.broker,
+            headers: Vec::new(),
+            key: Value::Null,
+            payload: Value::Null,
+            key_decoded: None,
+            payload_decoded: None,
+            direction: transfer.direction,
+            frame: transfer.frame,
+            client_id: client_id.map(String::from),
+            status: outcome.status,
+        };
+        add_content(raw, partition, &mut record)?;
+        add_decoded(&mut record);
+        Ok(Some(record))
+    }
+
+    /// Returns `None` for a record that is only sent because it shares a batch with others.
+    fn outcome(self, raw: &RawRecord, delivery: &Delivery) -> Option<RecordOutcome> {
+        let is_wanted = match delivery {
+            Delivery::Produced(acknowledgment) => return Some(self.produced_outcome(raw, *acknowledgment)),
+            Delivery::Fetched { fetch_offset, .. } => fetch_offset.is_none_or(|first| raw.offset >= first),
+            Delivery::Acquired(ranges) => {
+                let starting_earlier = &ranges[..ranges.partition_point(|range| range.start <= raw.offset)];
+                starting_earlier.last().is_some_and(|range| range.contains(&raw.offset))
+            }
+        };
+        if !is_wanted {
+            return None;
+        }
+        Some(RecordOutcome {
+            offset: Some(raw.offset),
+            time: raw.time,
+            status: self.batch_status.unwrap_or(RecordStatus::Ok),
+        })
+    }
+
+    fn produced_outcome(self, raw: &RawRecord, acknowledgment: Option<Acknowledgment>) -> RecordOutcome {
+        let Some(acknowledgment) = acknowledgment else {
+            return RecordOutcome {
+                offset: None,
+                time: raw.time,
+                status: RecordStatus::Unacknowledged,
+            };
+        };
+        let log_append_time = acknowledgment.log_append_time.map(|millis| RecordTime {
+            millis,
+            is_log_append_time: true,
+        });
+        RecordOutcome {
+            offset: acknowledgment
+                .base_offset
+                .and_then(|base| base.checked_add(self.records_read)),
+            time: log_append_time.or(raw.time),
+            status: match acknowledgment.error {
+                0 => RecordStatus::Ok,
+                code => RecordStatus::Error(code),
+            },
+        }
+    }
+}
+
+fn to_timestamp(time: RecordTime) -> Option<(TimestampType, i64)> {
+    /// Kafka's `RecordBatch.NO_TIMESTAMP`.
+    const NO_TIMESTAMP: i64 = -1;
+    match time.millis {
+        NO_TIMESTAMP => None,
+        millis if time.is_log_append_time => Some((TimestampType::LogAppendTime, millis)),
+        millis => Some((TimestampType::CreateTime, millis)),
+    }
+}
+
+/// Copies the key, the value and the headers, except for those that the protocol tree hides.
+fn add_content(raw: &RawRecord, partition: &PartitionBatches, record: &mut Record) -> Result<(), BatchError> {
+    let fields = raw.fields;
+    // The metadata log has passwords and keys.
+    let is_metadata_log = *partition.topic == *METADATA_TOPIC;
+    let to_value = |bytes: Option<&[u8]>| match bytes {
+        None => Value::Null,
+        Some(bytes) if is_metadata_log || connect::is_secret(fields.key.unwrap_or_default(), bytes) => Value::Hidden,
+        Some(bytes) => Value::Bytes(bytes.to_vec()),
+    };
+    record.key = to_value(fields.key);
+    record.payload = to_value(fields.value);
+
+    if fields.header_count() > Some(MAX_HEADERS) {
+        return Err(BatchError::TooLarge);
+    }
+    let visited = fields.visit_headers(|key, value| {
+        if !is_metadata_log {
+            record.headers.push(RecordHeader {
+                key: String::from_utf8_lossy(key).into_owned(),
+                value: value.map_or(Value::Null, |bytes| Value::Bytes(bytes.to_vec())),
+            });
+        }
+    });
+    visited.ok_or(BatchError::Malformed)
+}
+
+/// Fills in `key_decoded` and `payload_decoded`, if the format of the record is known.
+fn add_decoded(_record: &mut Record) {}

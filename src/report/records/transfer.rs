@@ -1,0 +1,205 @@
+//! Copies the batches of a Produce request, or of a response to a consumer, with all that is needed to export them.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::rc::Rc;
+
+use super::record::RecordDirection;
+use crate::analysis::{Pdu, Summary};
+use crate::bytes::name::{Name, NameKind};
+use crate::bytes::pdu::{ConnectionId, PduId};
+use crate::bytes::tape::StructView;
+use crate::bytes::text::kafka_uuid;
+use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
+use crate::facts::errors::TopicPartition;
+use crate::facts::fetch::{HIGH_WATERMARK, PartitionKey, acquired_records};
+use crate::facts::produce::{Acknowledgment, expects_response};
+use crate::facts::traffic::{PartitionEntry, partition_entries};
+use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_RESPONSE};
+use crate::state::State;
+
+/// The topics and the direction whose records are exported.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RecordFilter {
+    /// Names of topics, or topic ids in Kafka's form. Empty for all topics.
+    pub(crate) topics: Vec<String>,
+    /// `None` for both directions.
+    pub(crate) direction: Option<RecordDirection>,
+}
+
+impl RecordFilter {
+    /// Whether the records of the topic with this name or id are exported.
+    pub(super) fn has_topic(&self, topic: &[u8]) -> bool {
+        self.topics.is_empty() || self.topics.iter().any(|wanted| wanted.as_bytes() == topic)
+    }
+
+    /// Whether the records in this direction are exported.
+    pub(super) fn has_direction(&self, direction: RecordDirection) -> bool {
+        self.direction.is_none_or(|wanted| wanted == direction)
+    }
+}
+
+/// The batches in one message, by partition.
+#[derive(Debug)]
+pub(crate) struct Transfer {
+    /// The id of the message.
+    pub(super) pdu: PduId,
+    pub(super) connection: ConnectionId,
+    /// The frame that completes the message.
+    pub(crate) frame: u32,
+    pub(super) direction: RecordDirection,
+    pub(super) client_id: Option<Rc<[u8]>>,
+    pub(super) broker: Option<i32>,
+    /// Whether this is a Produce request that has not asked for `acks=0`.
+    pub(super) expects_response: bool,
+    /// Whether an earlier pass has seen the response.
+    pub(super) has_response: bool,
+    /// The partitions that have batches and pass the filter.
+    pub(super) partitions: Vec<PartitionBatches>,
+    /// The placeholders of the topic ids that the filter has rejected without knowing their names.
+    pub(super) skipped_ids: Vec<Name>,
+}
+
+/// The batches for one partition.
+#[derive(Debug)]
+pub(super) struct PartitionBatches {
+    /// The name of the topic, or its id in Kafka's form.
+    pub(super) topic: Rc<[u8]>,
+    /// Whether `topic` is an id.
+    pub(super) is_unnamed: bool,
+    pub(super) index: i32,
+    pub(super) key: PartitionKey,
+    /// The batches as they are on the wire. The last one may be incomplete.
+    pub(super) bytes: Vec<u8>,
+    pub(super) delivery: Delivery,
+}
+
+/// Determines which records of a partition count, and their outcome.
+#[derive(Debug)]
+pub(super) enum Delivery {
+    /// The records were produced. Contains the broker's answer, if one was seen.
+    Produced(Option<Acknowledgment>),
+    /// The records were fetched. The first batch may begin before the fetch offset.
+    Fetched {
+        /// `None` if the capture begins after the request that has set it.
+        fetch_offset: Option<i64>,
+        /// The producer id and the first offset of each aborted transaction.
+        aborted: BTreeSet<(i64, i64)>,
+    },
+    /// A share consumer has received whole batches, and acquired these offsets (KIP-932), in ascending order.
+    Acquired(Vec<Range<i64>>),
+}
+
+/// The direction of the records in a message; `None` unless its type can have records from or for a client.
+pub(super) fn record_direction(summary: &Summary, pdu: &Pdu, state: &State) -> Option<RecordDirection> {
+    let (key, _) = summary.api?;
+    let is_response = summary.request.is_some();
+    let is_replica = || state.connection(pdu.connection).fetch_config.replica_id.is_some();
+    if key == PRODUCE_REQUEST.key && !is_response {
+        Some(RecordDirection::Produce)
+    } else if is_response && (key == SHARE_FETCH_RESPONSE.key || (key == FETCH_RESPONSE.key && !is_replica())) {
+        Some(RecordDirection::Fetch)
+    } else {
+        None
+    }
+}
+
+/// A message with records in a known direction, and its body.
+pub(super) struct RecordMessage<'a> {
+    pub(super) id: PduId,
+    pub(super) summary: &'a Summary,
+    pub(super) pdu: &'a Pdu<'a>,
+    pub(super) direction: RecordDirection,
+    /// The id of the message type.
+    pub(super) kind: u16,
+    pub(super) body: StructView<'a>,
+}
+
+impl RecordMessage<'_> {
+    /// Copies the batches that pass the filter.
+    pub(super) fn to_transfer(&self, filter: &RecordFilter, state: &State) -> Transfer {
+        let connection = state.connection(self.pdu.connection);
+        let client_id = connection.client_id(self.summary.request.unwrap_or(self.id));
+        let server = connection.endpoints[self.summary.client_side(self.pdu.sender).other() as usize];
+        let advertised = state.advertised.find(server, &state.names);
+        let mut transfer = Transfer {
+            pdu: self.id,
+            connection: self.pdu.connection,
+            frame: self.pdu.frame.frame,
+            direction: self.direction,
+            client_id: client_id.filter(|id| id.is_known()).map(|id| state.names.bytes(id)),
+            broker: advertised.and_then(|advertised| advertised.broker),
+            expects_response: self.direction == RecordDirection::Produce && expects_response(&self.body),
+            has_response: self.summary.counterpart.is_some(),
+            partitions: Vec::new(),
+            skipped_ids: Vec::new(),
+        };
+        for entry in partition_entries(self.kind, &self.body) {
+            // Consumers ignore the records of a partition with an error.
+            if !entry.batches().is_empty() && !entry.has_error() {
+                self.add_partition(&entry, filter, state, &mut transfer);
+            }
+        }
+        transfer
+    }
+
+    fn add_partition(&self, entry: &PartitionEntry, filter: &RecordFilter, state: &State, transfer: &mut Transfer) {
+        let (Some(target), Some(index)) = (entry.target(&state.names), entry.index()) else {
+            return;
+        };
+        let id = entry.topic.uuid();
+        let name = state.inferred_topics.resolve(target).topic;
+        let is_unnamed = name.kind() == NameKind::Id && id != Some(METADATA_TOPIC_ID);
+        let topic = match (entry.topic.text(), id) {
+            (Some(text), _) => text.into(),
+            (None, Some(METADATA_TOPIC_ID)) => METADATA_TOPIC.into(),
+            (None, Some(id)) if is_unnamed => kafka_uuid(id).as_bytes().into(),
+            (None, _) => state.names.bytes(name),
+        };
+        let is_wanted = filter.has_topic(&topic) || id.is_some_and(|id| filter.has_topic(kafka_uuid(id).as_bytes()));
+        if !is_wanted {
+            if is_unnamed {
+                transfer.skipped_ids.push(name);
+            }
+            return;
+        }
+        transfer.partitions.push(PartitionBatches {
+            topic,
+            is_unnamed,
+            index,
+            key: entry.key(),
+            bytes: entry.batches().to_vec(),
+            delivery: self.delivery(entry, target, state),
+        });
+    }
+
+    fn delivery(&self, entry: &PartitionEntry, target: TopicPartition, state: &State) -> Delivery {
+        if self.direction == RecordDirection::Produce {
+            return Delivery::Produced(None);
+        }
+        if self.kind == FETCH_RESPONSE.id {
+            let high_watermark = entry.view.find(HIGH_WATERMARK.ord);
+            return Delivery::Fetched {
+                fetch_offset: high_watermark.and_then(|field| state.lags.fetch_offset(self.id, &field)),
+                aborted: entry.aborted_transactions(),
+            };
+        }
+        let mut ranges: Vec<Range<i64>> = acquired_records(&entry.view, target)
+            .map(|range| range.first_offset..range.first_offset.saturating_add_unsigned(range.count))
+            .collect();
+        ranges.sort_unstable_by_key(|range| range.start);
+        Delivery::Acquired(ranges)
+    }
+}
+
+impl Transfer {
+    /// The memory that the transfer takes, in bytes.
+    pub(super) fn memory_usage(&self) -> usize {
+        let content = self
+            .partitions
+            .iter()
+            .map(|batches| batches.bytes.len() + batches.topic.len());
+        // A node of a B-tree may be half empty.
+        2 * size_of::<Transfer>() + self.partitions.capacity() * size_of::<PartitionBatches>() + content.sum::<usize>()
+    }
+}

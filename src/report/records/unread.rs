@@ -1,0 +1,105 @@
+//! Counts the messages and batches whose records cannot be exported, and describes them.
+
+use std::collections::BTreeSet;
+
+use super::transfer::RecordFilter;
+use crate::bytes::name::Name;
+use crate::decode::records::BatchError;
+use crate::facts::errors::TopicPartition;
+use crate::report::not_read::{CountedItems, START_EARLIER, describe_oversized_batches};
+use crate::report::{NotRead, NotReadReason};
+use crate::state::State;
+use crate::state::coverage::count_with_example;
+
+/// The maximum number of topic ids that are listed.
+const MAX_IDS_LISTED: usize = 10;
+
+/// Everything that an export lacks, apart from the defects of the capture. Each count has the frame of the first one.
+#[derive(Debug, Default)]
+pub(super) struct UnreadRecords {
+    /// The Produce requests and Fetch responses that are cut, malformed, or of an unknown version.
+    pub(super) messages: Option<(u64, u32)>,
+    /// The messages of producers and consumers whose start or whose request was not captured.
+    pub(super) partial_messages: Option<(u64, u32)>,
+    malformed_batches: Option<(u64, u32)>,
+    oversized_batches: Option<(u64, u32)>,
+    /// The placeholders of the topic ids that the filter has rejected without knowing their names.
+    pub(super) skipped_ids: BTreeSet<Name>,
+}
+
+impl UnreadRecords {
+    /// Counts a batch in this frame.
+    pub(super) fn add_batch(&mut self, error: BatchError, frame: u32) {
+        match error {
+            BatchError::Malformed => count_with_example(&mut self.malformed_batches, frame),
+            BatchError::TooLarge => count_with_example(&mut self.oversized_batches, frame),
+        }
+    }
+
+    /// An entry for each kind of thing that is missing.
+    pub(super) fn describe(&self, filter: &RecordFilter, state: &State) -> Vec<NotRead> {
+        const OPEN_FRAME: &str = "Open that frame in Wireshark to see why";
+        let messages = |count_and_frame| CountedItems {
+            count_and_frame,
+            nouns: ["A message", "messages"],
+        };
+        let malformed_batches = CountedItems {
+            count_and_frame: self.malformed_batches,
+            nouns: ["A record batch", "record batches"],
+        };
+        let reason = NotReadReason::Undecoded;
+        let entries = [
+            messages(self.messages).describe(
+                reason,
+                "could not be decoded completely, so records may be missing",
+                OPEN_FRAME,
+            ),
+            messages(self.partial_messages).describe(
+                reason,
+                "may have records, but the capture lacks the start or the request",
+                START_EARLIER,
+            ),
+            malformed_batches.describe(reason, "could not be decoded, so records are missing", OPEN_FRAME),
+            describe_oversized_batches(self.oversized_batches),
+            self.describe_skipped_ids(filter, state),
+        ];
+        entries.into_iter().flatten().collect()
+    }
+
+    /// Describes the skipped topic ids, except for those that have turned out to belong to other topics.
+    fn describe_skipped_ids(&self, filter: &RecordFilter, state: &State) -> Option<NotRead> {
+        let names = &state.names;
+        let mut ids = Vec::new();
+        for &placeholder in &self.skipped_ids {
+            let id = String::from_utf8_lossy(&names.bytes(placeholder)).into_owned();
+            let target = TopicPartition {
+                topic: placeholder,
+                partition: None,
+            };
+            let name = state.inferred_topics.latest_name(target, names).topic;
+            if name == placeholder {
+                ids.push(id);
+            } else if filter.has_topic(&names.bytes(name)) {
+                ids.push(format!(
+                    "{id} (later named {})",
+                    String::from_utf8_lossy(&names.bytes(name))
+                ));
+            }
+        }
+        let count = ids.len();
+        if count == 0 {
+            return None;
+        }
+        if count > MAX_IDS_LISTED {
+            ids.truncate(MAX_IDS_LISTED);
+            ids.push(format!("and {} more", count - MAX_IDS_LISTED));
+        }
+        let ids = ids.join(", ");
+        Some(NotRead {
+            reason: NotReadReason::Undecoded,
+            text: format!("Records were skipped while their topic was known only by its id: {ids}").into(),
+            remedy: "To get them, select the id like a topic. kafka-topics.sh --describe shows the ids".to_owned(),
+            count: count as u64,
+        })
+    }
+}

@@ -1,0 +1,124 @@
+//! The name of a rule, which refuses to be compared with a misspelled one.
+
+use std::borrow::Cow;
+use std::fmt::{self, Debug, Display};
+use std::ops::Deref;
+
+use crate::bytes::fault::FAULT_EXPERT_INFOS;
+use crate::diagnosis::causes::RECORD_CAUSES;
+use crate::diagnosis::data_causes::DATA_CAUSES;
+use crate::diagnosis::symptom::SYMPTOMS;
+use crate::rules::protocol::VIOLATIONS;
+use crate::rules::{self, END_RULES};
+
+/// The diagnostics of [`decode()`](crate::decode()) that are neither faults nor rules.
+const DECODER_CHECKS: [&str; 6] = [
+    "limit",
+    "missing_bytes",
+    "not_a_message",
+    "tree_cut",
+    "unknown_api",
+    "unknown_correlation_id",
+];
+
+/// The name of a finding, a symptom or a check, such as `duplicate_registration`. `docs/findings.md` lists them.
+/// Dereferences to `str`.
+///
+/// # Panics
+/// A comparison with a string panics if no rule has that name. Otherwise, a test that a problem is absent would pass
+/// with a misspelled name, or after a rule was renamed.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+#[serde(transparent)]
+pub struct RuleName {
+    name: Cow<'static, str>,
+    /// Whether the name is that of a [`Diagnostic`](crate::Diagnostic), as opposed to an [`Entry`](crate::Entry).
+    #[serde(skip)]
+    is_diagnostic: bool,
+}
+
+impl RuleName {
+    /// The name of an entry of the report.
+    pub(crate) fn of_entry(name: &'static str) -> RuleName {
+        debug_assert!(is_entry_name(name), "{name} is missing from the lists of rules");
+        RuleName {
+            name: Cow::Borrowed(name),
+            is_diagnostic: false,
+        }
+    }
+
+    /// The name of a diagnostic of a decoded message.
+    pub(crate) fn of_diagnostic(name: &'static str) -> RuleName {
+        debug_assert!(is_diagnostic_name(name), "{name} is missing from the lists of checks");
+        RuleName {
+            name: Cow::Borrowed(name),
+            is_diagnostic: true,
+        }
+    }
+
+    /// The name as a plain string, whose comparisons are not checked.
+    pub fn as_str(&self) -> &str {
+        &self.name
+    }
+}
+
+fn is_entry_name(name: &str) -> bool {
+    let mut all_rules = rules::rules()
+        .chain(VIOLATIONS.iter().copied())
+        .chain(END_RULES.iter().map(|check| &check.rule))
+        .chain(RECORD_CAUSES)
+        .chain(DATA_CAUSES)
+        .chain(SYMPTOMS.iter().copied());
+    all_rules.any(|rule| rule.name == name)
+}
+
+fn is_diagnostic_name(name: &str) -> bool {
+    VIOLATIONS.iter().any(|rule| rule.name == name)
+        || FAULT_EXPERT_INFOS.iter().any(|fault| fault.name == name)
+        || DECODER_CHECKS.contains(&name)
+}
+
+impl PartialEq<str> for RuleName {
+    #[track_caller]
+    fn eq(&self, name: &str) -> bool {
+        if self.as_str() == name {
+            return true;
+        }
+        let (is_known, owner) = if self.is_diagnostic {
+            (is_diagnostic_name(name), "diagnostic of a message")
+        } else {
+            (is_entry_name(name), "entry of a report")
+        };
+        assert!(
+            is_known,
+            "No {owner} has the rule {name:?}. docs/findings.md lists the names"
+        );
+        false
+    }
+}
+
+impl PartialEq<&str> for RuleName {
+    #[track_caller]
+    fn eq(&self, name: &&str) -> bool {
+        *self == **name
+    }
+}
+
+impl Deref for RuleName {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        self.as_str()
+    }
+}
+
+impl Display for RuleName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self)
+    }
+}
+
+impl Debug for RuleName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Debug::fmt(self.as_str(), f)
+    }
+}
