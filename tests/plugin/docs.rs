@@ -643,7 +643,7 @@ const PROFILE_CAPTURES: [&str; 4] = [
 ];
 
 #[test]
-fn the_profile_has_columns_for_broker_client_topic_group_and_response_time() {
+fn the_profile_has_columns_for_ports_broker_client_topic_group_and_response_time() {
     let text = in_profile(
         "ok/problem-old-broker.pcap",
         &["-2", "-Y", "kraft.api_key == 62", "-T", "tabs"],
@@ -660,6 +660,7 @@ fn the_profile_has_columns_for_broker_client_topic_group_and_response_time() {
     };
     let ours = |frame| line(frame)[line(frame).len() - 6..].to_vec();
     let request = "BrokerRegistration v3 Request, broker 2, cluster FG7wh_aHR3--sFBlvgMVSw";
+    assert!(line("107").iter().any(|column| column.ends_with(",9093")), "{text}");
     assert_eq!(ours("107"), ["2", "2", "", "", "", request]);
     let response = "BrokerRegistration v3 Response, UNSUPPORTED_VERSION (35): the broker supports metadata.version 1-19, but \
                     the finalized level is 21 (3.9-IV0)";
@@ -690,7 +691,7 @@ fn the_profile_leaves_room_for_the_info_column() {
     });
     let taken: u32 = widths.sum();
     assert!(
-        taken > 0 && taken <= SMALL_SCREEN_WIDTH * 55 / 100,
+        taken > 0 && taken <= SMALL_SCREEN_WIDTH * 62 / 100,
         "{taken} pixels left of Info"
     );
 }
