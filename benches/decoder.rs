@@ -28,6 +28,7 @@ use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::Direction;
+use kraft::internals::state::State;
 use registration::{REQUEST_BYTES, REQUEST_HEADER, RESPONSE_BYTES, RESPONSE_HEADER, VERSION};
 use rustix::time::{ClockId, clock_gettime};
 use work::{RegistrationLoad, decode_fetch_response, decode_registration};
@@ -134,12 +135,13 @@ fn decode<Header: Decodable, Body: Decodable>(message: &Bytes, header_version: i
 /// Formats the Info column from a tape.
 fn text(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("text");
+    let state = State::default();
     for (name, direction, bytes) in messages() {
         let (tape, summary) = dissected(direction);
         group.throughput(Throughput::Bytes(bytes.len() as u64));
         let pdu = pdu(&bytes, direction);
         write(&mut group, &format!("info/{name}"), |out| {
-            summary.write_info(pdu.captured, black_box(&tape), out);
+            summary.write_info(pdu.captured, black_box(&tape), &state, out);
         });
     }
     group.finish();

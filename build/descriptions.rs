@@ -407,7 +407,10 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
     ),
     (&["unaligned_records"], "A part of the snapshot"),
     // Records.
-    (&["record_batch.base_offset"], "Offset of the first record"),
+    (
+        &["record_batch.base_offset"],
+        "Offset of the first record; a placeholder in a Produce request",
+    ),
     (
         &["record_batch.batch_length"],
         "Number of bytes that follow in this batch",
@@ -452,8 +455,16 @@ const DESCRIPTIONS: &[(&[&str], &str)] = &[
         "Offset of the record less that of the first one in its batch",
     ),
     (
-        &["record.offset", "record_set.offset"],
-        "Offset of the record in its partition",
+        &["record.offset"],
+        "Offset of the record in its partition. In a Produce request, it comes from the response",
+    ),
+    (
+        &["record_set.offset"],
+        "Offset as written: a placeholder in a Produce request, and maybe relative inside a compressed message",
+    ),
+    (
+        &["record_batch.uncompressed_size"],
+        "Number of bytes of the records after decompression",
     ),
     (
         &["record.timestamp", "record_set.timestamp"],

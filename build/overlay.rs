@@ -295,6 +295,9 @@ pub const ASPECTS: &[&str] = &[
 /// Values that are derived from others. They have no bytes of their own.
 pub const DERIVED: &[&str] = &[
     "Batches.Offset",
+    "Batches.UncompressedSize",
+    "MessageSets.RecordOffset",
+    "MessageSets.UncompressedSize",
     "MetadataRecords.MetadataRecord",
     "ConsumerOffsetsRecords.ConsumerOffsetsRecord",
     "TransactionStateRecords.TransactionStateRecord",

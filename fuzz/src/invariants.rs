@@ -92,7 +92,7 @@ pub fn should_render(input: &[u8]) -> bool {
 /// If the Info column is empty or the PDU appears in no statistics row.
 pub fn render(pdu: &Pdu, tape: &Tape, summary: &Summary, analysis: &Analysis, text: &mut String) {
     text.clear();
-    summary.write_info(pdu.captured, tape, text);
+    summary.write_info(pdu.captured, tape, &analysis.state, text);
     assert!(!text.is_empty(), "the Info column is empty");
     text.push_str(&DecodedMessage::from_pdu(summary, pdu, tape).to_string());
     let mut rows = 0;

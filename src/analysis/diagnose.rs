@@ -73,8 +73,8 @@ pub(crate) fn diagnose(
         forwarded: None,
     });
     let expects_response = message.is_none_or(|message| !expects_no_response(message.kind, || message.view));
-    if let (true, Some(envelope)) = (is_request, &message) {
-        envelope.record_forwarded_header(state);
+    if let Some(message) = &message {
+        message.record_for_counterpart(expects_response, state);
     }
 
     let counts = copies::classify(summary, new_pdu, pdu, expects_response, &mut pending, state);
@@ -191,6 +191,20 @@ struct MessageContext<'a> {
 }
 
 impl<'a> MessageContext<'a> {
+    /// Records the values that are shown with the other message of the exchange. Copies need them, too.
+    fn record_for_counterpart(&self, expects_response: bool, state: &mut State) {
+        let id = self.new_pdu.id;
+        if self.summary.direction == Direction::Request {
+            self.record_forwarded_header(state);
+            state.request_ids.on_request(id, self.kind, &self.view, &state.names);
+            if self.kind.id == PRODUCE_REQUEST.id && expects_response {
+                state.appends.on_request(id, &self.view);
+            }
+        } else if let (Some(request), true) = (self.summary.request, self.kind.id == PRODUCE_RESPONSE.id) {
+            state.appends.on_response(request, &self.view);
+        }
+    }
+
     /// Processes the message, and the one inside it if it is an Envelope. For a request, fills in the data to keep until
     /// its response.
     fn process_all(

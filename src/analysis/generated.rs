@@ -3,13 +3,25 @@
 
 use super::Analysis;
 use super::pdu::Summary;
-use crate::bytes::name::Name;
+use crate::bytes::name::{Name, NameKind};
 use crate::bytes::pdu::ConnectionId;
 use crate::bytes::tape::FieldId;
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
+use crate::decode::records::{RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use crate::net::pdus::NamedBroker;
+use crate::schema::messages::FIND_COORDINATOR_REQUEST;
+use crate::schema::subject::FieldSubject;
 use crate::schema::{self, Direction, header};
 use crate::state::latency::tracker::Timing;
+
+/// For the key or value of a message of magic 0 or 1: the field of magic 2 under which it is repeated.
+pub(crate) const fn current_format_field(id: FieldId) -> Option<FieldId> {
+    match id {
+        SET_KEY => Some(RECORD_KEY),
+        SET_VALUE => Some(RECORD_VALUE),
+        _ => None,
+    }
+}
 
 impl Summary {
     /// For a response: the API key and version fields of its request, with their values.
@@ -47,6 +59,20 @@ impl Analysis {
     pub(crate) fn client_of_request(&self, response: &Summary, connection: ConnectionId) -> Option<Name> {
         let request = response.request?;
         self.state.connection(connection).client_id(request)
+    }
+
+    /// The group ids and transactional ids that a message is about, but does not have under their common filter names.
+    /// These are the ids in the request of a response, and the keys of a FindCoordinator request.
+    pub(crate) fn implied_ids(&self, summary: &Summary) -> impl Iterator<Item = (FieldSubject, Name)> {
+        let is_lookup = summary.body.is_some_and(|body| body.id == FIND_COORDINATOR_REQUEST.id);
+        let request = if is_lookup { summary.id } else { summary.request };
+        let ids = request
+            .into_iter()
+            .flat_map(|request| self.state.request_ids.of_request(request));
+        ids.map(|id| match id.kind() {
+            NameKind::Group => (FieldSubject::Group, id),
+            _ => (FieldSubject::Transaction, id),
+        })
     }
 
     /// For a response: the timing of its exchange. Returns `None` for a request, or if the request was not captured.

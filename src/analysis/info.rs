@@ -9,22 +9,22 @@ use crate::bytes::text::write_number;
 use crate::findings::problem::Finding;
 use crate::net::pdus::PduKind;
 use crate::schema::{self, Direction};
-use crate::summary;
+use crate::state::State;
+use crate::summary::{self, SummaryContext};
 
 impl Summary {
-    /// Writes the line for the Info column: [`Summary::write_info`], plus the topic name and the cause of an error if
-    /// the rest of the capture shows them.
+    /// Writes the line for the Info column: [`Summary::write_info`], plus the cause of an error if the rest of the
+    /// capture shows it.
     pub fn write_line(&self, pdu: &[u8], tape: &Tape, analysis: &Analysis, out: &mut String) {
-        let start = out.len();
-        self.write_info(pdu, tape, out);
-        summary::topics::replace_topic_id_with_name(tape.events(), pdu, &analysis.state, start, out);
+        self.write_info(pdu, tape, &analysis.state, out);
         self.write_reason(analysis, out);
     }
 
-    /// Writes the part of the line that the message itself gives: API, version, direction, and its identifying fields.
-    pub fn write_info(&self, pdu: &[u8], tape: &Tape, out: &mut String) {
+    /// Writes the part of the line that describes the message: API, version, direction, and its identifying fields.
+    /// `state` has the names of topic ids, and the number of records that a Produce response acknowledges.
+    pub fn write_info(&self, pdu: &[u8], tape: &Tape, state: &State, out: &mut String) {
         match self.kind {
-            PduKind::Message => self.write_message_info(pdu, tape, out),
+            PduKind::Message => self.write_message_info(pdu, tape, &SummaryContext::new(state, self.request), out),
             PduKind::SaslToken => {
                 out.push_str("SASL token");
                 summary::sasl::write_token_claims(pdu.get(4..).unwrap_or_default(), out);
@@ -68,7 +68,7 @@ impl Summary {
             .find(|finding| finding.rule.severity == Severity::Error && !finding.rule.repeats_error)
     }
 
-    fn write_message_info(&self, pdu: &[u8], tape: &Tape, out: &mut String) {
+    fn write_message_info(&self, pdu: &[u8], tape: &Tape, context: &SummaryContext, out: &mut String) {
         if let Some((key, version)) = self.api {
             if let Some(name) = self.api_name() {
                 out.push_str(name);
@@ -87,10 +87,10 @@ impl Summary {
 
         if let Some(body) = self.body {
             let view = StructView::new(tape.body(), pdu, body.id);
-            summary::write_message_summary(body, &view, out);
+            summary::write_message_summary(body, &view, context, out);
             summary::write_throttle(body, &view, out);
         }
-        self.write_forwarded_info(pdu, tape, out);
+        self.write_forwarded_info(pdu, tape, context, out);
         if has_fault(tape, |fault| matches!(fault, Fault::FrameLength { .. })) {
             out.push_str(", framing lost");
         } else if self.is_malformed {
@@ -99,7 +99,7 @@ impl Summary {
     }
 
     /// Writes the message inside an Envelope: `: CreateTopics v7 Request, ...`.
-    fn write_forwarded_info(&self, pdu: &[u8], tape: &Tape, out: &mut String) {
+    fn write_forwarded_info(&self, pdu: &[u8], tape: &Tape, context: &SummaryContext, out: &mut String) {
         let Some(inner) = self.inner else { return };
         let (key, version) = inner.api;
         let Some(api) = schema::api(key) else { return };
@@ -111,7 +111,7 @@ impl Summary {
         write_number(version, out);
         out.push(' ');
         out.push_str(direction_name(self.direction));
-        summary::write_message_summary(inner.message, &view, out);
+        summary::write_message_summary(inner.message, &view, context, out);
     }
 }
 

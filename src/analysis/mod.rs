@@ -38,6 +38,7 @@ use crate::state::occurrences::Occurrences;
 
 pub(crate) use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
 pub use events::TlsSegment;
+pub(crate) use generated::current_format_field;
 pub use pdu::{Pass, Pdu, Summary};
 
 /// Everything that is known about a capture. The first pass fills it.

@@ -1,16 +1,18 @@
 //! Decodes the bytes of a PDU: size prefix, header and body.
 
+use smallvec::SmallVec;
+
 use super::pdu::{Pass, Pdu, Summary, first_fatal_fault};
 use super::snapshot;
 use crate::bytes::fault::{Fault, StopReason};
 use crate::bytes::reader::ByteReader;
 use crate::bytes::tape::{FieldValue, StructView, Tape, is_sound};
 use crate::decode::echoed_secrets::EchoedSecrets;
-use crate::decode::message::{ChunkStart, DecodeContext, add_undecoded, decode, decode_with_context};
+use crate::decode::message::{AssignedOffset, ChunkStart, DecodeContext, add_undecoded, decode, decode_with_context};
 use crate::net::framing::detect_foreign_protocol;
 use crate::net::pdus::PduKind;
 use crate::schema::error_codes;
-use crate::schema::messages::{FETCH_SNAPSHOT_RESPONSE, FRAME, REQUEST_HEADER, RESPONSE_HEADER};
+use crate::schema::messages::{FETCH_SNAPSHOT_RESPONSE, FRAME, PRODUCE_REQUEST, REQUEST_HEADER, RESPONSE_HEADER};
 use crate::schema::{self, Api, Direction, MessageSpec, header};
 use crate::state::State;
 
@@ -41,10 +43,12 @@ pub(crate) fn decode_pdu(
         let has_valid_size = decode_size_prefix(&mut reader, tape);
         if has_valid_size && summary.kind == PduKind::Message {
             let chunk = snapshot_chunk_start(summary, &reader, pdu, pass, state, tape);
+            let assigned_offsets = assigned_offsets(summary, state);
             let mut context = DecodeContext {
                 names: Some(&state.names),
                 chunk,
                 may_contain_secrets,
+                assigned_offsets: &assigned_offsets,
                 forwarded_api: summary.request.and_then(|request| state.pdus.forwarded_api(request)),
                 records_wanted: pdu.wanted_records,
                 ..DecodeContext::default()
@@ -73,6 +77,26 @@ pub(crate) fn decode_pdu(
     if api.is_some_and(|api| api.request.secret) {
         hide_echoed_secrets(summary, pdu, pass, &mut state.echoes, tape);
     }
+}
+
+/// For a Produce request whose response is known: the offsets that the broker has assigned, in wire order.
+fn assigned_offsets(summary: &Summary, state: &State) -> SmallVec<[AssignedOffset; 4]> {
+    let mut offsets = SmallVec::new();
+    let is_produce = summary.api.is_some_and(|(key, _)| key == PRODUCE_REQUEST.key);
+    let has_response = summary.direction == Direction::Request && summary.counterpart.is_some();
+    let (Some(request), true) = (summary.id, is_produce && has_response) else {
+        return offsets;
+    };
+    for append in state.appends.of_request(request) {
+        if let Some(base_offset) = append.base_offset() {
+            offsets.push(AssignedOffset {
+                records_at: append.records_at,
+                base_offset,
+            });
+        }
+    }
+    offsets.sort_unstable_by_key(|offset| offset.records_at);
+    offsets
 }
 
 /// Records the secrets of a request, or hides them if its response repeats them.

@@ -257,11 +257,6 @@ impl NameTable {
         placeholder
     }
 
-    /// Whether the name of any topic id is known.
-    pub(crate) fn has_topic_names(&self) -> bool {
-        !self.topics.is_empty()
-    }
-
     /// Records that `pdu` gives a topic id this name. The first name wins, and the zero id is ignored.
     pub(crate) fn record_topic_name(&mut self, id: [u8; 16], name: Name, pdu: PduId) {
         if id == [0; 16] || !name.is_known() {

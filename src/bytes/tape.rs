@@ -699,6 +699,11 @@ impl<'a> StructView<'a> {
         })
     }
 
+    /// Whether the field `ord` is there. It is not if the version lacks it, or if decoding has stopped before it.
+    pub(crate) fn has(&self, ord: u16) -> bool {
+        self.events_from(ord).is_some()
+    }
+
     /// The value of the field `ord`, or `None` if it is absent or not a leaf.
     #[inline(always)]
     pub(crate) fn find(&self, ord: u16) -> Option<FoundValue<'a>> {

@@ -30,6 +30,8 @@ pub struct DecodeContext<'n> {
     pub is_record: bool,
     /// For a response with a snapshot chunk: what is at the start of the chunk.
     pub chunk: Option<ChunkStart>,
+    /// For a Produce request: the offsets in its response, sorted by [`AssignedOffset::records_at`].
+    pub assigned_offsets: &'n [AssignedOffset],
     /// Output: the request or response inside an Envelope, if it could be decoded.
     pub forwarded: Option<ForwardedMessage>,
     /// Whether bytes that cannot be decoded may be secret. Always the case in a message with secret fields.
@@ -45,10 +47,20 @@ impl Default for DecodeContext<'_> {
             is_nested: false,
             is_record: false,
             chunk: None,
+            assigned_offsets: &[],
             forwarded: None,
             may_contain_secrets: false,
         }
     }
+}
+
+/// The offset that a broker has assigned to the first record of a partition in a Produce request.
+#[derive(Clone, Copy, Debug)]
+pub struct AssignedOffset {
+    /// The byte offset of the `records` field in the request.
+    pub(crate) records_at: u32,
+    /// The offset of the first record in its partition.
+    pub(crate) base_offset: i64,
 }
 
 /// How a snapshot chunk (FetchSnapshot) starts, relative to the batches of the snapshot.

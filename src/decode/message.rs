@@ -4,11 +4,11 @@
 //! used, no value in a message determines the size of an allocation, and the schema limits the nesting. After a fault,
 //! the tape is balanced and contains everything before the fault.
 
-pub use super::context::{ChunkStart, DecodeContext, ForwardedMessage, RecordsWanted, Stopped};
+pub use super::context::{AssignedOffset, ChunkStart, DecodeContext, ForwardedMessage, RecordsWanted, Stopped};
 use super::coordinator::CoordinatorDecoder;
 use super::nested::NestedMessage;
 use super::plan::{DecodeStep, Encoding, LengthEncoding, plan};
-use super::records::{BatchDecoder, BatchDepth, BatchOrigin, recognize_topic};
+use super::records::{BatchDecoder, BatchDepth, BatchOrigin, RecordOffsets, recognize_topic};
 use super::{connect, secrets};
 use crate::bytes::fault::{BatchPart, Fault, StopReason};
 use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
@@ -340,6 +340,13 @@ impl MessageDecoder<'_, '_, '_> {
         let mut batches = BatchDecoder::new(content, self.tape, wanted, self.is_metadata_log, decode_with_context);
         batches.origin = BatchOrigin::of(self.message, self.version);
         batches.coordinator_topic = coordinator_topic;
+        if batches.origin != BatchOrigin::Log {
+            let assigned = self.context.assigned_offsets;
+            batches.offsets = match assigned.binary_search_by_key(&at, |assigned| assigned.records_at) {
+                Ok(index) => RecordOffsets::Assigned(assigned[index].base_offset),
+                Err(_) => RecordOffsets::Unknown,
+            };
+        }
         if self.message == FETCH_SNAPSHOT_RESPONSE.id {
             // Without information about the chunk, assume that the start of the first batch is missing.
             let start = self

@@ -196,6 +196,8 @@ pub(crate) struct Registry {
     pub(crate) partition_id: HeaderField,
     /// A group id, in whatever field it is.
     pub(crate) group_id: HeaderField,
+    /// A transactional id, in whatever field it is.
+    pub(crate) transactional_id: HeaderField,
     /// The client id.
     pub(crate) client_id: HeaderField,
     /// Marks a message that does not count.

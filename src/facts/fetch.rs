@@ -47,7 +47,7 @@ const RESPONSE_FIELDS: FetchFields = FetchFields {
 pub(crate) type PartitionKey = (u64, i64);
 
 /// The key of the partition with this index, in the topic that a field names.
-pub(super) fn partition_key(topic: &FoundValue, index: i64) -> PartitionKey {
+pub(crate) fn partition_key(topic: &FoundValue, index: i64) -> PartitionKey {
     (FixedState::default().hash_one(topic.payload()), index)
 }
 

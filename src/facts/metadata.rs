@@ -175,22 +175,36 @@ fn only_element<'a>(view: &StructView<'a>, array: u16) -> Option<StructView<'a>>
     if elements.next().is_none() { Some(first) } else { None }
 }
 
-/// The first key in a FindCoordinator request, and whether it names a group or something else.
-fn coordinator_key<'a>(request: &StructView<'a>) -> Option<(NameKind, &'a [u8])> {
+/// The groups or transactional ids in a FindCoordinator request, each with its kind. The keys of share partitions are
+/// left out.
+pub(crate) fn coordinator_keys<'a>(request: &StructView<'a>) -> impl Iterator<Item = (NameKind, &'a [u8])> + use<'a> {
     const KEY_TYPE: u16 = FIND_COORDINATOR_REQUEST.ord("KeyType");
-    const SINGLE_KEY: u16 = FIND_COORDINATOR_REQUEST.ord("Key");
-    const BATCHED_KEYS: u16 = FIND_COORDINATOR_REQUEST.ord("CoordinatorKeys");
-    /// The key type of a group (`FindCoordinatorRequest.CoordinatorType`).
+    /// The key types of Kafka's `FindCoordinatorRequest.CoordinatorType`.
     const GROUP: i64 = 0;
+    const TRANSACTION: i64 = 1;
 
     let kind = match request.int(KEY_TYPE) {
-        None | Some(GROUP) => NameKind::Group,
-        Some(_) => NameKind::Id,
+        None | Some(GROUP) => Some(NameKind::Group),
+        Some(TRANSACTION) => Some(NameKind::Id),
+        Some(_) => None,
     };
-    let key = request
-        .text(SINGLE_KEY)
-        .or_else(|| request.values(BATCHED_KEYS).next()?.text())?;
-    Some((kind, key))
+    requested_keys(request).filter_map(move |key| Some((kind?, key)))
+}
+
+/// The keys of any type in a FindCoordinator request.
+pub(crate) fn requested_keys<'a>(request: &StructView<'a>) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+    const SINGLE_KEY: u16 = FIND_COORDINATOR_REQUEST.ord("Key");
+    const BATCHED_KEYS: u16 = FIND_COORDINATOR_REQUEST.ord("CoordinatorKeys");
+
+    let batched = request.values(BATCHED_KEYS).filter_map(|key| key.text());
+    request.text(SINGLE_KEY).into_iter().chain(batched)
+}
+
+/// The first key in a FindCoordinator request, and whether it names a group or something else.
+fn coordinator_key<'a>(request: &StructView<'a>) -> Option<(NameKind, &'a [u8])> {
+    coordinator_keys(request)
+        .next()
+        .or_else(|| Some((NameKind::Id, requested_keys(request).next()?)))
 }
 
 /// The topic that a field names, by name or by id. An id whose name is unknown stands in for the name.

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use super::errors::TopicPartition;
+use super::fetch::{PartitionKey, partition_key};
 use super::metadata::resolve_topic;
 use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::tape::StructView;
 use crate::bytes::time::{TimeDelta, Timestamp};
-use crate::decode::records::{BatchHeader, CompressedBatch, batch_headers, count_records};
+use crate::decode::records::{BatchHeader, CompressedBatch, RecordTally, batch_headers, count_records};
 use crate::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
 
 /// A request of at least this many bytes may exceed a size limit. Smaller limits are only ever set on purpose.
@@ -19,8 +20,17 @@ const DEFAULT_RETENTION: TimeDelta = TimeDelta::from_secs(7 * 24 * 3600);
 pub(crate) const TRANSACTIONAL_ID: u16 = REQUEST.ord("TransactionalId");
 const ACKS: u16 = REQUEST.ord("Acks");
 const TOPICS: u16 = REQUEST.ord("TopicData");
+const NAME: u16 = REQUEST.ord("TopicData.TopicProduceData.Name");
+const ID: u16 = REQUEST.ord("TopicData.TopicProduceData.TopicId");
 const PARTITIONS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData");
+const INDEX: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index");
 const RECORDS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records");
+
+const RESULT_TOPICS: u16 = RESPONSE.ord("Responses");
+const RESULT_NAME: u16 = RESPONSE.ord("Responses.Response.Name");
+const RESULT_ID: u16 = RESPONSE.ord("Responses.Response.TopicId");
+const RESULT_PARTITIONS: u16 = RESPONSE.ord("Responses.Response.PartitionResponses");
+const RESULT_INDEX: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.Index");
 const RESULT_ERROR: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
 const RESULT_BASE_OFFSET: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.BaseOffset");
 
@@ -165,10 +175,6 @@ pub(crate) struct SentRecords<'a> {
 
 /// Calls `visit` for each partition of a Produce request.
 pub(crate) fn for_each_sent<'a>(view: &StructView<'a>, names: &NameTable, mut visit: impl FnMut(SentRecords<'a>)) {
-    const NAME: u16 = REQUEST.ord("TopicData.TopicProduceData.Name");
-    const ID: u16 = REQUEST.ord("TopicData.TopicProduceData.TopicId");
-    const INDEX: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index");
-
     for topic_view in view.structs(TOPICS) {
         let name_or_id = topic_view.find(NAME).or_else(|| topic_view.find(ID));
         let Some(topic) = name_or_id.and_then(|value| resolve_topic(&value, names)) else {
@@ -189,6 +195,49 @@ pub(crate) fn for_each_sent<'a>(view: &StructView<'a>, names: &NameTable, mut vi
     }
 }
 
+/// The place and the number of the records that a Produce request sends to one partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SentPartition {
+    /// The partition.
+    pub(crate) key: PartitionKey,
+    /// The byte offset of the `records` field in the request.
+    pub(crate) records_at: u32,
+    /// The number of records; `None` if the headers of the batches do not tell.
+    pub(crate) records: Option<u32>,
+}
+
+/// Iterates over the partitions to which a Produce request sends any bytes. Unlike [`for_each_sent`], it interns no names.
+pub(crate) fn sent_partitions<'a>(view: &StructView<'a>) -> impl Iterator<Item = SentPartition> + use<'a> {
+    view.structs(TOPICS).flat_map(|topic| {
+        let name_or_id = topic.find(NAME).or_else(|| topic.find(ID));
+        topic.structs(PARTITIONS).filter_map(move |partition| {
+            let index = partition.find(INDEX)?;
+            let batches = partition.content(RECORDS);
+            if batches.is_empty() {
+                return None;
+            }
+            let tally = RecordTally::from_headers(batches);
+            Some(SentPartition {
+                key: partition_key(&name_or_id?, index.int()?),
+                // The records follow the index.
+                records_at: index.at + index.range().len,
+                records: tally.and_then(|tally| tally.records.try_into().ok()),
+            })
+        })
+    })
+}
+
+/// Iterates over the partitions without an error in a Produce response, each with the offset of its first new record.
+pub(crate) fn base_offsets<'a>(view: &StructView<'a>) -> impl Iterator<Item = (PartitionKey, i64)> + use<'a> {
+    view.structs(RESULT_TOPICS).flat_map(|topic| {
+        let name_or_id = topic.find(RESULT_NAME).or_else(|| topic.find(RESULT_ID));
+        topic.structs(RESULT_PARTITIONS).filter_map(move |partition| {
+            let key = partition_key(&name_or_id?, partition.int(RESULT_INDEX)?);
+            Some((key, Acknowledgment::read(&partition)?.base_offset?))
+        })
+    })
+}
+
 /// The result for one partition in a Produce response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProduceResult {
@@ -204,21 +253,16 @@ pub(crate) struct ProduceResult {
 
 /// Calls `visit` for each partition of a Produce response.
 pub(crate) fn for_each_result(view: &StructView, names: &NameTable, mut visit: impl FnMut(ProduceResult)) {
-    const TOPICS: u16 = RESPONSE.ord("Responses");
-    const NAME: u16 = RESPONSE.ord("Responses.Response.Name");
-    const ID: u16 = RESPONSE.ord("Responses.Response.TopicId");
-    const PARTITIONS: u16 = RESPONSE.ord("Responses.Response.PartitionResponses");
-    const INDEX: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.Index");
     const LOG_START: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.LogStartOffset");
 
-    for topic_view in view.structs(TOPICS) {
-        let name_or_id = topic_view.find(NAME).or_else(|| topic_view.find(ID));
+    for topic_view in view.structs(RESULT_TOPICS) {
+        let name_or_id = topic_view.find(RESULT_NAME).or_else(|| topic_view.find(RESULT_ID));
         let Some(topic) = name_or_id.and_then(|value| resolve_topic(&value, names)) else {
             continue;
         };
-        for partition in topic_view.structs(PARTITIONS) {
+        for partition in topic_view.structs(RESULT_PARTITIONS) {
             let (Some(index), Some(error), Some(base_offset)) = (
-                partition.int(INDEX),
+                partition.int(RESULT_INDEX),
                 partition.int(RESULT_ERROR),
                 partition.int(RESULT_BASE_OFFSET),
             ) else {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::object_tree::{DecodedField, ObjectTreeBuilder, TREE_BUDGET};
 use super::value::Value;
-use crate::analysis::{Analysis, Pdu, Summary};
+use crate::analysis::{Analysis, Pdu, Summary, current_format_field};
 use crate::bytes::expert::ExpertInfo;
 use crate::bytes::fault;
 use crate::bytes::name::Endpoint;
@@ -48,6 +48,7 @@ use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, g
 ///
 /// - `kraft.response_in`, `kraft.occurrences` and `kraft.last_occurrence`, which need later frames. Use
 ///   [`response`](Message::response) instead of the first.
+/// - `kraft.record.offset` in a Produce request, because only the response has the offsets.
 /// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](super::Report)
 ///   has these.
 /// - `kraft.avro`, `kraft.avro.field` and the notes about Avro. Records have the decoded keys and values.
@@ -518,7 +519,12 @@ impl FieldCollector<'_> {
             FieldValue::Bool(byte) => self.add(name, Value::Bool(byte != 0)),
             FieldValue::Uuid => self.add_uuid(name, field, to_uuid(bytes)),
             FieldValue::Text { .. } => self.add(name, lossy_text(bytes)),
-            FieldValue::Bytes { .. } => self.add(name, Value::Bytes(bytes.to_vec())),
+            FieldValue::Bytes { .. } => {
+                self.add(name, Value::Bytes(bytes.to_vec()));
+                if let Some(alias) = current_format_field(id) {
+                    self.add_as(alias, |_| Value::Bytes(bytes.to_vec()));
+                }
+            }
             _ if generated::is_secret_text(field, value) => self.add(generated::SECRET, Value::Hidden),
             FieldValue::Hidden { .. } => self.add(name, Value::Hidden),
             FieldValue::Null => self.add(generated::NULL, Value::Null),
@@ -578,6 +584,11 @@ impl FieldCollector<'_> {
         }
         if let Some(client) = analysis.client_of_request(summary, self.pdu.connection) {
             self.add_as(header::CLIENT_ID, |_| lossy_text(&analysis.state.names.bytes(client)));
+        }
+        for (subject, id) in analysis.implied_ids(summary) {
+            if let Some(name) = subject.filter_name() {
+                self.add(name, lossy_text(&analysis.state.names.bytes(id)));
+            }
         }
         if summary.direction == Direction::Response {
             self.add(

@@ -36,6 +36,8 @@ mod tables {
 
 static BROKER_IDS: [Option<u16>; MESSAGES.len()] = top_level_ords("BrokerId");
 static ERROR_CODES: [Option<u16>; MESSAGES.len()] = top_level_ords("ErrorCode");
+static GROUP_IDS: [Option<u16>; MESSAGES.len()] = top_level_ords("GroupId");
+static TRANSACTIONAL_IDS: [Option<u16>; MESSAGES.len()] = top_level_ords("TransactionalId");
 static THROTTLE_TIMES: [Option<u16>; MESSAGES.len()] = top_level_ords("ThrottleTimeMs");
 
 /// For each message id, the `ord` of its top-level field with this name.
@@ -59,6 +61,18 @@ pub(crate) fn broker_id_ord(message: &MessageSpec) -> Option<u16> {
 #[inline]
 pub(crate) fn error_code_ord(message: &MessageSpec) -> Option<u16> {
     ERROR_CODES[usize::from(message.id)]
+}
+
+/// The `ord` of the top-level field `GroupId`, if the message has one.
+#[inline]
+pub(crate) fn group_id_ord(message: &MessageSpec) -> Option<u16> {
+    GROUP_IDS[usize::from(message.id)]
+}
+
+/// The `ord` of the top-level field `TransactionalId`, if the message has one.
+#[inline]
+pub(crate) fn transactional_id_ord(message: &MessageSpec) -> Option<u16> {
+    TRANSACTIONAL_IDS[usize::from(message.id)]
 }
 
 /// The `ord` of the top-level field `ThrottleTimeMs`, if the message has one.

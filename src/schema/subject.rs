@@ -1,4 +1,4 @@
-//! Maps fields to their subject: an error, a topic, a partition, a group or an offset.
+//! Maps fields to their subject: an error, a topic, a partition, a group, a transaction or an offset.
 //!
 //! Kafka's definitions have many names for the same thing: the topic of a Produce request is its `TopicData.Name`, that
 //! of a Fetch request its `Topics.Topic`. Users look for all messages about a topic, so each subject has one filter
@@ -24,6 +24,8 @@ pub(crate) enum FieldSubject {
     Partition,
     /// A group.
     Group,
+    /// A transactional id.
+    Transaction,
     /// An offset that a client asks for, commits or gets.
     Offset,
 }
@@ -40,6 +42,7 @@ impl FieldSubject {
             FieldSubject::Topic => Some(FieldSubject::TOPIC_NAME),
             FieldSubject::Partition => Some("kraft.partition_id"),
             FieldSubject::Group => Some("kraft.group_id"),
+            FieldSubject::Transaction => Some("kraft.transactional_id"),
             FieldSubject::Offset => None,
         }
     }
@@ -96,6 +99,7 @@ const BY_LAST_PART: &[(FilterType, &str, FieldSubject)] = &[
     (FilterType::String, "topic_name", FieldSubject::Topic),
     (FilterType::String, "subscribed_topic_name", FieldSubject::Topic),
     (FilterType::String, "group_id", FieldSubject::Group),
+    (FilterType::String, "transactional_id", FieldSubject::Transaction),
     (FilterType::Int32, "partition", FieldSubject::Partition),
     (FilterType::Int32, "partition_index", FieldSubject::Partition),
     (FilterType::Int32, "partition_id", FieldSubject::Partition),
@@ -115,6 +119,7 @@ const BY_FULL_NAME: &[(&str, FieldSubject)] = &[
     ("kraft.partition.index", FieldSubject::Partition),
     ("kraft.describe_groups.group", FieldSubject::Group),
     ("kraft.groups_name", FieldSubject::Group),
+    ("kraft.v3_and_below_transactional_id", FieldSubject::Transaction),
     ("kraft.partition.fetch_offset", FieldSubject::Offset),
     ("kraft.partition_response.base_offset", FieldSubject::Offset),
     ("kraft.partition.committed_offset", FieldSubject::Offset),

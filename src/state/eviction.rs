@@ -73,6 +73,8 @@ impl State {
     pub(crate) fn evict_pdus(&mut self, needed: &HashSet<PduId>) {
         self.pdus.keep_only(needed);
         self.copies.keep_only(needed);
+        self.appends.keep_only(needed);
+        self.request_ids.keep_only(needed);
         self.lags = FetchLags::default();
         self.latency.timings = Timings::default();
         self.changes.evict_pdus();

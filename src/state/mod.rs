@@ -7,6 +7,7 @@
 //! connection. A caller that makes no later passes can evict that data (see `eviction`).
 
 pub(crate) mod advertised;
+pub(crate) mod appends;
 pub(crate) mod broker;
 pub mod changes;
 pub(crate) mod client;
@@ -29,6 +30,7 @@ pub(crate) mod quorum_node;
 pub(crate) mod raft;
 pub(crate) mod rebalance;
 pub(crate) mod replicas;
+pub(crate) mod request_ids;
 pub(crate) mod server;
 pub(crate) mod starts;
 pub(crate) mod status;
@@ -52,6 +54,7 @@ use crate::net::snapshots::SnapshotReassembler;
 use crate::net::streams::TcpStreams;
 use crate::net::tls_session::TlsSession;
 use crate::state::advertised::AdvertisedListeners;
+use crate::state::appends::Appends;
 use crate::state::broker::{Broker, LogReader, PlaceholderClusters};
 use crate::state::changes::Changes;
 use crate::state::client::{Client, Clients};
@@ -72,6 +75,7 @@ use crate::state::quorum::{Leader, Quorums};
 use crate::state::quorum_node::QuorumNodes;
 use crate::state::rebalance::Rebalances;
 use crate::state::replicas::ReplicaSets;
+use crate::state::request_ids::RequestIds;
 use crate::state::server::Servers;
 use crate::state::topic::{ConsumedTopics, FailingTopics, InferredTopics};
 
@@ -113,6 +117,10 @@ pub struct State {
     pub(crate) echoes: EchoedSecrets,
     /// The lag of each partition in each Fetch response.
     pub(crate) lags: FetchLags,
+    /// The number of records and their offsets for each partition in each Produce request.
+    pub(crate) appends: Appends,
+    /// The group ids and transactional ids of requests.
+    pub(crate) request_ids: RequestIds,
     /// The latency measurements.
     pub(crate) latency: LatencyState,
     /// The addresses at which Kafka listens, or at which clients look for it.

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use super::context::SummaryContext;
 use super::errors::write_errors;
 use super::partitions::PartitionFields;
 use super::{endpoint, feature, phrases};
@@ -40,7 +41,7 @@ const ALTER_REQUEST_PARTITIONS: PartitionFields = PartitionFields {
 };
 
 /// Summarizes an AlterPartition request: `, broker 3, orders-3 ISR 1, 2 and 4 more partitions`.
-pub(crate) fn alter_partition_request(request: &StructView, out: &mut String) {
+pub(crate) fn alter_partition_request(request: &StructView, context: &SummaryContext, out: &mut String) {
     const BROKER: u16 = ALTER_PARTITION_REQUEST.ord("BrokerId");
     const ISR: u16 = ALTER_PARTITION_REQUEST.ord("Topics.Topic.Partitions.Partition.NewIsr");
     const ISR_WITH_EPOCHS: u16 = ALTER_PARTITION_REQUEST.ord("Topics.Topic.Partitions.Partition.NewIsrWithEpochs");
@@ -48,7 +49,7 @@ pub(crate) fn alter_partition_request(request: &StructView, out: &mut String) {
         ALTER_PARTITION_REQUEST.ord("Topics.Topic.Partitions.Partition.NewIsrWithEpochs.NewIsrWithEpoch.BrokerId");
 
     phrases::write_number("broker", request.int(BROKER), out);
-    let Some(first) = ALTER_REQUEST_PARTITIONS.write_first(request, out) else {
+    let Some(first) = ALTER_REQUEST_PARTITIONS.write_first(request, context.names(), out) else {
         return;
     };
     out.push_str(" ISR ");
@@ -76,7 +77,7 @@ const ALTER_RESPONSE_PARTITIONS: PartitionFields = PartitionFields {
 };
 
 /// Summarizes an AlterPartition response: `, orders-3 ISR 1, 2, leader 1 in epoch 7`, or the first error.
-pub(crate) fn alter_partition_response(response: &StructView, out: &mut String) {
+pub(crate) fn alter_partition_response(response: &StructView, context: &SummaryContext, out: &mut String) {
     const ISR: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.Isr");
     const LEADER: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
@@ -85,7 +86,7 @@ pub(crate) fn alter_partition_response(response: &StructView, out: &mut String) 
     if failed && ALTER_RESPONSE_PARTITIONS.count(response) != 1 {
         return;
     }
-    let Some(first) = ALTER_RESPONSE_PARTITIONS.write_first(response, out) else {
+    let Some(first) = ALTER_RESPONSE_PARTITIONS.write_first(response, context.names(), out) else {
         return;
     };
     if !failed {

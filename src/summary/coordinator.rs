@@ -4,10 +4,9 @@
 
 use std::fmt::Write;
 
-use super::generic::write_id;
 use super::phrases::{self, write_short};
 use crate::bytes::name::NameTable;
-use crate::bytes::tape::{FieldValue, FoundValue, StructView, TapeEvent};
+use crate::bytes::tape::{FieldValue, StructView, TapeEvent};
 use crate::bytes::text::write_number;
 use crate::decode::records::RECORD_VALUE;
 use crate::schema::{CoordinatorRecordType, CoordinatorTopic, FieldSpec, FieldType, MessageSpec};
@@ -182,7 +181,7 @@ impl CoordinatorSummary<'_, '_> {
             return;
         };
         self.out.push_str(", ");
-        self.write_name(&topic);
+        phrases::write_topic(&topic, self.names, self.out);
         self.out.push('-');
         write_number(partition, self.out);
     }
@@ -201,7 +200,7 @@ impl CoordinatorSummary<'_, '_> {
         } else {
             for each in view.values(ord).take(MAX_ELEMENTS) {
                 self.out.push_str(separator);
-                self.write_name(&each);
+                phrases::write_topic(&each, self.names, self.out);
                 separator = " + ";
             }
         }
@@ -214,7 +213,7 @@ impl CoordinatorSummary<'_, '_> {
     fn write_name_and_partitions(&mut self, element: &StructView) {
         let text = element.leaves().find(|(_, leaf)| leaf.text().is_some());
         if let Some((_, name)) = text.or_else(|| element.leaves().next()) {
-            self.write_name(&name);
+            phrases::write_topic(&name, self.names, self.out);
         }
         let Some((partitions, _)) = element.arrays().next() else {
             return;
@@ -224,18 +223,6 @@ impl CoordinatorSummary<'_, '_> {
             self.out.push_str(" [");
             phrases::write_numbers(element, partitions, self.out);
             self.out.push(']');
-        }
-    }
-
-    /// Writes a string, or the name of a topic id. If the capture has not revealed that name, writes the id.
-    fn write_name(&mut self, value: &FoundValue) {
-        let Some(id) = value.uuid() else {
-            write_short(value.text().unwrap_or_default(), self.out);
-            return;
-        };
-        match self.names.topic_name(id) {
-            Some((name, _)) => write_short(&self.names.bytes(name), self.out),
-            None => write_id(id, self.out),
         }
     }
 }

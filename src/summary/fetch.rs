@@ -2,8 +2,10 @@
 
 use std::fmt::Write;
 
+use super::batches::{write_offsets, write_record_count};
+use super::context::SummaryContext;
 use super::errors::write_errors;
-use super::partitions::PartitionFields;
+use super::partitions::{PartitionFields, PartitionList, tally_of};
 use super::{phrases, records};
 use crate::bytes::tape::StructView;
 use crate::schema::messages::{
@@ -20,7 +22,7 @@ const REQUEST_PARTITIONS: PartitionFields = PartitionFields {
 
 /// Summarizes a Fetch request: `, replica 2, __cluster_metadata-0 at 4000 epoch 3`. If the fetch session has not
 /// changed: `, session 77 epoch 5`.
-pub(crate) fn request(request: &StructView, out: &mut String) {
+pub(crate) fn request(request: &StructView, context: &SummaryContext, out: &mut String) {
     const REPLICA: u16 = REQUEST.ord("ReplicaId");
     const STATE: u16 = REQUEST.ord("ReplicaState");
     const STATE_REPLICA: u16 = REQUEST.ord("ReplicaState.ReplicaId");
@@ -31,13 +33,11 @@ pub(crate) fn request(request: &StructView, out: &mut String) {
         .int(REPLICA)
         .or_else(|| request.nested_struct(STATE)?.int(STATE_REPLICA));
     phrases::write_number("replica", replica, out);
-    let Some(first) = REQUEST_PARTITIONS.write_first(request, out) else {
+    let Some(first) = REQUEST_PARTITIONS.write_first(request, context.names(), out) else {
         write_session(request, out);
         return;
     };
-    if let Some(offset) = first.int(OFFSET) {
-        let _ = write!(out, " at {offset}");
-    }
+    phrases::write_at(first.int(OFFSET), out);
     if let Some(epoch) = first.int(EPOCH).filter(|epoch| *epoch >= 0) {
         let _ = write!(out, " epoch {epoch}");
     }
@@ -66,10 +66,14 @@ const RESPONSE_PARTITIONS: PartitionFields = PartitionFields {
     partitions: RESPONSE.ord("Responses.Response.Partitions"),
     index: RESPONSE.ord("Responses.Response.Partitions.Partition.PartitionIndex"),
 };
+const FETCHED: FetchedFields = FetchedFields {
+    partitions: RESPONSE_PARTITIONS,
+    records: RESPONSE.ord("Responses.Response.Partitions.Partition.Records"),
+};
 
 /// Summarizes a Fetch response: `, __cluster_metadata-0 from 4000: 12 records (RegisterBroker, 11 Partition)`; `,
-/// orders-0, high watermark 4012, 1234 bytes`; `, 3 partitions, 1234 bytes`; or the error.
-pub(crate) fn response(response: &StructView, out: &mut String) {
+/// orders-0, 3 records, offsets 5 to 7, high watermark 8, 1234 bytes`; a list of partitions; or the error.
+pub(crate) fn response(response: &StructView, context: &SummaryContext, out: &mut String) {
     const SESSION: u16 = RESPONSE.ord("SessionId");
 
     let failed = write_errors(&RESPONSE, response, out);
@@ -77,16 +81,14 @@ pub(crate) fn response(response: &StructView, out: &mut String) {
         0 if failed => {}
         0 if response.int(SESSION).is_some_and(|session| session > 0) => out.push_str(", nothing new"),
         0 => out.push_str(", no partitions"),
-        1 => write_only_partition(response, out),
+        1 => write_only_partition(response, context, out),
         _ if failed => {}
-        count => {
-            let _ = write!(out, ", {count} partitions, {} bytes", total_record_bytes(response));
-        }
+        _ => FETCHED.write_all(response, context, out, |_, _| {}),
     }
 }
 
 /// Writes the only partition of a response: its records, or what the fetcher has to do instead.
-fn write_only_partition(response: &StructView, out: &mut String) {
+fn write_only_partition(response: &StructView, context: &SummaryContext, out: &mut String) {
     const HIGH_WATERMARK: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.HighWatermark");
     const DIVERGING: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.DivergingEpoch");
     const DIVERGING_EPOCH: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.DivergingEpoch.Epoch");
@@ -99,7 +101,7 @@ fn write_only_partition(response: &StructView, out: &mut String) {
     const SNAPSHOT_EPOCH: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.SnapshotId.Epoch");
     const ERROR: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode");
 
-    let Some(partition) = RESPONSE_PARTITIONS.write_first(response, out) else {
+    let Some(partition) = RESPONSE_PARTITIONS.write_first(response, context.names(), out) else {
         return;
     };
     // Reads two fields of a tagged struct. The struct counts as absent if the first field has its default of -1.
@@ -118,13 +120,9 @@ fn write_only_partition(response: &StructView, out: &mut String) {
         if records::write_offset_and_types(&partition, out) {
             return;
         }
+        FETCHED.write_records(&partition, out);
         phrases::write_number("high watermark", partition.int(HIGH_WATERMARK), out);
-        match record_bytes(&partition) {
-            0 => out.push_str(", no records"),
-            bytes => {
-                let _ = write!(out, ", {bytes} bytes");
-            }
-        }
+        FETCHED.write_size(&partition, out);
         return;
     }
     // After an error, the client needs to know the leader.
@@ -133,17 +131,73 @@ fn write_only_partition(response: &StructView, out: &mut String) {
     }
 }
 
-fn record_bytes(partition: &StructView) -> u64 {
-    const RECORDS: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.Records");
-
-    phrases::bytes_length(partition, RECORDS)
+/// The ordinals of the partitions in a response, and of their records.
+pub(crate) struct FetchedFields {
+    /// The topics and partitions.
+    pub(crate) partitions: PartitionFields,
+    /// The records of a partition.
+    pub(crate) records: u16,
 }
 
-fn total_record_bytes(response: &StructView) -> u64 {
-    let partitions = response
-        .structs(RESPONSE_PARTITIONS.topics)
-        .flat_map(|topic| topic.structs(RESPONSE_PARTITIONS.partitions));
-    partitions.map(|partition| record_bytes(&partition)).sum()
+impl FetchedFields {
+    /// Writes `, 3 records, offsets 5 to 7`. Writes nothing if a partition has no records, or their number is not known.
+    pub(crate) fn write_records(&self, partition: &StructView, out: &mut String) {
+        let Some(tally) = tally_of(partition, self.records) else {
+            return;
+        };
+        let Some(offsets) = tally.offsets else { return };
+        out.push_str(", ");
+        write_record_count(&tally, out);
+        out.push_str(", ");
+        write_offsets(offsets, out);
+    }
+
+    /// Writes `, 1234 bytes` or `, no records`.
+    pub(crate) fn write_size(&self, partition: &StructView, out: &mut String) {
+        match phrases::bytes_length(partition, self.records) {
+            0 if partition.has(self.records) => out.push_str(", no records"),
+            0 => {}
+            bytes => phrases::write_bytes(bytes, out),
+        }
+    }
+
+    /// Writes `, 3 partitions, 4 records (orders-0 offsets 5 to 7, orders-2 offset 9), 1234 bytes`. `write_details`
+    /// continues the text of each listed partition.
+    pub(crate) fn write_all(
+        &self,
+        response: &StructView,
+        context: &SummaryContext,
+        out: &mut String,
+        write_details: impl Fn(&StructView, &mut String),
+    ) {
+        out.push_str(", ");
+        phrases::write_count(self.partitions.count(response), "partition", "partitions", out);
+        let Some(totals) = self.partitions.totals(response, self.records) else {
+            return;
+        };
+        if totals.bytes == 0 {
+            out.push_str(", no records");
+            return;
+        }
+        if let Some(tally) = totals.tally {
+            out.push_str(", ");
+            write_record_count(&tally, out);
+        }
+
+        let mut list = PartitionList::default();
+        for partition in self.partitions.all(response) {
+            let Some(offsets) = tally_of(&partition.view, self.records).and_then(|tally| tally.offsets) else {
+                continue;
+            };
+            if !list.add(&partition, context.names(), out) {
+                break;
+            }
+            write_offsets(offsets, out);
+            write_details(&partition.view, out);
+        }
+        list.finish(out);
+        phrases::write_bytes(totals.bytes, out);
+    }
 }
 
 const SNAPSHOT_REQUEST_PARTITIONS: PartitionFields = PartitionFields {
@@ -154,7 +208,7 @@ const SNAPSHOT_REQUEST_PARTITIONS: PartitionFields = PartitionFields {
 };
 
 /// Summarizes a FetchSnapshot request: `, replica 2, __cluster_metadata-0 snapshot 4000-3 from byte 0`.
-pub(crate) fn snapshot_request(request: &StructView, out: &mut String) {
+pub(crate) fn snapshot_request(request: &StructView, context: &SummaryContext, out: &mut String) {
     const REPLICA: u16 = SNAPSHOT_REQUEST.ord("ReplicaId");
     const ID: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.SnapshotId");
     const END: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
@@ -162,7 +216,7 @@ pub(crate) fn snapshot_request(request: &StructView, out: &mut String) {
     const POSITION: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.Position");
 
     phrases::write_number("replica", request.int(REPLICA), out);
-    let Some(first) = SNAPSHOT_REQUEST_PARTITIONS.write_first(request, out) else {
+    let Some(first) = SNAPSHOT_REQUEST_PARTITIONS.write_first(request, context.names(), out) else {
         return;
     };
     if let Some((end, epoch)) = first
@@ -186,7 +240,7 @@ const SNAPSHOT_RESPONSE_PARTITIONS: PartitionFields = PartitionFields {
 
 /// Summarizes a FetchSnapshot response: `, __cluster_metadata-0 snapshot 4000-3, 1234 of 5678 bytes from 0`; or the
 /// error and the leader.
-pub(crate) fn snapshot_response(response: &StructView, out: &mut String) {
+pub(crate) fn snapshot_response(response: &StructView, context: &SummaryContext, out: &mut String) {
     const ID: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId");
     const END: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
     const EPOCH: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId.Epoch");
@@ -198,7 +252,7 @@ pub(crate) fn snapshot_response(response: &StructView, out: &mut String) {
     const LEADER_EPOCH: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.CurrentLeader.LeaderEpoch");
 
     let failed = write_errors(&SNAPSHOT_RESPONSE, response, out);
-    let Some(first) = SNAPSHOT_RESPONSE_PARTITIONS.write_first(response, out) else {
+    let Some(first) = SNAPSHOT_RESPONSE_PARTITIONS.write_first(response, context.names(), out) else {
         return;
     };
     if let Some((end, epoch)) = first

@@ -3,10 +3,12 @@
 use std::fmt::Write;
 
 use super::errors::{write_error_name, write_errors};
-use super::phrases::{self, write_short};
+use super::partition_sets::write_partitions_of;
+use super::phrases::{self, write_id, write_short};
 use super::{endpoint, feature};
+use crate::bytes::name::NameTable;
 use crate::bytes::tape::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
-use crate::bytes::text::{bytes_equal, kafka_uuid, write_number, write_text};
+use crate::bytes::text::{bytes_equal, write_number, write_text};
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, FieldSpec, FieldStyle, FieldType, MessageSpec};
 
@@ -19,17 +21,19 @@ const IDENTIFYING_FIELDS: &[(&str, &str)] = &[
     ("VoterId", "voter"),
     ("CandidateId", "candidate"),
     ("LeaderId", "leader"),
-    ("Leader", "leader"),
     ("Id", "id"),
     ("ClusterId", "cluster"),
     ("GroupId", "group"),
+    ("GenerationId", "generation"),
     ("MemberId", "member"),
     ("TransactionalId", "transaction"),
+    ("V3AndBelowTransactionalId", "transaction"),
     ("ProducerId", "producer"),
+    ("V3AndBelowProducerId", "producer"),
+    ("ProducerEpoch", "epoch"),
+    ("V3AndBelowProducerEpoch", "epoch"),
     ("Name", ""),
     ("TopicId", "topic"),
-    ("Key", ""),
-    ("KeyType", ""),
     ("Mechanism", "mechanism"),
     ("ResourceName", ""),
     ("Owner", "owner"),
@@ -38,7 +42,7 @@ const IDENTIFYING_FIELDS: &[(&str, &str)] = &[
 ];
 
 /// The maximum number of identifying fields in a message summary.
-const MAX_IDENTIFYING_FIELDS: usize = 3;
+const MAX_IDENTIFYING_FIELDS: usize = 4;
 
 /// For each field in [`schema::FIELDS`], the index of its name in [`IDENTIFYING_FIELDS`]. Other fields and secrets have
 /// an index beyond the end. This is precomputed because it is looked up for every value of every message.
@@ -62,7 +66,21 @@ static IDENTIFYING_INDEX: [u8; schema::FIELDS.len()] = {
 
 /// Summarizes any message by its identifying fields, followed by its first error or else by its first array:
 /// `, group orders, member m-1, orders and 2 more topics`.
-pub(crate) fn write_message(message: &'static MessageSpec, view: &StructView, out: &mut String) {
+pub(crate) fn write_message(message: &'static MessageSpec, view: &StructView, names: &NameTable, out: &mut String) {
+    write_identifying_fields(message, view, names, out);
+    let failed = write_errors(message, view, out);
+    if !failed {
+        write_first_array(message, view, names, out);
+    }
+}
+
+/// Writes the top-level fields that identify a message: `, group orders, generation 3, member m-1`.
+pub(crate) fn write_identifying_fields(
+    message: &'static MessageSpec,
+    view: &StructView,
+    names: &NameTable,
+    out: &mut String,
+) {
     let mut shown = 0;
     for (ord, value) in view.leaves() {
         let index = IDENTIFYING_INDEX[schema::field_index(message.field_id(ord))];
@@ -73,21 +91,16 @@ pub(crate) fn write_message(message: &'static MessageSpec, view: &StructView, ou
             continue;
         }
         out.push_str(", ");
-        write_labeled_value(label, message.fields()[usize::from(ord)].names, &value, out);
+        write_labeled_value(label, message.fields()[usize::from(ord)], &value, names, out);
         shown += 1;
         if shown == MAX_IDENTIFYING_FIELDS {
             break;
         }
     }
-
-    let failed = write_errors(message, view, out);
-    if !failed {
-        write_first_array(message, view, out);
-    }
 }
 
 /// Writes the first element and the length of the first non-empty array: `, orders and 2 more topics`.
-fn write_first_array(message: &'static MessageSpec, view: &StructView, out: &mut String) {
+fn write_first_array(message: &'static MessageSpec, view: &StructView, names: &NameTable, out: &mut String) {
     let non_empty = view.arrays().filter(|(_, count)| *count > 0);
     let Some((ord, count)) = non_empty.min_by_key(|(ord, _)| *ord) else {
         return;
@@ -100,7 +113,7 @@ fn write_first_array(message: &'static MessageSpec, view: &StructView, out: &mut
     let original_length = out.len();
     out.push_str(", ");
     let element_start = out.len();
-    write_first_element(message, element, view, ord, out);
+    write_first_element(message, element, view, ord, names, out);
     if out.len() == element_start {
         out.truncate(original_length);
         return;
@@ -120,15 +133,16 @@ fn write_first_element(
     element: &FieldSpec,
     view: &StructView,
     array_ord: u16,
+    names: &NameTable,
     out: &mut String,
 ) {
     if matches!(element.kind, FieldType::Struct(_)) {
         if let Some(first) = view.structs(array_ord).next() {
-            super::write_struct_summary(message.field_id(array_ord + 1), &first, None, out);
+            super::write_struct_summary(message.field_id(array_ord + 1), &first, None, names, out);
         }
     } else if element.style == FieldStyle::Plain {
         if let Some(first) = view.values(array_ord).next() {
-            write_value(element.names, &first, out);
+            write_value(element, &first, names, out);
         }
     }
 }
@@ -143,31 +157,26 @@ fn is_set(value: &FoundValue) -> bool {
     }
 }
 
-fn write_labeled_value(label: &str, names: ValueNames, value: &FoundValue, out: &mut String) {
+fn write_labeled_value(label: &str, field: &FieldSpec, value: &FoundValue, names: &NameTable, out: &mut String) {
     if !label.is_empty() {
         out.extend([label, " "]);
     }
-    write_value(names, value, out);
+    write_value(field, value, names, out);
 }
 
-fn write_value(names: ValueNames, value: &FoundValue, out: &mut String) {
+fn write_value(field: &FieldSpec, value: &FoundValue, names: &NameTable, out: &mut String) {
     match value.value {
-        FieldValue::Int(number) => match names.name_of(number) {
+        FieldValue::Int(number) => match field.names.name_of(number) {
             Some(name) => out.push_str(name),
             None => write_number(number, out),
         },
+        FieldValue::Text { .. } if field.name == "MemberId" => {
+            phrases::write_member_id(value.text().unwrap_or_default(), out);
+        }
         FieldValue::Text { .. } => write_short(value.text().unwrap_or_default(), out),
+        FieldValue::Uuid if field.names == ValueNames::TopicIds => phrases::write_topic(value, names, out),
         FieldValue::Uuid => write_id(value.uuid().unwrap_or_default(), out),
         _ => {}
-    }
-}
-
-/// Writes a UUID in Kafka's text form. For the reserved id of the metadata topic, writes the name of that topic.
-pub(crate) fn write_id(id: [u8; 16], out: &mut String) {
-    if id == phrases::METADATA_TOPIC_ID {
-        out.push_str(phrases::METADATA_TOPIC);
-    } else {
-        out.push_str(&kafka_uuid(id));
     }
 }
 
@@ -277,17 +286,26 @@ const MAX_DESCRIPTIVE_FIELDS: usize = 6;
 /// The fields that hold the index of a partition in the enclosing topic.
 const PARTITION_FIELDS: &[&str] = &["PartitionIndex", "Partition", "PartitionId", "Index"];
 
-/// Labels any struct: `orders-3`, `3`, `2 (host:9093)`, `orders-3, NOT_LEADER_OR_FOLLOWER (6)`. `topic` is the name or
+/// Labels any struct: `orders-3`, `orders [0-2]`, `2 (host:9093)`, `orders-3, NOT_LEADER_OR_FOLLOWER (6)`. `topic` is the name or
 /// id of the enclosing topic.
-pub(crate) fn write_struct(id: FieldId, view: &StructView, topic: Option<FoundValue>, out: &mut String) {
+pub(crate) fn write_struct(
+    id: FieldId,
+    view: &StructView,
+    topic: Option<FoundValue>,
+    names: &NameTable,
+    out: &mut String,
+) {
     let Some(message) = schema::message(id.message) else {
         return;
     };
     let start = out.len();
     let fields = LabelFields::collect(message, view);
-    let has_known_shape = fields.write_known_shape(topic, out);
+    let has_known_shape = fields.write_known_shape(topic, names, out);
     if !has_known_shape {
-        write_descriptive_fields(message, view, out);
+        write_descriptive_fields(message, view, names, out);
+        if out.len() > start && is_topic_or_task(message, view) {
+            write_partitions_of(view, out);
+        }
     }
 
     if fields.error_code == 0 {
@@ -303,8 +321,17 @@ pub(crate) fn write_struct(id: FieldId, view: &StructView, topic: Option<FoundVa
     }
 }
 
+/// Whether a struct is about one topic, or one subtopology of Kafka Streams, so that its partitions belong to that.
+fn is_topic_or_task(message: &'static MessageSpec, view: &StructView) -> bool {
+    let is_subtopology = |(ord, _)| message.fields()[usize::from(ord)].name == "SubtopologyId";
+    name_of(view).is_some() || view.leaves().next().is_some_and(is_subtopology)
+}
+
 /// Writes the values of a struct's descriptive fields, in wire order.
-fn write_descriptive_fields(message: &'static MessageSpec, view: &StructView, out: &mut String) {
+fn write_descriptive_fields(message: &'static MessageSpec, view: &StructView, names: &NameTable, out: &mut String) {
+    let has_topic_name = |(ord, value): (u16, FoundValue)| {
+        IS_TOPIC_FIELD[schema::field_index(message.field_id(ord))] && value.text().is_some_and(|name| !name.is_empty())
+    };
     let mut shown = 0;
     for (ord, value) in view.leaves() {
         let field = message.fields()[usize::from(ord)];
@@ -314,10 +341,14 @@ fn write_descriptive_fields(message: &'static MessageSpec, view: &StructView, ou
         if field.style != FieldStyle::Plain || !is_set(&value) {
             continue;
         }
+        // The id would only repeat the name.
+        if field.names == ValueNames::TopicIds && view.leaves().any(has_topic_name) {
+            continue;
+        }
         if shown > 0 {
             out.push(' ');
         }
-        write_labeled_value(label, field.names, &value, out);
+        write_labeled_value(label, field, &value, names, out);
         shown += 1;
         if shown == MAX_DESCRIPTIVE_FIELDS {
             break;
@@ -397,7 +428,7 @@ impl<'a> LabelFields<'a> {
     }
 
     /// Writes the struct if it has one of the common shapes, and returns whether it has.
-    fn write_known_shape(&self, topic: Option<FoundValue>, out: &mut String) -> bool {
+    fn write_known_shape(&self, topic: Option<FoundValue>, names: &NameTable, out: &mut String) -> bool {
         if let (Some(name), Some(level)) = (self.name, self.level) {
             self.write_feature_level(name, level, out);
         } else if self.min_level.is_some() && self.max_level.is_some() {
@@ -416,7 +447,7 @@ impl<'a> LabelFields<'a> {
         } else if let Some(entity_type) = self.entity_type {
             write_entity(entity_type, self.match_type, self.entity_name, out);
         } else if let (Some(partition), false) = (self.partition, self.has_topic) {
-            write_partition(topic, partition, out);
+            write_partition(topic, partition, names, out);
         } else {
             return false;
         }
@@ -475,27 +506,10 @@ pub(crate) fn write_entity(entity_type: &[u8], match_type: Option<i64>, name: Op
 }
 
 /// Writes `orders-3`, or only the partition index if the topic is unknown.
-pub(crate) fn write_partition(topic: Option<FoundValue>, partition: i64, out: &mut String) {
+pub(crate) fn write_partition(topic: Option<FoundValue>, partition: i64, names: &NameTable, out: &mut String) {
     if let Some(topic) = topic {
-        write_value(ValueNames::None, &topic, out);
+        phrases::write_topic(&topic, names, out);
         out.push('-');
     }
     write_number(partition, out);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_id_of_the_metadata_topic_reads_as_its_name() {
-        let mut id = [0; 16];
-        id[15] = 1;
-        let mut out = String::new();
-        write_id(id, &mut out);
-        assert_eq!(out, "__cluster_metadata");
-        id[15] = 2;
-        write_id(id, &mut out);
-        assert_eq!(out, "__cluster_metadataAAAAAAAAAAAAAAAAAAAAAg");
-    }
 }

@@ -3,28 +3,38 @@
 //! [`generic`] works for every message and struct. Where its result is not good enough, a specific function replaces
 //! it.
 
+pub(crate) mod batches;
 pub(crate) mod cluster;
 pub(crate) mod configs;
+mod context;
 pub(crate) mod coordinator;
 mod endpoint;
 pub(crate) mod errors;
 pub(crate) mod feature;
 pub(crate) mod fetch;
 pub mod generic;
+mod group_heartbeats;
 pub(crate) mod groups;
 pub(crate) mod heartbeat;
+mod offsets;
+mod partition_sets;
 pub(crate) mod partitions;
 pub(crate) mod phrases;
+mod produce;
 pub(crate) mod quorum;
 pub(crate) mod quotas;
 pub mod records;
 pub(crate) mod registration;
 pub(crate) mod sasl;
+mod share;
 pub(crate) mod topics;
+mod transactions;
 pub(crate) mod versions;
 
 use std::fmt::Write;
 
+pub use self::context::SummaryContext;
+use crate::bytes::name::NameTable;
 use crate::bytes::tape::{FieldId, FoundValue, StructView};
 use crate::bytes::text::write_number;
 use crate::schema::messages::*;
@@ -34,6 +44,9 @@ use crate::schema::{self, FieldSpec, FieldStyle, MessageSpec};
 /// Appends a short summary of a message or struct to a string.
 pub(crate) type SummaryFn = fn(&StructView<'_>, &mut String);
 
+/// Appends the summary of a message to a string, with data from other messages.
+type ContextSummaryFn = fn(&StructView<'_>, &SummaryContext<'_>, &mut String);
+
 /// The messages that have a specific summary.
 const MESSAGE_SUMMARIES: &[(&MessageSpec, SummaryFn)] = &[
     (&API_VERSIONS_REQUEST, versions::request),
@@ -42,17 +55,12 @@ const MESSAGE_SUMMARIES: &[(&MessageSpec, SummaryFn)] = &[
     (&BROKER_HEARTBEAT_RESPONSE, heartbeat::response),
     (&BROKER_REGISTRATION_REQUEST, registration::request),
     (&BROKER_REGISTRATION_RESPONSE, registration::response),
-    (&FETCH_REQUEST, fetch::request),
-    (&FETCH_RESPONSE, fetch::response),
-    (&FETCH_SNAPSHOT_REQUEST, fetch::snapshot_request),
-    (&FETCH_SNAPSHOT_RESPONSE, fetch::snapshot_response),
     (&VOTE_REQUEST, quorum::vote_request),
     (&VOTE_RESPONSE, quorum::vote_response),
     (&BEGIN_QUORUM_EPOCH_REQUEST, quorum::begin_epoch_request),
     (&BEGIN_QUORUM_EPOCH_RESPONSE, quorum::begin_epoch_response),
     (&END_QUORUM_EPOCH_REQUEST, quorum::end_epoch_request),
     (&END_QUORUM_EPOCH_RESPONSE, quorum::end_epoch_response),
-    (&DESCRIBE_QUORUM_REQUEST, quorum::describe_request),
     (&DESCRIBE_QUORUM_RESPONSE, quorum::describe_response),
     (&ADD_RAFT_VOTER_REQUEST, quorum::add_voter_request),
     (&REMOVE_RAFT_VOTER_REQUEST, quorum::remove_voter_request),
@@ -62,33 +70,59 @@ const MESSAGE_SUMMARIES: &[(&MessageSpec, SummaryFn)] = &[
         &CONTROLLER_REGISTRATION_REQUEST,
         cluster::controller_registration_request,
     ),
-    (&ALTER_PARTITION_REQUEST, cluster::alter_partition_request),
-    (&ALTER_PARTITION_RESPONSE, cluster::alter_partition_response),
     (&ALLOCATE_PRODUCER_IDS_REQUEST, cluster::allocate_producer_ids_request),
     (&ALLOCATE_PRODUCER_IDS_RESPONSE, cluster::allocate_producer_ids_response),
     (&UPDATE_FEATURES_REQUEST, cluster::update_features_request),
     (&UPDATE_FEATURES_RESPONSE, cluster::update_features_response),
     (&CREATE_TOPICS_REQUEST, topics::create_request),
+    (&INCREMENTAL_ALTER_CONFIGS_REQUEST, configs::alter_request),
+    (&INCREMENTAL_ALTER_CONFIGS_RESPONSE, configs::alter_response),
+    (&FIND_COORDINATOR_REQUEST, groups::find_coordinator_request),
+    (&FIND_COORDINATOR_RESPONSE, groups::find_coordinator_response),
+    (&JOIN_GROUP_RESPONSE, groups::join_response),
+    (&SHARE_GROUP_HEARTBEAT_REQUEST, group_heartbeats::share_request),
+    (&STREAMS_GROUP_HEARTBEAT_REQUEST, group_heartbeats::streams_request),
+    (&STREAMS_GROUP_HEARTBEAT_RESPONSE, group_heartbeats::streams_response),
+    (&SASL_HANDSHAKE_REQUEST, sasl::handshake_request),
+    (&SASL_HANDSHAKE_RESPONSE, sasl::handshake_response),
+    (&SASL_AUTHENTICATE_REQUEST, sasl::authenticate_request),
+    (&SASL_AUTHENTICATE_RESPONSE, sasl::authenticate_response),
+];
+
+/// The messages whose specific summary needs other messages, mostly for the names of topic ids.
+const SUMMARIES_IN_CONTEXT: &[(&MessageSpec, ContextSummaryFn)] = &[
+    (&FETCH_REQUEST, fetch::request),
+    (&FETCH_RESPONSE, fetch::response),
+    (&FETCH_SNAPSHOT_REQUEST, fetch::snapshot_request),
+    (&FETCH_SNAPSHOT_RESPONSE, fetch::snapshot_response),
+    (&DESCRIBE_QUORUM_REQUEST, quorum::describe_request),
+    (&ALTER_PARTITION_REQUEST, cluster::alter_partition_request),
+    (&ALTER_PARTITION_RESPONSE, cluster::alter_partition_response),
     (&CREATE_TOPICS_RESPONSE, topics::create_response),
     (&DELETE_TOPICS_REQUEST, topics::delete_request),
     (&DELETE_TOPICS_RESPONSE, topics::delete_response),
     (&METADATA_REQUEST, topics::metadata_request),
     (&METADATA_RESPONSE, topics::metadata_response),
-    (&PRODUCE_REQUEST, topics::produce_request),
-    (&PRODUCE_RESPONSE, topics::produce_response),
-    (&INCREMENTAL_ALTER_CONFIGS_REQUEST, configs::alter_request),
-    (&INCREMENTAL_ALTER_CONFIGS_RESPONSE, configs::alter_response),
     (&DESCRIBE_ACLS_REQUEST, describe_acls_request),
+    (&PRODUCE_REQUEST, produce::request),
+    (&PRODUCE_RESPONSE, produce::response),
+    (&SHARE_FETCH_REQUEST, share::fetch_request),
+    (&SHARE_FETCH_RESPONSE, share::fetch_response),
+    (&SHARE_ACKNOWLEDGE_REQUEST, share::acknowledge_request),
+    (&JOIN_GROUP_REQUEST, groups::join_request),
+    (&SYNC_GROUP_REQUEST, groups::sync_request),
+    (&SYNC_GROUP_RESPONSE, groups::sync_response),
     (&LEAVE_GROUP_REQUEST, groups::leave_request),
-    (&OFFSET_COMMIT_REQUEST, groups::commit_request),
-    (&CONSUMER_GROUP_HEARTBEAT_REQUEST, groups::consumer_heartbeat_request),
-    (&SHARE_GROUP_HEARTBEAT_REQUEST, groups::share_heartbeat_request),
-    (&STREAMS_GROUP_HEARTBEAT_REQUEST, groups::streams_heartbeat_request),
-    (&STREAMS_GROUP_HEARTBEAT_RESPONSE, groups::streams_heartbeat_response),
-    (&SASL_HANDSHAKE_REQUEST, sasl::handshake_request),
-    (&SASL_HANDSHAKE_RESPONSE, sasl::handshake_response),
-    (&SASL_AUTHENTICATE_REQUEST, sasl::authenticate_request),
-    (&SASL_AUTHENTICATE_RESPONSE, sasl::authenticate_response),
+    (&CONSUMER_GROUP_HEARTBEAT_REQUEST, group_heartbeats::consumer_request),
+    (&CONSUMER_GROUP_HEARTBEAT_RESPONSE, group_heartbeats::consumer_response),
+    (&SHARE_GROUP_HEARTBEAT_RESPONSE, group_heartbeats::share_response),
+    (&OFFSET_COMMIT_REQUEST, offsets::commit_request),
+    (&TXN_OFFSET_COMMIT_REQUEST, offsets::transactional_commit_request),
+    (&OFFSET_FETCH_REQUEST, offsets::fetch_request),
+    (&OFFSET_FETCH_RESPONSE, offsets::fetch_response),
+    (&LIST_OFFSETS_REQUEST, offsets::list_request),
+    (&LIST_OFFSETS_RESPONSE, offsets::list_response),
+    (&END_TXN_REQUEST, transactions::end_request),
 ];
 
 /// The structs that have a specific label.
@@ -123,6 +157,7 @@ const STRUCT_LABELS: &[(FieldId, SummaryFn)] = &[
         quorum::observer_state,
     ),
     (VOTERS_RECORD.id_of("Voters.Voter"), quorum::voter_of_record),
+    (WRITE_TXN_MARKERS_REQUEST.id_of("Markers.Marker"), transactions::marker),
     (CREATE_TOPICS_REQUEST.id_of("Topics.Topic"), topics::topic_to_create),
     (CREATE_TOPICS_RESPONSE.id_of("Topics.Topic"), topics::created_topic),
     (
@@ -141,17 +176,32 @@ const STRUCT_LABELS: &[(FieldId, SummaryFn)] = &[
 
 /// Summarizes a DescribeAcls request, whose top-level fields are an ACL filter: `, TOPIC orders LITERAL User:alice ANY
 /// ANY`.
-fn describe_acls_request(request: &StructView, out: &mut String) {
+fn describe_acls_request(request: &StructView, context: &SummaryContext, out: &mut String) {
     out.push_str(", ");
-    generic::write_struct(DESCRIBE_ACLS_REQUEST.field_id(0), request, None, out);
+    generic::write_struct(DESCRIBE_ACLS_REQUEST.field_id(0), request, None, context.names(), out);
 }
 
-/// The functions in `MESSAGE_SUMMARIES`, by message id.
-static SUMMARY_BY_MESSAGE: [Option<SummaryFn>; schema::MESSAGES.len()] = {
-    let mut table = [None; schema::MESSAGES.len()];
+/// The way in which a message is summarized.
+#[derive(Clone, Copy)]
+enum Summarizer {
+    Generic,
+    Plain(SummaryFn),
+    InContext(ContextSummaryFn),
+}
+
+/// The functions in `MESSAGE_SUMMARIES` and `SUMMARIES_IN_CONTEXT`, by message id.
+static SUMMARY_BY_MESSAGE: [Summarizer; schema::MESSAGES.len()] = {
+    let mut table = [Summarizer::Generic; schema::MESSAGES.len()];
     let mut index = 0;
     while index < MESSAGE_SUMMARIES.len() {
-        table[MESSAGE_SUMMARIES[index].0.id as usize] = Some(MESSAGE_SUMMARIES[index].1);
+        let (message, summarize) = MESSAGE_SUMMARIES[index];
+        table[message.id as usize] = Summarizer::Plain(summarize);
+        index += 1;
+    }
+    index = 0;
+    while index < SUMMARIES_IN_CONTEXT.len() {
+        let (message, summarize) = SUMMARIES_IN_CONTEXT[index];
+        table[message.id as usize] = Summarizer::InContext(summarize);
         index += 1;
     }
     table
@@ -171,10 +221,16 @@ static LABEL_BY_FIELD: [Option<SummaryFn>; schema::FIELDS.len()] = {
 
 /// Writes the fields that identify a message, or its result. In the Info column, this follows the API, version and
 /// direction.
-pub fn write_message_summary(message: &'static MessageSpec, view: &StructView, out: &mut String) {
+pub fn write_message_summary(
+    message: &'static MessageSpec,
+    view: &StructView,
+    context: &SummaryContext,
+    out: &mut String,
+) {
     match SUMMARY_BY_MESSAGE[usize::from(message.id)] {
-        Some(summarize) => summarize(view, out),
-        None => generic::write_message(message, view, out),
+        Summarizer::Plain(summarize) => summarize(view, out),
+        Summarizer::InContext(summarize) => summarize(view, context, out),
+        Summarizer::Generic => generic::write_message(message, view, context.names(), out),
     }
 }
 
@@ -194,22 +250,33 @@ pub(crate) fn write_throttle(message: &MessageSpec, view: &StructView, out: &mut
 }
 
 /// Writes the label of a struct after its title: `: orders-3`. Writes nothing if the label is empty. `topic` is the
-/// name in the innermost enclosing struct that has one (see [`generic::name_of`]).
-pub fn write_label(id: FieldId, view: &StructView, topic: Option<FoundValue>, out: &mut String) {
+/// name in the innermost enclosing struct that has one (see [`generic::name_of`]). `names` has the names of topic ids.
+pub fn write_label(id: FieldId, view: &StructView, topic: Option<FoundValue>, names: &NameTable, out: &mut String) {
     let original_length = out.len();
     out.push_str(": ");
     let label_start = out.len();
-    write_struct_summary(id, view, topic, out);
+    write_struct_summary(id, view, topic, names, out);
     if out.len() == label_start {
         out.truncate(original_length);
     }
 }
 
 /// Writes the label of a struct, without a separator.
-pub(crate) fn write_struct_summary(id: FieldId, view: &StructView, topic: Option<FoundValue>, out: &mut String) {
+pub(crate) fn write_struct_summary(
+    id: FieldId,
+    view: &StructView,
+    topic: Option<FoundValue>,
+    names: &NameTable,
+    out: &mut String,
+) {
+    const JOINED_MEMBER: FieldId = JOIN_GROUP_RESPONSE.id_of("Members.Member");
+    const MEMBER_ASSIGNMENT: FieldId = SYNC_GROUP_REQUEST.id_of("Assignments.Assignment");
+
     match LABEL_BY_FIELD.get(schema::field_index(id)).copied().flatten() {
         Some(label) => label(view, out),
-        None => generic::write_struct(id, view, topic, out),
+        None if id == JOINED_MEMBER => groups::joined_member(view, names, out),
+        None if id == MEMBER_ASSIGNMENT => groups::member_assignment(view, names, out),
+        None => generic::write_struct(id, view, topic, names, out),
     }
 }
 

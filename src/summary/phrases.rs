@@ -1,7 +1,8 @@
 //! Phrases that many summaries share.
 
-use crate::bytes::tape::StructView;
-use crate::bytes::text::{self, write_text};
+use crate::bytes::name::NameTable;
+use crate::bytes::tape::{FoundValue, StructView};
+use crate::bytes::text::{self, kafka_uuid, write_text};
 
 /// The name of the metadata log's topic.
 pub(crate) const METADATA_TOPIC: &str = "__cluster_metadata";
@@ -25,6 +26,101 @@ pub(crate) fn write_short(text: &[u8], out: &mut String) {
     let end = (MAX_TEXT_LENGTH - 3..=MAX_TEXT_LENGTH).rev().find(starts_character);
     write_text(&text[..end.unwrap_or(MAX_TEXT_LENGTH)], out);
     out.push_str("...");
+}
+
+/// Writes a labeled string: `, group billing`. Writes nothing if it is missing or empty.
+pub(crate) fn write_named(label: &str, name: Option<&[u8]>, out: &mut String) {
+    if let Some(name) = name.filter(|name| !name.is_empty()) {
+        out.extend([", ", label, " "]);
+        write_short(name, out);
+    }
+}
+
+/// Writes the sender's own words after a colon, unless they are missing or empty.
+pub(crate) fn write_reason(reason: Option<&[u8]>, out: &mut String) {
+    if let Some(reason) = reason.filter(|reason| !reason.is_empty()) {
+        out.push_str(": ");
+        write_short(reason, out);
+    }
+}
+
+/// Writes `, member ann-b718adec...`. Writes nothing if the id is missing or empty.
+pub(crate) fn write_member(id: Option<&[u8]>, out: &mut String) {
+    if let Some(id) = id.filter(|id| !id.is_empty()) {
+        out.push_str(", member ");
+        write_member_id(id, out);
+    }
+}
+
+/// Writes a member id with only the start of its random part, which is enough to tell members apart and to search a log.
+///
+/// In the classic protocol, an id consists of the client id and a UUID. In the newer ones, it is a UUID in base64.
+pub(crate) fn write_member_id(id: &[u8], out: &mut String) {
+    const HEX_UUID_LENGTH: usize = 36;
+    const BASE64_UUID_LENGTH: usize = 22;
+    const KEPT_LENGTH: usize = 8;
+
+    let is_hex_uuid = |text: &[u8; HEX_UUID_LENGTH]| text.iter().all(|byte| byte.is_ascii_hexdigit() || *byte == b'-');
+    let (prefix, random) = match id.split_last_chunk() {
+        Some((prefix, uuid)) if is_hex_uuid(uuid) => (prefix, &uuid[..]),
+        _ if id.len() == BASE64_UUID_LENGTH && id.is_ascii() => (&[][..], id),
+        _ => {
+            write_short(id, out);
+            return;
+        }
+    };
+    write_short(prefix, out);
+    write_text(&random[..KEPT_LENGTH], out);
+    out.push_str("...");
+}
+
+/// Writes the topic that a string or an id names. An id is only written if the capture does not reveal its name.
+pub(crate) fn write_topic(topic: &FoundValue, names: &NameTable, out: &mut String) {
+    let Some(id) = topic.uuid() else {
+        write_short(topic.text().unwrap_or_default(), out);
+        return;
+    };
+    match names.topic_name(id) {
+        Some((name, _)) => write_short(&names.bytes(name), out),
+        None => write_id(id, out),
+    }
+}
+
+/// Writes a UUID in Kafka's text form. For the reserved id of the metadata topic, writes the name of that topic.
+pub(crate) fn write_id(id: [u8; 16], out: &mut String) {
+    if id == METADATA_TOPIC_ID {
+        out.push_str(METADATA_TOPIC);
+    } else {
+        out.push_str(&kafka_uuid(id));
+    }
+}
+
+/// Writes `, subscribes to orders, payments and 3 more topics` for the array of names with this ordinal, unless it is empty.
+pub(crate) fn write_subscribed_topics(view: &StructView, topics: u16, out: &mut String) {
+    const MAX_TOPICS: u64 = 3;
+
+    let mut separator = ", subscribes to ";
+    for topic in view.values(topics).take(MAX_TOPICS as usize) {
+        out.push_str(separator);
+        write_short(topic.text().unwrap_or_default(), out);
+        separator = ", ";
+    }
+    let with_last_shown = (array_length(view, topics) + 1).saturating_sub(MAX_TOPICS);
+    write_and_more(with_last_shown, "topic", "topics", out);
+}
+
+/// Writes the offset after a partition: ` at 17`. Writes nothing if it is missing.
+pub(crate) fn write_at(offset: Option<i64>, out: &mut String) {
+    if let Some(offset) = offset {
+        out.push_str(" at ");
+        text::write_number(offset, out);
+    }
+}
+
+/// Writes `, 1234 bytes`.
+pub(crate) fn write_bytes(bytes: u64, out: &mut String) {
+    out.push_str(", ");
+    write_count(bytes, "byte", "bytes", out);
 }
 
 /// Writes a labeled number: `, broker 3`. Writes nothing if it is missing or negative, which means "none" in Kafka.
@@ -108,6 +204,11 @@ pub(crate) fn array_length(view: &StructView, ord: u16) -> u64 {
     view.count(ord).map_or(0, |(count, _)| count.into())
 }
 
+/// Whether an array field is there and has no elements.
+pub(crate) fn is_empty_array(view: &StructView, ord: u16) -> bool {
+    matches!(view.count(ord), Some((0, _)))
+}
+
 /// The length of a bytes field without its length prefix. Returns 0 if it is null or missing.
 pub(crate) fn bytes_length(view: &StructView, ord: u16) -> u64 {
     view.content_length(ord).into()
@@ -116,6 +217,30 @@ pub(crate) fn bytes_length(view: &StructView, ord: u16) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_id_of_the_metadata_topic_reads_as_its_name() {
+        let mut id = [0; 16];
+        id[15] = 1;
+        let mut out = String::new();
+        write_id(id, &mut out);
+        assert_eq!(out, "__cluster_metadata");
+        id[15] = 2;
+        write_id(id, &mut out);
+        assert_eq!(out, "__cluster_metadataAAAAAAAAAAAAAAAAAAAAAg");
+    }
+
+    #[test]
+    fn a_member_id_keeps_the_client_id_and_the_start_of_its_random_part() {
+        let written = |id: &str| {
+            let mut out = String::new();
+            write_member_id(id.as_bytes(), &mut out);
+            out
+        };
+        assert_eq!(written("ann-b718adec-7e6b-4187-bc34-7afa0bc922a7"), "ann-b718adec...");
+        assert_eq!(written("X7+tHqubQF+KsmJZot0Sag"), "X7+tHqub...");
+        assert_eq!(written("worker-2"), "worker-2");
+    }
 
     #[test]
     fn long_texts_are_cut_between_characters() {

@@ -2,9 +2,10 @@
 
 use std::fmt::Write;
 
+use super::context::SummaryContext;
 use super::errors::write_errors;
-use super::generic::write_id;
 use super::partitions::PartitionFields;
+use super::phrases::write_id;
 use super::{endpoint, feature, phrases};
 use crate::bytes::tape::StructView;
 use crate::bytes::text::write_number;
@@ -164,8 +165,11 @@ const DESCRIBE_REQUEST_PARTITIONS: PartitionFields = PartitionFields {
 };
 
 /// Summarizes a DescribeQuorum request: `, __cluster_metadata-0`.
-pub(crate) fn describe_request(request: &StructView, out: &mut String) {
-    if DESCRIBE_REQUEST_PARTITIONS.write_first(request, out).is_some() {
+pub(crate) fn describe_request(request: &StructView, context: &SummaryContext, out: &mut String) {
+    if DESCRIBE_REQUEST_PARTITIONS
+        .write_first(request, context.names(), out)
+        .is_some()
+    {
         DESCRIBE_REQUEST_PARTITIONS.write_more(request, out);
     }
 }

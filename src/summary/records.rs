@@ -2,12 +2,12 @@
 
 use std::fmt::Write;
 
-use super::generic::{self, write_id};
+use super::batches::{EntryContent, LEGACY_MESSAGE, batch_offsets, write_offsets};
 use super::phrases::{self, write_short};
-use super::{coordinator, feature};
+use super::{coordinator, feature, generic};
 use crate::bytes::tape::{FieldId, FieldValue, FoundValue, StructView, TapeEvent, node_events};
 use crate::bytes::text::{kafka_uuid, write_number, write_text};
-use crate::decode::records::{CONTROL_RECORD, METADATA_RECORD, RECORD_BATCH};
+use crate::decode::records::{CONTROL_RECORD, METADATA_RECORD, OFFSET_DELTA, RECORD_BATCH};
 use crate::schema::messages::*;
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, CoordinatorTopic, MessageSpec};
@@ -15,7 +15,6 @@ use crate::state::State;
 
 const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
 const HEADER: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader");
-const LEGACY_MESSAGE: FieldId = MESSAGE_SETS.id_of("RecordSet");
 const KEY: u16 = BATCHES.ord("RecordBatch.Records.Record.Key");
 const VALUE: u16 = BATCHES.ord("RecordBatch.Records.Record.Value");
 const RECORD_TYPE: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Type");
@@ -25,13 +24,13 @@ const CONTROL_TYPE: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Type");
 const MAX_TEXT_LENGTH: usize = 100;
 
 /// Writes the whole text of a record-related tree item, including its title. Returns false, and writes nothing, for any
-/// other struct. `state` provides the names of topic ids.
-pub fn write_item(id: FieldId, view: &StructView, state: &State, out: &mut String) -> bool {
+/// other struct. `is_produced` is whether it is in a Produce request. `state` provides the names of topic ids.
+pub fn write_item(id: FieldId, view: &StructView, is_produced: bool, state: &State, out: &mut String) -> bool {
     match id {
-        RECORD_BATCH => write_batch(view, out),
+        RECORD_BATCH => write_batch(view, is_produced, out),
         RECORD => write_record(view, state, out),
         HEADER => write_header(view, out),
-        LEGACY_MESSAGE => write_legacy_message(view, out),
+        LEGACY_MESSAGE => write_legacy_message(view, is_produced, out),
         METADATA_RECORD => write_metadata_record(view, state, out),
         CONTROL_RECORD => write_control_record(view, out),
         _ if CoordinatorTopic::of_field(id).is_some() => return coordinator::write_record(view, &state.names, out),
@@ -40,36 +39,40 @@ pub fn write_item(id: FieldId, view: &StructView, state: &State, out: &mut Strin
     true
 }
 
-/// Writes `Record Batch: offsets 4000-4011, 12 records (RegisterBroker, 11 Partition)`.
-fn write_batch(batch: &StructView, out: &mut String) {
-    const BASE: u16 = BATCHES.ord("RecordBatch.BaseOffset");
-    const LAST: u16 = BATCHES.ord("RecordBatch.LastOffsetDelta");
+/// Writes `Record Batch: offsets 4000 to 4011, 12 records (RegisterBroker, 11 Partition)`. A compressed batch continues
+/// with `, gzip, 1234 bytes uncompressed`.
+fn write_batch(batch: &StructView, is_produced: bool, out: &mut String) {
     const COMPRESSION: u16 = BATCHES.ord("RecordBatch.Compression");
+    const UNCOMPRESSED_SIZE: u16 = BATCHES.ord("RecordBatch.UncompressedSize");
     const TRANSACTIONAL: u16 = BATCHES.ord("RecordBatch.IsTransactional");
     const RECORDS: u16 = BATCHES.ord("RecordBatch.Records");
 
     out.push_str("Record Batch");
-    let Some(base) = batch.int(BASE) else { return };
-    let _ = match batch.int(LAST) {
-        Some(last @ 1..) => write!(out, ": offsets {base}-{}", base.wrapping_add(last)),
-        _ => write!(out, ": offset {base}"),
-    };
+    let mut separator = ": ";
+    if let Some(offsets) = batch_offsets(batch, is_produced) {
+        out.push_str(separator);
+        write_offsets(offsets, out);
+        separator = ", ";
+    }
     let Some((count, _)) = batch.count(RECORDS) else { return };
-    out.push_str(", ");
+    out.push_str(separator);
     phrases::write_count(count.into(), "record", "records", out);
     write_record_types(batch.events(), out);
     if let Some(codec @ 1..) = batch.int(COMPRESSION) {
-        out.push_str(", ");
-        write_codec(codec, out);
+        write_compression(codec, batch.int(UNCOMPRESSED_SIZE), out);
     }
     phrases::write_flag(batch, TRANSACTIONAL, "transactional", out);
 }
 
-fn write_codec(codec: i64, out: &mut String) {
+/// Writes `, gzip, 1234 bytes uncompressed`.
+fn write_compression(codec: i64, uncompressed_size: Option<i64>, out: &mut String) {
     let _ = match ValueNames::Enumeration(values::COMPRESSION_TYPES).name_of(codec) {
-        Some(name) => write!(out, "{name}"),
-        None => write!(out, "codec {codec}"),
+        Some(name) => write!(out, ", {name}"),
+        None => write!(out, ", codec {codec}"),
     };
+    if let Some(size) = uncompressed_size {
+        let _ = write!(out, ", {size} bytes uncompressed");
+    }
 }
 
 /// The maximum number of record types that are listed. All others are counted together.
@@ -204,13 +207,17 @@ pub(crate) fn write_offset_and_types(view: &StructView, out: &mut String) -> boo
     has_records
 }
 
-/// Writes `Record: offset 4003, key "k1", 34 bytes`, or the decoded content of a record that Kafka has written.
+/// Writes `Record: offset 4003, key "k1", 34 bytes`, or the decoded content of a record that Kafka has written. A
+/// produced record whose offset is not known has its offset delta instead.
 fn write_record(record: &StructView, state: &State, out: &mut String) {
     const OFFSET: u16 = BATCHES.ord("RecordBatch.Records.Record.Offset");
 
     out.push_str("Record");
-    let Some(offset) = record.int(OFFSET) else { return };
-    let _ = write!(out, ": offset {offset}");
+    let _ = match (record.int(OFFSET), record.int(OFFSET_DELTA.ord)) {
+        (Some(offset), _) => write!(out, ": offset {offset}"),
+        (None, Some(delta)) => write!(out, ": offset delta {delta}"),
+        (None, None) => return,
+    };
 
     if let Some(metadata) = find_nested(record, METADATA_RECORD) {
         out.push_str(", ");
@@ -315,22 +322,34 @@ pub(crate) fn printable_prefix(bytes: &[u8]) -> Option<&str> {
     Some(text)
 }
 
-/// Writes a message in format v0 or v1: `Record Set: offset 7, key "k1", 34 bytes, gzip`.
-fn write_legacy_message(set: &StructView, out: &mut String) {
-    const OFFSET: u16 = MESSAGE_SETS.ord("RecordSet.Offset");
+/// Writes a message of magic 0 or 1: `Record Set: offset 7, key "k1", 34 bytes`. If it wraps compressed messages: `Record
+/// Set: offsets 5 to 7, 3 records, gzip, 1234 bytes uncompressed`.
+fn write_legacy_message(set: &StructView, is_produced: bool, out: &mut String) {
+    const OFFSET: u16 = MESSAGE_SETS.ord("RecordSet.RecordOffset");
     const COMPRESSION: u16 = MESSAGE_SETS.ord("RecordSet.Compression");
+    const UNCOMPRESSED_SIZE: u16 = MESSAGE_SETS.ord("RecordSet.UncompressedSize");
     const KEY: u16 = MESSAGE_SETS.ord("RecordSet.Key");
     const VALUE: u16 = MESSAGE_SETS.ord("RecordSet.Value");
 
     out.push_str("Record Set");
-    let Some(offset) = set.int(OFFSET) else { return };
-    let _ = write!(out, ": offset {offset}");
-    match set.int(COMPRESSION) {
-        Some(codec @ 1..) => {
-            out.push_str(", messages inside, ");
-            write_codec(codec, out);
+    let start = out.len();
+    if let Some(codec @ 1..) = set.int(COMPRESSION) {
+        if let Some(content) = EntryContent::read(LEGACY_MESSAGE, set.events(), is_produced) {
+            if let Some(offsets) = content.offsets {
+                out.push_str(", ");
+                write_offsets(offsets, out);
+            }
+            out.push_str(", ");
+            phrases::write_count(content.records, "record", "records", out);
         }
-        _ => write_key_and_value(set, KEY, VALUE, out),
+        write_compression(codec, set.int(UNCOMPRESSED_SIZE), out);
+    } else {
+        phrases::write_number("offset", set.int(OFFSET), out);
+        write_key_and_value(set, KEY, VALUE, out);
+    }
+    // All parts start with a comma, but a colon follows the title.
+    if out.len() > start {
+        out.replace_range(start..=start, ":");
     }
 }
 
@@ -498,7 +517,7 @@ impl MetadataRecordWriter<'_, '_> {
             id if id == ZK_MIGRATION_STATE_RECORD.id => {
                 self.write_enum(ZK_MIGRATION_STATE_RECORD.field_id(ZK_MIGRATION_STATE_RECORD.ord("ZkMigrationState")));
             }
-            _ => generic::write_struct(message.field_id(0), &self.view, None, self.out),
+            _ => generic::write_struct(message.field_id(0), &self.view, None, &self.state.names, self.out),
         }
     }
 
@@ -702,10 +721,8 @@ impl MetadataRecordWriter<'_, '_> {
 
     /// Writes the name of a topic, or its id if the capture has not revealed the name.
     fn write_topic(&mut self, ord: u16) {
-        let Some(id) = self.view.uuid(ord) else { return };
-        match self.state.names.topic_name(id) {
-            Some((name, _)) => write_short(&self.state.names.bytes(name), self.out),
-            None => write_id(id, self.out),
+        if let Some(topic) = self.view.find(ord) {
+            phrases::write_topic(&topic, &self.state.names, self.out);
         }
     }
 }

@@ -1,61 +1,13 @@
-//! Summaries of CreateTopics, DeleteTopics, Metadata and Produce.
+//! Summaries of CreateTopics, DeleteTopics and Metadata.
 
 use std::fmt::Write;
 
+use super::context::SummaryContext;
 use super::errors::{write_error, write_errors};
-use super::partitions::{PartitionFields, write_topics};
+use super::partitions::write_topics;
 use super::{endpoint, phrases};
-use crate::bytes::tape::{FieldValue, StructView, TapeEvent};
-use crate::bytes::text::{kafka_uuid, write_number};
-use crate::schema;
+use crate::bytes::tape::StructView;
 use crate::schema::messages::*;
-use crate::schema::values::{ACKS, ValueNames};
-use crate::state::State;
-
-/// In every message with topic ids, the first id is among this many tape events.
-const MAX_EVENTS_BEFORE_TOPIC_ID: usize = 64;
-
-/// Replaces the first topic id in a message summary with the topic's name, if the capture has revealed it. Newer
-/// versions of Fetch and Produce contain only ids. The summary starts at byte `start` of `out`.
-pub(crate) fn replace_topic_id_with_name(
-    events: &[TapeEvent],
-    pdu: &[u8],
-    state: &State,
-    start: usize,
-    out: &mut String,
-) {
-    if !state.names.has_topic_names() {
-        return;
-    }
-    let Some(id) = first_topic_id(events, pdu) else { return };
-    let Some((name, _)) = state.names.topic_name(id) else {
-        return;
-    };
-    let id = kafka_uuid(id);
-    let Some(at) = out[start..].find(&*id) else { return };
-    let mut shown = String::new();
-    phrases::write_short(&state.names.bytes(name), &mut shown);
-    let at = start + at;
-    out.replace_range(at..at + id.len(), &shown);
-}
-
-fn first_topic_id(events: &[TapeEvent], pdu: &[u8]) -> Option<[u8; 16]> {
-    events.iter().take(MAX_EVENTS_BEFORE_TOPIC_ID).find_map(|event| {
-        let TapeEvent::Leaf {
-            field,
-            at,
-            value: FieldValue::Uuid,
-            ..
-        } = *event
-        else {
-            return None;
-        };
-        if schema::field(field)?.names != ValueNames::TopicIds {
-            return None;
-        }
-        pdu.get(at as usize..)?.first_chunk().copied()
-    })
-}
 
 /// Summarizes a CreateTopics request: `, orders (3 partitions, replication 2) and 2 more topics, validate only`.
 pub(crate) fn create_request(request: &StructView, out: &mut String) {
@@ -106,15 +58,15 @@ fn write_topic_settings([name, partitions, replication]: [u16; 3], topic: &Struc
 }
 
 /// Summarizes a CreateTopics response: `, orders and 2 more topics`, after the first error.
-pub(crate) fn create_response(response: &StructView, out: &mut String) {
+pub(crate) fn create_response(response: &StructView, context: &SummaryContext, out: &mut String) {
     const TOPICS: u16 = CREATE_TOPICS_RESPONSE.ord("Topics");
     const NAMES: [u16; 1] = [CREATE_TOPICS_RESPONSE.ord("Topics.Topic.Name")];
     write_errors(&CREATE_TOPICS_RESPONSE, response, out);
-    write_topics(response, TOPICS, &NAMES, out);
+    write_topics(response, TOPICS, &NAMES, context.names(), out);
 }
 
 /// Summarizes a DeleteTopics request: `, orders and 2 more topics`.
-pub(crate) fn delete_request(request: &StructView, out: &mut String) {
+pub(crate) fn delete_request(request: &StructView, context: &SummaryContext, out: &mut String) {
     const TOPICS: u16 = DELETE_TOPICS_REQUEST.ord("Topics");
     const NAMES: [u16; 2] = [
         DELETE_TOPICS_REQUEST.ord("Topics.Topic.Name"),
@@ -122,7 +74,7 @@ pub(crate) fn delete_request(request: &StructView, out: &mut String) {
     ];
     const TOPIC_NAMES: u16 = DELETE_TOPICS_REQUEST.ord("TopicNames");
 
-    write_topics(request, TOPICS, &NAMES, out);
+    write_topics(request, TOPICS, &NAMES, context.names(), out);
     if let Some(first) = request.values(TOPIC_NAMES).next().and_then(|found| found.text()) {
         out.push_str(", ");
         phrases::write_short(first, out);
@@ -131,18 +83,18 @@ pub(crate) fn delete_request(request: &StructView, out: &mut String) {
 }
 
 /// Summarizes a DeleteTopics response: `, orders and 2 more topics`, after the first error.
-pub(crate) fn delete_response(response: &StructView, out: &mut String) {
+pub(crate) fn delete_response(response: &StructView, context: &SummaryContext, out: &mut String) {
     const TOPICS: u16 = DELETE_TOPICS_RESPONSE.ord("Responses");
     const NAMES: [u16; 2] = [
         DELETE_TOPICS_RESPONSE.ord("Responses.Response.Name"),
         DELETE_TOPICS_RESPONSE.ord("Responses.Response.TopicId"),
     ];
     write_errors(&DELETE_TOPICS_RESPONSE, response, out);
-    write_topics(response, TOPICS, &NAMES, out);
+    write_topics(response, TOPICS, &NAMES, context.names(), out);
 }
 
 /// Summarizes a Metadata request: `, all topics`, `, no topics`, `, orders and 2 more topics`.
-pub(crate) fn metadata_request(request: &StructView, out: &mut String) {
+pub(crate) fn metadata_request(request: &StructView, context: &SummaryContext, out: &mut String) {
     const TOPICS: u16 = METADATA_REQUEST.ord("Topics");
     const NAMES: [u16; 2] = [
         METADATA_REQUEST.ord("Topics.Topic.Name"),
@@ -153,7 +105,7 @@ pub(crate) fn metadata_request(request: &StructView, out: &mut String) {
     match request.count(TOPICS) {
         Some((0, _)) if request.boolean(AUTO_CREATE).is_none() => out.push_str(", no topics or all"),
         Some((0, _)) => out.push_str(", no topics"),
-        Some(_) => write_topics(request, TOPICS, &NAMES, out),
+        Some(_) => write_topics(request, TOPICS, &NAMES, context.names(), out),
         None if request.find(TOPICS).is_some() => out.push_str(", all topics"),
         None => {}
     }
@@ -162,7 +114,7 @@ pub(crate) fn metadata_request(request: &StructView, out: &mut String) {
 /// Summarizes a Metadata response, after the first error: `, orders and 4 more topics, brokers 1 (kafka-1:9092), 2
 /// (kafka-2:9092)`. Clients connect to these addresses. The controller id is omitted, because in KRaft mode it names an
 /// arbitrary broker.
-pub(crate) fn metadata_response(response: &StructView, out: &mut String) {
+pub(crate) fn metadata_response(response: &StructView, context: &SummaryContext, out: &mut String) {
     const BROKERS: u16 = METADATA_RESPONSE.ord("Brokers");
     const TOPICS: u16 = METADATA_RESPONSE.ord("Topics");
     const NAMES: [u16; 2] = [
@@ -172,7 +124,7 @@ pub(crate) fn metadata_response(response: &StructView, out: &mut String) {
     write_errors(&METADATA_RESPONSE, response, out);
     match response.count(TOPICS) {
         Some((0, _)) => out.push_str(", no topics"),
-        _ => write_topics(response, TOPICS, &NAMES, out),
+        _ => write_topics(response, TOPICS, &NAMES, context.names(), out),
     }
     match response.count(BROKERS) {
         Some((0, _)) => out.push_str(", no brokers"),
@@ -201,80 +153,4 @@ fn write_brokers<'a>(brokers: impl Iterator<Item = StructView<'a>>, out: &mut St
         let host = broker.text(HOST).unwrap_or_default();
         endpoint::write_node(broker.int(ID), host, broker.int(PORT).unwrap_or(-1), out);
     }
-}
-
-const PRODUCE_REQUEST_PARTITIONS: PartitionFields = PartitionFields {
-    topics: PRODUCE_REQUEST.ord("TopicData"),
-    names: &[
-        PRODUCE_REQUEST.ord("TopicData.TopicProduceData.Name"),
-        PRODUCE_REQUEST.ord("TopicData.TopicProduceData.TopicId"),
-    ],
-    partitions: PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData"),
-    index: PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index"),
-};
-
-/// Summarizes a Produce request: `, orders-3 and 2 more partitions, 1234 bytes, acks all`.
-pub(crate) fn produce_request(request: &StructView, out: &mut String) {
-    const TRANSACTION: u16 = PRODUCE_REQUEST.ord("TransactionalId");
-    const ACKS_FIELD: u16 = PRODUCE_REQUEST.ord("Acks");
-    const RECORDS: u16 = PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records");
-
-    if let Some(transaction) = request.text(TRANSACTION).filter(|name| !name.is_empty()) {
-        out.push_str(", transaction ");
-        phrases::write_short(transaction, out);
-    }
-    if PRODUCE_REQUEST_PARTITIONS.write_first(request, out).is_some() {
-        PRODUCE_REQUEST_PARTITIONS.write_more(request, out);
-        let partitions = request
-            .structs(PRODUCE_REQUEST_PARTITIONS.topics)
-            .flat_map(|topic| topic.structs(PRODUCE_REQUEST_PARTITIONS.partitions));
-        let bytes: u64 = partitions
-            .map(|partition| phrases::bytes_length(&partition, RECORDS))
-            .sum();
-        let _ = write!(out, ", {bytes} bytes");
-    }
-    if let Some(acks) = request.int(ACKS_FIELD) {
-        out.push_str(", acks ");
-        match ValueNames::Enumeration(ACKS).name_of(acks) {
-            Some(name) => out.push_str(name),
-            None => write_number(acks, out),
-        }
-    }
-}
-
-const PRODUCE_RESPONSE_PARTITIONS: PartitionFields = PartitionFields {
-    topics: PRODUCE_RESPONSE.ord("Responses"),
-    names: &[
-        PRODUCE_RESPONSE.ord("Responses.Response.Name"),
-        PRODUCE_RESPONSE.ord("Responses.Response.TopicId"),
-    ],
-    partitions: PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses"),
-    index: PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.Index"),
-};
-
-/// Summarizes a Produce response: `, orders-3 at 17 and 2 more partitions`, or the first error.
-pub(crate) fn produce_response(response: &StructView, out: &mut String) {
-    const OFFSET: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.BaseOffset");
-    const LEADER: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader");
-    const ID: u16 =
-        PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader.LeaderId");
-    const EPOCH: u16 =
-        PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader.LeaderEpoch");
-
-    let failed = write_errors(&PRODUCE_RESPONSE, response, out);
-    if failed && PRODUCE_RESPONSE_PARTITIONS.count(response) != 1 {
-        return;
-    }
-    let Some(first) = PRODUCE_RESPONSE_PARTITIONS.write_first(response, out) else {
-        return;
-    };
-    if !failed {
-        if let Some(offset) = first.int(OFFSET) {
-            let _ = write!(out, " at {offset}");
-        }
-    }
-    if let Some(leader) = first.nested_struct(LEADER) {
-        phrases::write_leader(leader.int(ID), leader.int(EPOCH), out);
-    }
-    PRODUCE_RESPONSE_PARTITIONS.write_more(response, out);
 }

@@ -12,6 +12,7 @@ use kraft::internals::bytes::tape::{FieldValue, Tape, TapeEvent};
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::{Direction, header};
+use kraft::internals::state::State;
 
 use crate::support::captured::{CapturedPdu, as_pdu};
 use crate::support::corpus::{captures, name};
@@ -292,7 +293,7 @@ fn dissect_alone(captured: &CapturedPdu, original: &Summary) -> (Tape, Summary) 
 
 fn render(pdu: &Pdu, tape: &Tape, summary: &Summary) {
     let mut text = String::new();
-    summary.write_info(pdu.captured, tape, &mut text);
+    summary.write_info(pdu.captured, tape, &State::default(), &mut text);
     text.push_str(&DecodedMessage::from_pdu(summary, pdu, tape).to_string());
     assert!(!text.is_empty());
 }

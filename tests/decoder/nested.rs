@@ -68,7 +68,7 @@ impl TestConnection {
         // The second pass must agree with the first.
         let second = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
         assert_eq!(second.inner, first.inner);
-        second.write_info(captured, &tape, &mut info);
+        second.write_info(captured, &tape, &self.analysis.state, &mut info);
         dump.push_str(&DecodedMessage::from_pdu(&second, &pdu, &tape).to_string());
         let rows = rows(&tape, captured)
             .into_iter()

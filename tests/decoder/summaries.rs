@@ -8,7 +8,8 @@ use kraft::internals::bytes::tape::{FoundValue, StructView, Tape, TapeEvent, nod
 use kraft::internals::decode::message::decode;
 use kraft::internals::schema::messages as schema;
 use kraft::internals::schema::{self as tables, FieldType, MessageSpec};
-use kraft::internals::summary;
+use kraft::internals::state::State;
+use kraft::internals::summary::{self, SummaryContext};
 use uuid::Uuid;
 
 /// The bytes of a message and their tape.
@@ -36,8 +37,13 @@ fn decode_body(message: &'static MessageSpec, version: i16, body: &impl Encodabl
 /// The text of the Info column after the API, version and direction.
 fn info(message: &'static MessageSpec, version: i16, body: &impl Encodable) -> String {
     let Decoded { bytes, tape, .. } = decode_body(message, version, body);
+    info_of_tape(message, &tape, &bytes)
+}
+
+fn info_of_tape(message: &'static MessageSpec, tape: &Tape, bytes: &[u8]) -> String {
     let mut out = String::new();
-    summary::write_message_summary(message, &StructView::new(tape.events(), &bytes, message.id), &mut out);
+    let view = StructView::new(tape.events(), bytes, message.id);
+    summary::write_message_summary(message, &view, &SummaryContext::new(&State::default(), None), &mut out);
     out
 }
 
@@ -55,7 +61,7 @@ fn labels(message: &'static MessageSpec, version: i16, body: &impl Encodable) ->
                 let view = view_of(&decoded, i);
                 if matches!(field.kind, FieldType::Struct(_)) && id.ord > 0 {
                     let mut label = field.title().to_owned();
-                    summary::write_label(id, &view, name, &mut label);
+                    summary::write_label(id, &view, name, &State::default().names, &mut label);
                     labels.push(label);
                     name = summary::generic::name_of(&view).or(name);
                 }
@@ -165,7 +171,7 @@ mod fetch {
         );
         assert_eq!(
             info(response(vec![partition_with_error(0), partition_with_error(0)])),
-            ", 2 partitions, 14 bytes"
+            ", 2 partitions, 0 records, 14 bytes"
         );
         let leader = LeaderIdAndEpoch::default()
             .with_leader_id(BrokerId(1))
@@ -192,7 +198,7 @@ mod fetch {
         assert_eq!(
             actual,
             [
-                "Response: __cluster_metadata",
+                "Response: __cluster_metadata [0]",
                 "Partition: __cluster_metadata-0, NOT_LEADER_OR_FOLLOWER (6)"
             ]
         );
@@ -204,7 +210,7 @@ mod fetch {
             12,
             &FetchResponse::default().with_responses(vec![topic]),
         );
-        assert_eq!(actual, ["Response: orders", "Partition: orders-0"]);
+        assert_eq!(actual, ["Response: orders [0]", "Partition: orders-0"]);
     }
 }
 
@@ -680,7 +686,7 @@ mod topics {
             .with_topic_data(vec![topic_data]);
         assert_eq!(
             info(&schema::PRODUCE_REQUEST, 9, &request),
-            ", orders-3, 7 bytes, acks all"
+            ", orders-3, 0 records, 7 bytes, acks all"
         );
         let response = |error| {
             let partition = PartitionProduceResponse::default()
@@ -722,10 +728,58 @@ mod groups {
             .with_members(vec![member]);
         assert_eq!(
             info(&schema::LEAVE_GROUP_REQUEST, 5, &request),
-            ", group billing, m-1: closing"
+            ", group billing, member m-1: closing"
         );
         request.members[0].reason = None;
-        assert_eq!(info(&schema::LEAVE_GROUP_REQUEST, 4, &request), ", group billing, m-1");
+        assert_eq!(
+            info(&schema::LEAVE_GROUP_REQUEST, 4, &request),
+            ", group billing, member m-1"
+        );
+    }
+
+    #[test]
+    fn join_group_shows_the_reason_without_the_member_id() {
+        let request = JoinGroupRequest::default()
+            .with_group_id(group("billing"))
+            .with_member_id(text("a-b718adec-7e6b-4187-bc34-7afa0bc922a7"))
+            .with_reason(Some(text("re-join: a-b718adec-7e6b-4187-bc34-7afa0bc922a7")));
+        assert_eq!(
+            info(&schema::JOIN_GROUP_REQUEST, 8, &request),
+            ", group billing, member a-b718adec...: re-join"
+        );
+    }
+
+    #[test]
+    fn streams_group_heartbeat_shows_the_tasks_only_if_they_have_changed() {
+        const NULL: &[u8] = &[0];
+        const EMPTY: &[u8] = &[1];
+        // The subtopology `0` with the partitions 2 and 1.
+        const TASKS: &[u8] = &[2, 2, b'0', 3, 0, 0, 0, 2, 0, 0, 0, 1, 0];
+
+        // kafka-protocol does not have this message.
+        let info_for_tasks = |tasks: [&[u8]; 3]| {
+            let member_and_epoch = [2, b'm', 0, 0, 0, 5];
+            let bytes = [
+                &[0; 7][..],
+                &member_and_epoch,
+                &[0; 12],
+                EMPTY,
+                &tasks.concat(),
+                &[0; 6],
+            ]
+            .concat();
+            let message = &schema::STREAMS_GROUP_HEARTBEAT_RESPONSE;
+            let mut tape = Tape::new();
+            let mut reader = ByteReader::new(&bytes, bytes.len() as u32);
+            assert!(decode(message, 0, &mut reader, &mut tape).is_ok());
+            info_of_tape(message, &tape, &bytes)
+        };
+        assert_eq!(info_for_tasks([NULL; 3]), ", member m, epoch 5");
+        assert_eq!(info_for_tasks([EMPTY; 3]), ", member m, epoch 5, assigned no tasks");
+        assert_eq!(
+            info_for_tasks([TASKS, TASKS, EMPTY]),
+            ", member m, epoch 5, assigned active tasks 0_[1-2], standby tasks 0_[1-2]"
+        );
     }
 
     #[test]
@@ -761,7 +815,7 @@ mod groups {
         let summaries = [0, 5, -1, -2].map(info_for_epoch);
         assert_eq!(
             summaries,
-            [", joins", "", ", leaves", ", leaves for a restart"].map(|end| format!(", group billing{end}"))
+            [", joins", ", epoch 5", ", leaves", ", leaves for a restart"].map(|end| format!(", group billing{end}"))
         );
     }
 }
@@ -894,20 +948,20 @@ mod generic {
             info(&schema::DESCRIBE_GROUPS_REQUEST, 5, &request),
             ", orders and 1 more"
         );
-        let orders = offset_commit_request::OffsetCommitRequestTopic::default().with_name(topic("orders"));
-        let request = OffsetCommitRequest::default()
+        let partition =
+            |index| offset_delete_request::OffsetDeleteRequestPartition::default().with_partition_index(index);
+        let orders = offset_delete_request::OffsetDeleteRequestTopic::default()
+            .with_name(topic("orders"))
+            .with_partitions([4, 0, 1].map(partition).to_vec());
+        let request = OffsetDeleteRequest::default()
             .with_group_id(group("g"))
-            .with_member_id(text("m-1"))
             .with_topics(vec![orders.clone(), orders]);
-        let expected = ", group g, member m-1, orders and 1 more topic";
-        assert_eq!(info(&schema::OFFSET_COMMIT_REQUEST, 8, &request), expected);
+        let expected = ", group g, orders [0-1, 4] and 1 more topic";
+        assert_eq!(info(&schema::OFFSET_DELETE_REQUEST, 0, &request), expected);
         let request = FindCoordinatorRequest::default()
             .with_key_type(1)
             .with_coordinator_keys(vec![text("tx")]);
-        assert_eq!(
-            info(&schema::FIND_COORDINATOR_REQUEST, 4, &request),
-            ", TRANSACTION, tx"
-        );
+        assert_eq!(info(&schema::FIND_COORDINATOR_REQUEST, 4, &request), ", transaction tx");
     }
 
     #[test]

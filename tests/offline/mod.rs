@@ -15,6 +15,7 @@ mod extreme_values;
 mod files;
 mod health;
 mod html;
+mod info;
 mod latency;
 mod mask;
 mod messages;

@@ -37,7 +37,7 @@ fn changes_of_all_partitions_are_read_to_their_end() {
         report.contains("metadata.version was finalized at level 25"),
         "{report}"
     );
-    let last = "Record Batch: offsets 99000-99999, 1000 records (1000 PartitionChange)";
+    let last = "Record Batch: offsets 99000 to 99999, 1000 records (1000 PartitionChange)";
     assert!(tree.contains(last), "the tree does not have the last partitions");
 }
 

@@ -25,6 +25,7 @@ mod options;
 mod packaging;
 mod payloads;
 mod protocol;
+mod record_offsets;
 mod records;
 mod report;
 mod scripts;

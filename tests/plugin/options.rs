@@ -127,6 +127,10 @@ fn a_second_pass_only_adds_what_comes_from_later_frames() {
             let mut items = one.items;
             items.retain(|item| !FROM_LATER_FRAMES.contains(&&*item.name));
             two.items.retain(|item| !FROM_LATER_FRAMES.contains(&&*item.name));
+            // The offsets of produced records are in the response.
+            if items.iter().any(|item| item.name == "kraft.acks") {
+                two.items.retain(|item| item.name != "kraft.record.offset");
+            }
             assert_same_items(&two.items, &items, &format!("{file}, frame {}", one.number));
         }
     });

@@ -132,7 +132,7 @@ fn the_info_column_names_topics_whose_messages_have_only_ids() {
         "_ws.col.Info",
     ]);
     assert!(
-        shown.starts_with("Produce v13 Request, codec-none-0, 355 bytes, acks all\n"),
+        shown.starts_with("Produce v13 Request, codec-none-0, 5 records, 355 bytes, acks all\n"),
         "{shown}"
     );
     assert!(shown.contains("\nFetch v18 Response, codec-zstd-0, "), "{shown}");
@@ -156,7 +156,7 @@ fn batches_and_records_of_the_metadata_log_have_descriptive_labels() {
     for label in [
         "Fetch v18 Response, __cluster_metadata-0 from 9: 5 records (Topic, Config, 3 Partition)\n",
         "Record Batch: offset 0, 1 record (LEADER_CHANGE)\n",
-        "Record Batch: offsets 9-13, 5 records (Topic, Config, 3 Partition)\n",
+        "Record Batch: offsets 9 to 13, 5 records (Topic, Config, 3 Partition)\n",
         "Record: offset 0, LEADER_CHANGE, leader 3000, voters [3000]\n",
         "Record: offset 47, KRAFT_VOTERS, voters [3000]\n",
         " RegisterBrokerRecord: broker 2, epoch 4, incarnation bKWbaRYXSGaz1cs95fvFvw, fenced\n",

@@ -104,7 +104,7 @@ fn one_pass_shows_the_same_trees_as_two() {
     in_parallel(&captures, |capture| {
         let mut two = two_pass_pdus(capture).into_owned();
         let mut one = shown(capture, options(capture));
-        // Response links, topic names with their evidence, and occurrences can depend on later frames.
+        // Response links, topic names with their evidence, occurrences and assigned offsets can depend on later frames.
         const SECOND_PASS_FIELDS: [&str; 5] = [
             "kraft.response_in",
             "kraft.topic.name",
@@ -114,6 +114,9 @@ fn one_pass_shows_the_same_trees_as_two() {
         ];
         for pdu in one.values_mut().chain(two.values_mut()).flatten() {
             pdu.retain(|item| !SECOND_PASS_FIELDS.contains(&&*item.filter));
+            if pdu.iter().any(|item| item.filter == "kraft.acks") {
+                pdu.retain(|item| item.filter != "kraft.record.offset");
+            }
         }
         assert!(one == two, "{}", name(capture));
     });
@@ -312,6 +315,9 @@ impl<'a> ExpectedTree<'a> {
                     len
                 };
                 self.add(filter, at, len, hex(bytes));
+                if let Some(part @ ("key" | "value")) = filter.strip_prefix("kraft.record_set.") {
+                    self.add(&format!("kraft.record.{part}"), at, len, hex(bytes));
+                }
             }
             FieldValue::Hidden { .. } => {
                 let is_named = field.style == FieldStyle::Secret || !matches!(field.kind, FieldType::String);
@@ -522,11 +528,12 @@ fn difference(expected_items: &[Vec<Item>], actual_items: &[Vec<Item>]) -> Optio
 
 /// Returns whether an item is a generated alias that has the same name in all messages. Other tests cover these.
 fn is_subject(item: &Item) -> bool {
-    const SUBJECTS: [&str; 6] = [
+    const SUBJECTS: [&str; 7] = [
         "kraft.error",
         "kraft.topic.name",
         "kraft.partition_id",
         "kraft.group_id",
+        "kraft.transactional_id",
         "kraft.client_id",
         "kraft.lag",
     ];

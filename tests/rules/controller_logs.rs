@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use kraft::internals::bytes::expert::Severity;
 use kraft::internals::schema::Direction;
+use kraft::internals::state::State;
 use serde_json::Value;
 
 use crate::support::corpus::{captures, files, is_capture, name};
@@ -705,7 +706,8 @@ fn fill_in(template: &str, words: &[&str]) -> String {
 
 fn info(pdu: &DissectedPdu) -> String {
     let mut info = String::new();
-    pdu.summary.write_info(&pdu.captured.bytes, &pdu.tape, &mut info);
+    pdu.summary
+        .write_info(&pdu.captured.bytes, &pdu.tape, &State::default(), &mut info);
     info
 }
 

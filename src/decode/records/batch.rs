@@ -18,7 +18,8 @@ use crate::decode::crc;
 // The results of verifying a checksum, as numbered in `values::CHECKSUMS`.
 const CHECKSUM_BAD: i64 = 0;
 const CHECKSUM_GOOD: i64 = 1;
-const CHECKSUM_UNVERIFIED: i64 = 2;
+/// The status of the checksum of a batch or message that is cut off.
+pub(crate) const CHECKSUM_UNVERIFIED: i64 = 2;
 
 /// The first version of Produce that requires exactly one batch of magic 2 for each partition (KIP-98).
 const PRODUCE_WITH_BATCHES: i16 = 3;
@@ -325,22 +326,25 @@ impl BatchDecoder<'_, '_> {
         } else if batch.is_produced && i64::from(delta) + 1 != i64::from(count) {
             self.add_defect(fields::RECORDS, 4, BatchDefect::LastOffsetDelta { delta, count });
         }
-        let result = match batch.attributes & CODEC_BITS {
-            _ if self.depth == BatchDepth::Header => {
-                self.add_rest(fields::REST);
-                Ok(())
+        let mut result = Ok(());
+        let mut uncompressed_size = None;
+        match batch.attributes & CODEC_BITS {
+            _ if self.depth == BatchDepth::Header => self.add_rest(fields::REST),
+            0 => result = self.decode_records(batch, count),
+            codec => {
+                uncompressed_size =
+                    self.decode_compressed(codec, false, |decoder, _| decoder.decode_records(batch, count));
             }
-            0 => self.decode_records(batch, count),
-            codec => self.decode_compressed(codec, false, |decoder| decoder.decode_records(batch, count)),
-        };
+        }
         self.tape.close(node, self.reader.pos());
+        self.add_uncompressed_size(fields::UNCOMPRESSED_SIZE, uncompressed_size);
         result
     }
 
     /// Decodes a message of magic 0 or 1. If it is compressed, its value is another message set.
     fn decode_legacy_message(&mut self, is_cut: bool) -> Result<(), StopReason> {
         let bytes = self.reader.rest();
-        self.decode_int(fields::SET_OFFSET, i64::from_be_bytes)?;
+        let offset = self.decode_int(fields::SET_OFFSET, i64::from_be_bytes)?;
         self.decode_int(fields::SET_SIZE, i32::from_be_bytes)?;
 
         let checked = if is_cut { None } else { bytes.get(MAGIC_AT..) };
@@ -348,6 +352,10 @@ impl BatchDecoder<'_, '_> {
         let magic = self.decode_int(fields::SET_MAGIC, i8::from_be_bytes)?;
         let codec = self.decode_int(fields::SET_ATTRIBUTES, i8::from_be_bytes)? & CODEC_BITS;
         self.add_derived(fields::SET_COMPRESSION, FieldValue::Int(codec));
+        // A broker that converts batches to these formats pads its response with a cut message that has the offset -1.
+        if codec == 0 && !is_cut {
+            self.add_record_offset(fields::SET_RECORD_OFFSET, offset);
+        }
         if magic == 1 {
             self.decode_int(fields::SET_TIMESTAMP, i64::from_be_bytes)?;
         }
@@ -364,14 +372,20 @@ impl BatchDecoder<'_, '_> {
             return self.decode_bytes(fields::SET_VALUE, value);
         }
         let node = self.tape.open(fields::SET_VALUE, value.at, value.size, 0);
-        let result = self.with_limit(value.content_len, |decoder| {
-            decoder.decode_compressed(codec, true, |wrapped| {
+        let uncompressed_size = self.with_limit(value.content_len, |decoder| {
+            decoder.decode_compressed(codec, true, |wrapped, is_complete| {
                 wrapped.origin = BatchOrigin::Wrapper;
+                if magic == 1 {
+                    wrapped.offsets = wrapped
+                        .offsets
+                        .inside_wrapper(offset, wrapped.reader.rest(), is_complete);
+                }
                 wrapped.decode_batches();
                 Ok(())
             })
         });
         self.tape.close(node, self.reader.pos());
-        result
+        self.add_uncompressed_size(fields::SET_UNCOMPRESSED_SIZE, uncompressed_size);
+        Ok(())
     }
 }

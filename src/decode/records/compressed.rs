@@ -3,6 +3,7 @@
 use super::decoder::{BatchDecoder, BatchDepth};
 use super::fields;
 use crate::bytes::fault::{BatchDefect, Fault, StopReason};
+use crate::bytes::tape::{FieldId, FieldValue};
 use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress, has_linked_lz4_blocks};
 use crate::decode::context::RecordsWanted;
 
@@ -14,13 +15,15 @@ const MAX_RATIO_EXEMPT: usize = 4 << 20;
 
 impl BatchDecoder<'_, '_> {
     /// Decompresses the remaining bytes and runs `decode` on the result. `codec` is the number from the attributes, and
-    /// `is_legacy` is true for magic 0 and 1.
+    /// `is_legacy` is true for magic 0 and 1. The second argument of `decode` is whether the result is complete.
+    ///
+    /// Returns the size of the result in bytes, or `None` if it is incomplete.
     pub(super) fn decode_compressed(
         &mut self,
         codec: i64,
         is_legacy: bool,
-        decode: impl FnOnce(&mut BatchDecoder) -> Result<(), StopReason>,
-    ) -> Result<(), StopReason> {
+        decode: impl FnOnce(&mut BatchDecoder, bool) -> Result<(), StopReason>,
+    ) -> Option<u32> {
         let at = self.reader.pos();
         let input = self.reader.rest();
         if Codec::from_attributes(codec as u16) == Some(Codec::Lz4) && has_linked_lz4_blocks(input) {
@@ -38,16 +41,18 @@ impl BatchDecoder<'_, '_> {
                         .add_fault(fields::COMPRESSED_RECORDS, at, input.len() as u32, fault);
                 }
                 self.add_rest(fields::COMPRESSED_RECORDS);
-                return Ok(());
+                self.offsets.lose_count();
+                return None;
             }
         };
 
         let compressed_at = self.compressed_at.unwrap_or(at);
         let is_cut = self.is_cut;
+        let is_complete = matches!(outcome, DecompressOutcome::Complete) && !is_cut;
+        let decompressed_len = self.tape.buffer(buffer).len() as u32;
         self.with_buffer(buffer, |decoder| {
             decoder.compressed_at = Some(compressed_at);
-            let decompressed_len = decoder.reader.remaining();
-            let result = decode(decoder);
+            let result = decode(decoder, is_complete);
             match outcome {
                 DecompressOutcome::LimitReached(_) => {
                     decoder.add_fault_to_rest(Fault::CompressionBound {
@@ -70,8 +75,19 @@ impl BatchDecoder<'_, '_> {
         });
 
         // Skip the compressed bytes, which were decoded from the buffer.
-        self.reader.bytes(u64::from(self.reader.remaining()))?;
-        Ok(())
+        let _ = self.reader.bytes(u64::from(self.reader.remaining()));
+        if !is_complete {
+            self.offsets.lose_count();
+            return None;
+        }
+        Some(decompressed_len)
+    }
+
+    /// Adds the result of [`decode_compressed`](Self::decode_compressed), if the records are displayed.
+    pub(super) fn add_uncompressed_size(&mut self, id: FieldId, size: Option<u32>) {
+        if let (Some(size), RecordsWanted::All) = (size, self.wanted) {
+            self.add_derived(id, FieldValue::Int(size.into()));
+        }
     }
 
     /// Decompresses `input` and returns the number of its buffer, or the fault if there is no usable output.

@@ -2,6 +2,7 @@
 //! batches, records and their contents.
 
 use super::fields;
+use super::offsets::RecordOffsets;
 use crate::bytes::fault::{BatchDefect, Fault, StopReason};
 use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
 use crate::bytes::tape::{FieldId, FieldValue, Tape};
@@ -55,6 +56,8 @@ pub(crate) struct BatchDecoder<'t, 'a> {
     pub(super) compressed_at: Option<u32>,
     /// The writer of the batches.
     pub(crate) origin: BatchOrigin,
+    /// The source of the offsets of the records.
+    pub(crate) offsets: RecordOffsets,
     /// The depth of the search for faults.
     pub(crate) depth: BatchDepth,
     /// Whether the current batch is cut off, so that its compressed data cannot be complete.
@@ -105,6 +108,7 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
             coordinator_topic: None,
             compressed_at: None,
             origin: BatchOrigin::Log,
+            offsets: RecordOffsets::Stored(0),
             depth: BatchDepth::Scan,
             is_cut: false,
             next_offset: None,
@@ -132,9 +136,14 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
             self.decode_message,
         );
         decoder.origin = self.origin;
+        decoder.offsets = self.offsets;
         decoder.depth = self.depth;
         decoder.coordinator_topic = self.coordinator_topic;
         decode(&mut decoder);
+        // Assigned offsets continue after the buffer. A shift of stored ones ends with it.
+        if matches!(self.offsets, RecordOffsets::Assigned(_)) {
+            self.offsets = decoder.offsets;
+        }
         decoder.add_rest(fields::REST);
 
         self.tape.return_buffer(number, buffer);
@@ -219,6 +228,13 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
     /// Adds a value that has no bytes of its own, at the current position.
     pub(super) fn add_derived(&mut self, id: FieldId, value: FieldValue) {
         self.tape.leaf(id, self.reader.pos(), 0, value);
+    }
+
+    /// Adds the offset of the next record, if it is known. `written` is the offset according to its bytes.
+    pub(super) fn add_record_offset(&mut self, id: FieldId, written: i64) {
+        if let Some(offset) = self.offsets.take(written) {
+            self.add_derived(id, FieldValue::Int(offset));
+        }
     }
 
     /// The value for undecoded bytes. In the metadata log, they may be part of a password or key.

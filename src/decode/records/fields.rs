@@ -25,6 +25,7 @@ pub(super) const PRODUCER_ID: FieldId = BATCHES.id_of("RecordBatch.ProducerId");
 pub(super) const PRODUCER_EPOCH: FieldId = BATCHES.id_of("RecordBatch.ProducerEpoch");
 pub(super) const BASE_SEQUENCE: FieldId = BATCHES.id_of("RecordBatch.BaseSequence");
 pub(super) const RECORDS: FieldId = BATCHES.id_of("RecordBatch.Records");
+pub(super) const UNCOMPRESSED_SIZE: FieldId = BATCHES.id_of("RecordBatch.UncompressedSize");
 /// Records that could not be decompressed.
 pub(crate) const COMPRESSED_RECORDS: FieldId = BATCHES.id_of("RecordBatch.Compressed");
 /// Bytes of a batch or record that are not decoded.
@@ -35,10 +36,12 @@ pub(super) const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
 pub(super) const RECORD_LENGTH: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Length");
 pub(super) const RECORD_ATTRIBUTES: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Attributes");
 pub(super) const TIMESTAMP_DELTA: FieldId = BATCHES.id_of("RecordBatch.Records.Record.TimestampDelta");
-pub(super) const OFFSET_DELTA: FieldId = BATCHES.id_of("RecordBatch.Records.Record.OffsetDelta");
-/// The timestamp delta and the offset delta of a record. On the tape, the absolute value follows each of them.
+/// The offset of a record relative to its batch.
+pub(crate) const OFFSET_DELTA: FieldId = BATCHES.id_of("RecordBatch.Records.Record.OffsetDelta");
+/// The timestamp delta and the offset delta of a record. On the tape, the absolute value follows each of them, if it
+/// is known.
 pub(crate) const DELTAS: [FieldId; 2] = [TIMESTAMP_DELTA, OFFSET_DELTA];
-/// The absolute offset of a record.
+/// The absolute offset of a record. In a Produce request, a record only has it once the response is known.
 pub(crate) const RECORD_OFFSET: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Offset");
 /// The absolute timestamp of a record, in milliseconds since the Unix epoch.
 pub(crate) const RECORD_TIMESTAMP: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Timestamp");
@@ -61,6 +64,8 @@ pub(super) const SET_CRC_STATUS: FieldId = MESSAGE_SETS.id_of("RecordSet.CrcStat
 pub(super) const SET_MAGIC: FieldId = MESSAGE_SETS.id_of("RecordSet.Magic");
 pub(super) const SET_ATTRIBUTES: FieldId = MESSAGE_SETS.id_of("RecordSet.Attributes");
 pub(super) const SET_COMPRESSION: FieldId = MESSAGE_SETS.id_of("RecordSet.Compression");
+pub(super) const SET_RECORD_OFFSET: FieldId = MESSAGE_SETS.id_of("RecordSet.RecordOffset");
+pub(super) const SET_UNCOMPRESSED_SIZE: FieldId = MESSAGE_SETS.id_of("RecordSet.UncompressedSize");
 pub(super) const SET_TIMESTAMP: FieldId = MESSAGE_SETS.id_of("RecordSet.Timestamp");
 /// The key of a message of magic 0 or 1.
 pub(crate) const SET_KEY: FieldId = MESSAGE_SETS.id_of("RecordSet.Key");

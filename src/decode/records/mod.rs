@@ -18,8 +18,11 @@ mod fields;
 mod header;
 mod layout;
 mod metadata;
+mod offsets;
 mod record;
+mod tally;
 
+pub(crate) use self::batch::CHECKSUM_UNVERIFIED;
 #[cfg(feature = "plugin")]
 pub(crate) use self::control::CONTROL_VALUES;
 pub(super) use self::coordinator::recognize_topic;
@@ -27,9 +30,11 @@ pub(crate) use self::cursor::{BatchError, RawRecord, RecordCursor, RecordTime};
 pub(super) use self::decoder::BatchDecoder;
 pub(crate) use self::decoder::{BatchDepth, BatchOrigin};
 pub(crate) use self::fields::{
-    COMPRESSED_RECORDS, CONTROL_RECORD, DELTAS, LEADER_EPOCH, METADATA_RECORD, RECORD_HEADER_VALUE, RECORD_KEY,
-    RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,
+    COMPRESSED_RECORDS, CONTROL_RECORD, DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD_HEADER_VALUE,
+    RECORD_KEY, RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,
 };
 pub use self::fields::{RECORD_BATCH, SET_VALUE};
 pub(crate) use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_headers, count_records};
 pub(crate) use self::layout::{RECORDS_AT, batch_size, may_start_batch};
+pub(super) use self::offsets::RecordOffsets;
+pub(crate) use self::tally::{OffsetRange, RecordTally};

@@ -107,15 +107,19 @@ impl BatchDecoder<'_, '_> {
 
         let delta_at = self.reader.pos();
         let offset_delta = self.decode_varint(fields::OFFSET_DELTA)?;
-        let offset = batch.base_offset.wrapping_add(offset_delta.into());
-        self.add_derived(fields::RECORD_OFFSET, FieldValue::Int(offset));
         if batch.is_produced && offset_delta as u32 != index {
+            // Depending on the compression, a broker keeps such a delta or replaces it.
+            self.offsets.lose_count();
             let defect = BatchDefect::OffsetDelta {
                 delta: offset_delta,
                 index,
             };
             self.add_defect(fields::OFFSET_DELTA, self.reader.pos() - delta_at, defect);
         }
+        self.add_record_offset(
+            fields::RECORD_OFFSET,
+            batch.base_offset.wrapping_add(offset_delta.into()),
+        );
 
         if let (Some(topic), false) = (self.coordinator_topic, batch.is_control()) {
             self.decode_coordinator_record(topic)?;

@@ -52,6 +52,8 @@ pub(super) struct Painter<'p> {
     pub(super) sasl_token: Option<FieldId>,
     /// The decoder for keys and values; `None` if there is no schema folder.
     pub(super) avro: Option<&'p mut AvroDecoder>,
+    /// Whether the PDU is a Produce request, whose records have no offsets of their own.
+    pub(super) is_produce_request: bool,
 
     /// Whether all items are visible. If not, only referenced fields are needed.
     pub(super) is_visible: bool,

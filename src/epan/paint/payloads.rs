@@ -5,6 +5,7 @@ use std::ffi::{CStr, c_int};
 
 use super::item::{set_generated, set_label, set_text};
 use super::painter::Painter;
+use crate::analysis::current_format_field;
 use crate::bytes::tape::{ByteRange, FieldId, payload};
 use crate::bytes::text;
 use crate::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
@@ -75,13 +76,17 @@ impl Painter<'_> {
         // SAFETY: as the caller promises.
         unsafe {
             if self.needs(hf) {
-                let item = self.add_bytes(hf.id(), range, prefix);
+                let item = self.add_bytes(field, hf.id(), range, prefix);
                 if self.is_visible {
                     self.set_text_label(field, item, schema_registry::json_payload(bytes));
                 }
                 tree = sys::proto_item_add_subtree(item, registry.subtree(field));
                 self.item_count += 1;
                 self.finish_item(id, range, item);
+            }
+            if let Some(alias) = current_format_field(id).and_then(|alias| self.needed_hf(alias)) {
+                self.item_count += 1;
+                sys::kraft_set_hidden(self.add_bytes(field, alias.id(), range, prefix));
             }
             if let Some(hf) = role.schema_id_field(registry) {
                 let needs_avro = self.avro.is_some() && self.packet.needs_payloads != 0;

@@ -13,6 +13,7 @@ use crate::analysis::{Pdu, Summary};
 use crate::epan::plugin::Plugin;
 use crate::epan::registry::{INTERNAL_ERROR, Registry, registry};
 use crate::epan::sys;
+use crate::schema::messages::PRODUCE_REQUEST;
 
 /// Shows the PDU that was dissected last: columns, tree and expert items.
 ///
@@ -56,6 +57,7 @@ pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: 
         pdu_id: summary.id,
         sasl_token: summary.sasl_token_field(),
         avro: plugin.avro.as_mut(),
+        is_produce_request: summary.body.is_some_and(|body| body.id == PRODUCE_REQUEST.id),
         is_visible: packet.is_visible != 0,
         needs_experts: packet.needs_experts != 0,
         worst_skipped_expert: None,

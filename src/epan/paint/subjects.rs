@@ -22,15 +22,17 @@ struct SeenSubjects {
     has_topic: bool,
     has_partition: bool,
     has_group: bool,
+    has_transaction: bool,
 }
 
 impl SeenSubjects {
-    /// Records a value. Returns whether it is the first topic, partition or group, or an error with a new code.
+    /// Records a value. Returns whether it is the first one of its subject, or an error with a new code.
     fn insert(&mut self, subject: FieldSubject, value: FieldValue) -> bool {
         let has_occurred = match (subject, value) {
             (FieldSubject::Topic, _) => &mut self.has_topic,
             (FieldSubject::Partition, _) => &mut self.has_partition,
             (FieldSubject::Group, _) => &mut self.has_group,
+            (FieldSubject::Transaction, _) => &mut self.has_transaction,
             (FieldSubject::Error, FieldValue::Int(code)) => return self.errors.insert(code),
             (FieldSubject::Error | FieldSubject::Offset, _) => return false,
         };
@@ -41,8 +43,9 @@ impl SeenSubjects {
 }
 
 impl Painter<'_> {
-    /// Adds generated items for the errors, topics, partitions and groups of the message. A requested field gets all
-    /// its values. Otherwise, a visible tree gets one line each, because a message may contain thousands of partitions.
+    /// Adds generated items for the errors, topics, partitions, groups and transactions of the message. A requested
+    /// field gets all its values. Otherwise, a visible tree gets one line each, because a message may contain thousands of
+    /// partitions.
     pub(super) unsafe fn add_subjects(&mut self, summary: &Summary) {
         let registry = self.registry;
         let common_fields = [
@@ -50,6 +53,7 @@ impl Painter<'_> {
             registry.topic_name,
             registry.partition_id,
             registry.group_id,
+            registry.transactional_id,
         ];
         let builtin = builtin_fields().filter(|builtin| self.packet.needs_builtin_fields != 0 || builtin.is_printed());
         if builtin.is_none() && !self.is_visible && !common_fields.iter().any(|hf| hf.is_referenced()) {
@@ -73,16 +77,46 @@ impl Painter<'_> {
 
             let is_first = seen_subjects.insert(subject, value);
             let common = self.needed_common_field(subject, field, value, is_first);
-            let alias = builtin.and_then(|builtin| builtin.if_requested(builtin_field_of(subject)));
+            let alias = builtin.and_then(|builtin| builtin.if_requested(builtin_field_of(subject)?));
             if common.is_some() || alias.is_some() {
                 // SAFETY: as the caller promises.
                 unsafe { self.add_subject(subject, range, value, common, alias) };
             }
         }
 
-        if let Some(builtin) = builtin {
-            // SAFETY: as the caller promises.
-            unsafe { self.add_builtin_message_fields(builtin, summary) };
+        // SAFETY: as the caller promises.
+        unsafe {
+            self.add_implied_ids(summary, &mut seen_subjects);
+            if let Some(builtin) = builtin {
+                self.add_builtin_message_fields(builtin, summary);
+            }
+        }
+    }
+
+    /// Adds the group ids and transactional ids that are not in the message under their common names.
+    unsafe fn add_implied_ids(&mut self, summary: &Summary, seen_subjects: &mut SeenSubjects) {
+        let analysis = self.analysis;
+        for (subject, id) in analysis.implied_ids(summary) {
+            let Some(hf) = self.common_field(subject) else { continue };
+            let is_first = seen_subjects.insert(subject, FieldValue::Text { prefix: 0 });
+            if hf.is_requested() || (is_first && self.is_visible) {
+                set_text(&analysis.state.names.bytes(id), self.text);
+                self.terminate_text();
+                // SAFETY: as the caller promises.
+                unsafe { self.add_common_string(subject, hf) };
+            }
+        }
+    }
+
+    /// The field that a subject has in all messages, if there is one.
+    fn common_field(&self, subject: FieldSubject) -> Option<HeaderField> {
+        match subject {
+            FieldSubject::Error => Some(self.registry.error),
+            FieldSubject::Topic => Some(self.registry.topic_name),
+            FieldSubject::Partition => Some(self.registry.partition_id),
+            FieldSubject::Group => Some(self.registry.group_id),
+            FieldSubject::Transaction => Some(self.registry.transactional_id),
+            FieldSubject::Offset => None,
         }
     }
 
@@ -94,13 +128,7 @@ impl Painter<'_> {
         value: FieldValue,
         is_first: bool,
     ) -> Option<HeaderField> {
-        let hf = match subject {
-            FieldSubject::Error => self.registry.error,
-            FieldSubject::Topic => self.registry.topic_name,
-            FieldSubject::Partition => self.registry.partition_id,
-            FieldSubject::Group => self.registry.group_id,
-            FieldSubject::Offset => return None,
-        };
+        let hf = self.common_field(subject)?;
         // The value is already in the tree under this name. A topic id has the name below its item.
         if self.registry.hf(field) == Some(hf) || value == FieldValue::Uuid {
             return None;
@@ -139,19 +167,27 @@ impl Painter<'_> {
                 return;
             }
             if let Some(hf) = common {
-                let item = self.add_root_string(hf);
-                if self.is_visible {
-                    // The title of the field for topics is only "Name".
-                    let title = if subject == FieldSubject::Topic {
-                        "Topic"
-                    } else {
-                        "Group ID"
-                    };
-                    self.set_string_label(item, title);
-                }
-                set_generated(item);
+                self.add_common_string(subject, hf);
             }
             self.add_builtin_string(alias);
+        }
+    }
+
+    /// Adds the current text, which must end with NUL, as a generated item of the common field of a subject.
+    unsafe fn add_common_string(&mut self, subject: FieldSubject, hf: HeaderField) {
+        let title = match subject {
+            FieldSubject::Group => "Group ID",
+            FieldSubject::Transaction => "Transactional ID",
+            // The title of the field for topics is only "Name".
+            _ => "Topic",
+        };
+        // SAFETY: as the caller promises.
+        unsafe {
+            let item = self.add_root_string(hf);
+            if self.is_visible {
+                self.set_string_label(item, title);
+            }
+            set_generated(item);
         }
     }
 
@@ -282,13 +318,14 @@ impl Painter<'_> {
     }
 }
 
-/// The field that the built-in dissector has for a subject.
-fn builtin_field_of(subject: FieldSubject) -> BuiltinField {
+/// The field that the built-in dissector has for a subject, if it is offered as an alias.
+fn builtin_field_of(subject: FieldSubject) -> Option<BuiltinField> {
     match subject {
-        FieldSubject::Error => BuiltinField::Error,
-        FieldSubject::Topic => BuiltinField::Topic,
-        FieldSubject::Partition => BuiltinField::PartitionId,
-        FieldSubject::Group => BuiltinField::ConsumerGroup,
-        FieldSubject::Offset => BuiltinField::Offset,
+        FieldSubject::Error => Some(BuiltinField::Error),
+        FieldSubject::Topic => Some(BuiltinField::Topic),
+        FieldSubject::Partition => Some(BuiltinField::PartitionId),
+        FieldSubject::Group => Some(BuiltinField::ConsumerGroup),
+        FieldSubject::Offset => Some(BuiltinField::Offset),
+        FieldSubject::Transaction => None,
     }
 }

@@ -10,7 +10,7 @@ use crate::bytes::fault::Fault;
 use crate::bytes::tape::{
     ByteRange, FieldId, FieldValue, StructView, TapeEvent, contains_hidden, node_events, payload,
 };
-use crate::decode::records::{DELTAS, RECORD_BATCH};
+use crate::decode::records::{DELTAS, OFFSET_DELTA, RECORD_BATCH};
 use crate::epan::sys;
 use crate::facts::fetch::HIGH_WATERMARK;
 use crate::schema::generated::is_secret_text;
@@ -173,11 +173,10 @@ impl<'p> Painter<'p> {
                 unsafe {
                     let item = match field.kind {
                         FieldType::Struct(_) => self.add_struct(id, field, hf.id(), events),
-                        // A nested message, or batches.
-                        FieldType::Bytes | FieldType::Records if contains_hidden(events) => {
-                            self.add_secret(field, hf.id(), range, prefix)
-                        }
-                        FieldType::Bytes | FieldType::Records => self.add_bytes(hf.id(), range, prefix),
+                        FieldType::Records => self.add_batches(field, hf.id(), range, prefix, events),
+                        // A nested message.
+                        FieldType::Bytes if contains_hidden(events) => self.add_secret(field, hf.id(), range, prefix),
+                        FieldType::Bytes => self.add_bytes(field, hf.id(), range, prefix),
                         _ => self.add_count(field, hf.id(), range, count),
                     };
                     tree = sys::proto_item_add_subtree(item, self.registry.subtree(field));
@@ -201,6 +200,34 @@ impl<'p> Painter<'p> {
         }
     }
 
+    /// Adds the item of the `records` field at the start of `events`. Its value is the bytes, and its label a summary.
+    unsafe fn add_batches(
+        &mut self,
+        field: &FieldSpec,
+        hf: c_int,
+        range: ByteRange,
+        prefix: u8,
+        events: &[TapeEvent],
+    ) -> *mut sys::proto_item {
+        let has_secret = contains_hidden(events);
+        // SAFETY: as the caller promises. The text ends with NUL.
+        unsafe {
+            let item = if has_secret {
+                self.add_secret(field, hf, range, prefix)
+            } else {
+                self.add_bytes(field, hf, range, prefix)
+            };
+            if self.is_visible {
+                self.text.clear();
+                self.text.extend([field.title(), ": "]);
+                summary::batches::write_field(node_events(events), self.is_produce_request, self.text);
+                self.terminate_text();
+                set_label(item, self.text);
+            }
+            item
+        }
+    }
+
     /// Adds the item of the struct at the start of `events`, with a summary as its label.
     unsafe fn add_struct(
         &mut self,
@@ -212,10 +239,11 @@ impl<'p> Painter<'p> {
         let view = StructView::new(node_events(events), self.bytes, id.message);
         if self.is_visible {
             self.text.clear();
-            let is_labeled = summary::records::write_item(id, &view, &self.analysis.state, self.text);
+            let state = &self.analysis.state;
+            let is_labeled = summary::records::write_item(id, &view, self.is_produce_request, state, self.text);
             if !is_labeled {
                 self.text.push_str(field.title());
-                summary::write_label(id, &view, self.struct_name(), self.text);
+                summary::write_label(id, &view, self.struct_name(), &state.names, self.text);
             }
             self.terminate_text();
         }
@@ -324,8 +352,8 @@ impl<'p> Painter<'p> {
                 self.mark_computed(item);
                 return;
             }
-            if DELTAS.contains(&id) {
-                // The line with the absolute value is enough.
+            // The line with the absolute value is enough, except where the delta is all that the sender knows.
+            if DELTAS.contains(&id) && !(id == OFFSET_DELTA && self.is_produce_request) {
                 self.pending_delta = if self.is_visible { Some(range) } else { None };
                 sys::kraft_set_hidden(item);
                 return;

@@ -43,9 +43,9 @@ impl Painter<'_> {
                     self.add_string(tree, hf, field.title(), range)
                 }
                 FieldValue::Bytes { prefix } if is_records && range.len == u32::from(prefix) => {
-                    self.add_bytes(hf, ByteRange { len: 0, ..range }, prefix)
+                    self.add_bytes(field, hf, ByteRange { len: 0, ..range }, prefix)
                 }
-                FieldValue::Bytes { prefix } => self.add_bytes(hf, range, prefix),
+                FieldValue::Bytes { prefix } => self.add_bytes(field, hf, range, prefix),
                 FieldValue::Hidden { prefix } => self.add_secret(field, hf, range, prefix),
                 FieldValue::Null => {
                     let length = if is_records { 0 } else { length };
@@ -79,13 +79,30 @@ impl Painter<'_> {
     }
 
     /// Adds bytes. The item covers the length prefix, too, but its value does not.
-    pub(super) unsafe fn add_bytes(&mut self, hf: c_int, range: ByteRange, prefix: u8) -> *mut sys::proto_item {
+    pub(super) unsafe fn add_bytes(
+        &mut self,
+        field: &FieldSpec,
+        hf: c_int,
+        range: ByteRange,
+        prefix: u8,
+    ) -> *mut sys::proto_item {
         let value = payload(self.bytes, range.at, range.len, prefix);
         let start = range.at as c_int;
         let length = range.len as c_int;
         let value_len = value.len() as c_int;
         // SAFETY: as the caller promises; epan copies the bytes.
-        unsafe { sys::kraft_add_bytes(self.tree(), hf, self.tvb, start, length, value.as_ptr(), value_len) }
+        let item = unsafe { sys::kraft_add_bytes(self.tree(), hf, self.tvb, start, length, value.as_ptr(), value_len) };
+
+        // epan would label an empty value as missing.
+        if value.is_empty() && self.is_visible {
+            let is_records = matches!(field.kind, FieldType::Records);
+            self.text.clear();
+            self.text
+                .extend([field.title(), if is_records { ": none\0" } else { ": (empty)\0" }]);
+            // SAFETY: the item was added above, and the text ends with NUL.
+            unsafe { set_label(item, self.text) };
+        }
+        item
     }
 
     /// Adds a number, with its meaning if epan's tables do not contain it.

@@ -8,7 +8,7 @@ use foldhash::HashMap;
 
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
 use crate::decode::avro::AVRO_EXPERT_INFOS;
-use crate::decode::records::{CONTROL_VALUES, RECORD_KEY, RECORD_VALUE, SET_VALUE};
+use crate::decode::records::{CONTROL_VALUES, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use crate::epan::registry::{AvroItems, ExpertItem, HeaderField, ReferenceFlag, Registry, subtree_range};
 use crate::epan::sys;
 use crate::schema::messages::{GENERATED, TAGS};
@@ -258,6 +258,7 @@ pub(super) fn build_registry(
         topic_name: from_schema(FieldSubject::Topic.filter_name()),
         partition_id: from_schema(FieldSubject::Partition.filter_name()),
         group_id: from_schema(FieldSubject::Group.filter_name()),
+        transactional_id: from_schema(FieldSubject::Transaction.filter_name()),
         client_id: from_schema(FIELDS[field_index(header::CLIENT_ID)].filter_name()),
         copy: extra(generated::COPY),
         retry_of: extra(generated::RETRY_OF),
@@ -284,8 +285,8 @@ fn field_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFlag> {
     let mut flags: Vec<ReferenceFlag> = FIELDS.iter().map(|field| flag_of(field)).collect();
 
     // The key of a record can be a control record, and the value a metadata record. In the old formats, the value can
-    // contain compressed messages.
-    for id in [RECORD_KEY, RECORD_VALUE, SET_VALUE] {
+    // contain compressed messages, and both are repeated under the names of the current format.
+    for id in [RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE] {
         flags[field_index(id)] = &raw const ALWAYS_REFERENCED;
     }
     flags

@@ -1,0 +1,121 @@
+//! The records that each Produce request sends to each partition, and the offsets that its response assigns to them.
+//!
+//! The request has the number of records, and the response the first offset. Each is shown with both.
+
+use std::ops::Range;
+
+use foldhash::HashSet;
+
+use crate::bytes::cursor::SearchCursor;
+use crate::bytes::pdu::PduId;
+use crate::bytes::tape::StructView;
+use crate::facts::fetch::PartitionKey;
+use crate::facts::produce::{base_offsets, sent_partitions};
+
+/// The records that one request sends to one partition. The fields use sentinels, because `Option` would add a half.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Append {
+    request: PduId,
+    /// The result of [`short_key`].
+    key: u32,
+    /// The byte offset of the `records` field in the request.
+    pub(crate) records_at: u32,
+    /// The number of records, or 0 if it is not known.
+    records: u32,
+    /// The offset of the first record, or -1 if it is not known.
+    base_offset: i64,
+}
+
+const _: () = assert!(size_of::<Append>() <= 24);
+
+impl Append {
+    /// The offset that the broker has assigned to the first record. `None` without a successful response.
+    pub(crate) fn base_offset(&self) -> Option<i64> {
+        if self.base_offset >= 0 {
+            Some(self.base_offset)
+        } else {
+            None
+        }
+    }
+
+    /// The number of records in a partition, if `appends` are those of a request that shows it.
+    pub(crate) fn records_in(appends: &[Append], partition: PartitionKey) -> Option<u32> {
+        let records = appends[position_of(appends, partition)?].records;
+        if records > 0 { Some(records) } else { None }
+    }
+}
+
+/// Shortens a key so that the partitions of one topic stay distinct.
+fn short_key((topic, index): PartitionKey) -> u32 {
+    (topic as u32).wrapping_add(index as u32)
+}
+
+/// Finds a partition among the appends of one request. Returns `None` if its key is ambiguous: a request may have a
+/// partition twice, and the keys of two topics may collide.
+fn position_of(appends: &[Append], partition: PartitionKey) -> Option<usize> {
+    let key = short_key(partition);
+    let position = appends.partition_point(|append| append.key < key);
+    let has_key = |position: usize| appends.get(position).is_some_and(|append| append.key == key);
+    if has_key(position) && !has_key(position + 1) {
+        Some(position)
+    } else {
+        None
+    }
+}
+
+/// The appends of all Produce requests that expect a response.
+#[derive(Debug, Default)]
+pub(crate) struct Appends {
+    /// The appends, sorted by request and then by key.
+    entries: Vec<Append>,
+    /// The position at which the last search in `entries` ended.
+    cursor: SearchCursor,
+}
+
+impl Appends {
+    /// Adds the partitions of a Produce request, which must be the newest PDU.
+    pub(crate) fn on_request(&mut self, request: PduId, view: &StructView) {
+        let first = self.entries.len();
+        for sent in sent_partitions(view) {
+            self.entries.push(Append {
+                request,
+                key: short_key(sent.key),
+                records_at: sent.records_at,
+                records: sent.records.unwrap_or(0),
+                base_offset: -1,
+            });
+        }
+        self.entries[first..].sort_unstable_by_key(|append| append.key);
+    }
+
+    /// Adds the offsets in the response to `request`.
+    pub(crate) fn on_response(&mut self, request: PduId, response: &StructView) {
+        let range = self.range_of(request);
+        let appends = &mut self.entries[range];
+        for (partition, base_offset) in base_offsets(response) {
+            if let Some(position) = position_of(appends, partition) {
+                appends[position].base_offset = base_offset;
+            }
+        }
+    }
+
+    /// The appends of a request. Other PDUs than Produce requests have none.
+    pub(crate) fn of_request(&self, request: PduId) -> &[Append] {
+        &self.entries[self.range_of(request)]
+    }
+
+    fn range_of(&self, request: PduId) -> Range<usize> {
+        let start = self
+            .cursor
+            .partition_point(&self.entries, |append| append.request < request);
+        let own = self.entries[start..]
+            .iter()
+            .take_while(|append| append.request == request);
+        start..start + own.count()
+    }
+
+    /// Evicts the appends of all requests that are not in `needed`.
+    pub(crate) fn keep_only(&mut self, needed: &HashSet<PduId>) {
+        self.entries.retain(|append| needed.contains(&append.request));
+    }
+}

@@ -1,0 +1,70 @@
+//! The group ids and transactional ids of requests. Most responses do not repeat them, but filters need them there, too.
+
+use foldhash::HashSet;
+
+use crate::bytes::cursor::SearchCursor;
+use crate::bytes::name::{Name, NameKind, NameTable, truncate_name};
+use crate::bytes::pdu::PduId;
+use crate::bytes::tape::StructView;
+use crate::facts::metadata::coordinator_keys;
+use crate::schema::messages::{ADD_PARTITIONS_TO_TXN_REQUEST, FIND_COORDINATOR_REQUEST};
+use crate::schema::{self, MessageSpec};
+
+/// The ids in all requests, as names of the kinds [`NameKind::Group`] and [`NameKind::Id`].
+///
+/// Ids in arrays are left out, except for the keys of FindCoordinator: the response has the same arrays.
+#[derive(Debug, Default)]
+pub(crate) struct RequestIds {
+    /// Each id with its request, in capture order.
+    entries: Vec<(PduId, Name)>,
+    /// The position at which the last search in `entries` ended.
+    cursor: SearchCursor,
+}
+
+impl RequestIds {
+    /// Adds the ids of a request, which must be the newest PDU.
+    pub(crate) fn on_request(&mut self, request: PduId, message: &MessageSpec, view: &StructView, names: &NameTable) {
+        const OLD_TRANSACTIONAL_ID: u16 = ADD_PARTITIONS_TO_TXN_REQUEST.ord("V3AndBelowTransactionalId");
+
+        if message.id == FIND_COORDINATOR_REQUEST.id {
+            for (kind, key) in coordinator_keys(view) {
+                self.add(request, kind, key, names);
+            }
+            return;
+        }
+        if let Some(group) = schema::group_id_ord(message).and_then(|ord| view.text(ord)) {
+            self.add(request, NameKind::Group, group, names);
+        }
+        let transactional_id = if message.id == ADD_PARTITIONS_TO_TXN_REQUEST.id {
+            Some(OLD_TRANSACTIONAL_ID)
+        } else {
+            schema::transactional_id_ord(message)
+        };
+        if let Some(id) = transactional_id.and_then(|ord| view.text(ord)) {
+            self.add(request, NameKind::Id, id, names);
+        }
+    }
+
+    fn add(&mut self, request: PduId, kind: NameKind, id: &[u8], names: &NameTable) {
+        // A truncated id would be a wrong one.
+        if id.is_empty() || truncate_name(id).len() < id.len() {
+            return;
+        }
+        let name = names.intern(kind, id);
+        if name.is_known() {
+            self.entries.push((request, name));
+        }
+    }
+
+    /// The ids of a request, in wire order.
+    pub(crate) fn of_request(&self, request: PduId) -> impl Iterator<Item = Name> {
+        let start = self.cursor.partition_point(&self.entries, |(id, _)| *id < request);
+        let own = self.entries[start..].iter().take_while(move |(id, _)| *id == request);
+        own.map(|(_, name)| *name)
+    }
+
+    /// Evicts the ids of all requests that are not in `needed`.
+    pub(crate) fn keep_only(&mut self, needed: &HashSet<PduId>) {
+        self.entries.retain(|(request, _)| needed.contains(request));
+    }
+}

@@ -1,0 +1,149 @@
+//! Writes sets of partitions in a short form: `orders [0-2, 5], payments [1]`.
+
+use smallvec::SmallVec;
+
+use super::phrases::{write_and_more, write_short, write_topic};
+use crate::bytes::name::NameTable;
+use crate::bytes::tape::{FieldId, StructView, TapeEvent};
+use crate::bytes::text::write_number;
+use crate::schema;
+use crate::schema::subject::{FieldSubject, subject_of};
+
+/// The maximum number of ranges that are listed for one topic.
+const MAX_RANGES: usize = 8;
+/// The maximum number of topics that are listed.
+const MAX_TOPICS: usize = 4;
+
+/// Writes numbers in ascending order, with ranges for consecutive ones: `[0-2, 5]`. Three dots stand for the rest.
+pub(crate) fn write_indexes(indexes: impl Iterator<Item = i64>, out: &mut String) {
+    let mut indexes: SmallVec<[i64; 64]> = indexes.collect();
+    indexes.sort_unstable();
+    indexes.dedup();
+
+    out.push('[');
+    for (position, range) in indexes.chunk_by(|a, b| a + 1 == *b).enumerate() {
+        if position > 0 {
+            out.push_str(", ");
+        }
+        if position == MAX_RANGES {
+            out.push_str("...");
+            break;
+        }
+        write_number(range[0], out);
+        if let [_, .., last] = range {
+            out.push('-');
+            write_number(*last, out);
+        }
+    }
+    out.push(']');
+}
+
+/// Writes ` [0-2, 5]` if a struct has a non-empty array of partitions: of their indexes, or of structs with one.
+pub(crate) fn write_partitions_of(view: &StructView, out: &mut String) {
+    let Some(&TapeEvent::Open { field, .. }) = view.events().first() else {
+        return;
+    };
+    let is_index = |ord| {
+        let field = schema::field(FieldId { ord, ..field });
+        field.and_then(subject_of) == Some(FieldSubject::Partition)
+    };
+    let index_in = |element: StructView| element.leaves().find(|(ord, _)| is_index(*ord))?.1.int();
+
+    for (array, _) in view.arrays() {
+        // The field after an array is its element.
+        let has_plain_indexes = is_index(array + 1) && view.values(array).next().is_some();
+        if has_plain_indexes {
+            out.push(' ');
+            write_indexes(view.values(array).filter_map(|index| index.int()), out);
+            return;
+        }
+        if view.structs(array).next().and_then(index_in).is_some() {
+            out.push(' ');
+            write_indexes(view.structs(array).filter_map(index_in), out);
+            return;
+        }
+    }
+}
+
+/// The ordinals of an array of topics with their partitions, as in an assignment.
+pub(crate) struct PartitionSet {
+    /// The array of topics.
+    pub(crate) topics: u16,
+    /// The name or id of a topic.
+    pub(crate) name: u16,
+    /// The array of partition indexes in a topic.
+    pub(crate) partitions: u16,
+}
+
+impl PartitionSet {
+    /// The number of partitions in the set that is a field of `view`. Returns `None` if that is null or absent.
+    pub(crate) fn count(&self, view: &StructView) -> Option<u64> {
+        view.count(self.topics)?;
+        let counts = view
+            .structs(self.topics)
+            .filter_map(|topic| topic.count(self.partitions));
+        Some(counts.map(|(count, _)| u64::from(count)).sum())
+    }
+
+    /// Writes `orders [0-2], payments [1] and 3 more topics`, or `no partitions`.
+    pub(crate) fn write(&self, view: &StructView, names: &NameTable, out: &mut String) {
+        let count = self.write_first_topics(view, out, |topic, out| {
+            if let Some(name) = topic.find(self.name) {
+                write_topic(&name, names, out);
+            }
+            out.push(' ');
+        });
+        if count == 0 {
+            out.push_str("no partitions");
+        }
+        write_and_more((count + 1).saturating_sub(MAX_TOPICS) as u64, "topic", "topics", out);
+    }
+
+    /// Writes the tasks of Kafka Streams, which are named after subtopology and partition: `0_[0-2], 1_[1]`.
+    pub(crate) fn write_tasks(&self, view: &StructView, out: &mut String) {
+        let count = self.write_first_topics(view, out, |subtopology, out| {
+            write_short(subtopology.text(self.name).unwrap_or_default(), out);
+            out.push('_');
+        });
+        let more = (count + 1).saturating_sub(MAX_TOPICS) as u64;
+        write_and_more(more, "subtopology", "subtopologies", out);
+    }
+
+    /// Writes the first topics that have partitions. Returns the number of all that do.
+    fn write_first_topics(
+        &self,
+        view: &StructView,
+        out: &mut String,
+        write_name: impl Fn(&StructView, &mut String),
+    ) -> usize {
+        let topics = view
+            .structs(self.topics)
+            .filter(|topic| topic.values(self.partitions).next().is_some());
+        for (position, topic) in topics.clone().take(MAX_TOPICS).enumerate() {
+            if position > 0 {
+                out.push_str(", ");
+            }
+            write_name(&topic, out);
+            write_indexes(topic.values(self.partitions).filter_map(|index| index.int()), out);
+        }
+        topics.count()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn written(indexes: impl IntoIterator<Item = i64>) -> String {
+        let mut out = String::new();
+        write_indexes(indexes.into_iter(), &mut out);
+        out
+    }
+
+    #[test]
+    fn indexes_are_sorted_and_joined_into_ranges() {
+        assert_eq!(written([5, 2, 0, 1, 1, 7, 8]), "[0-2, 5, 7-8]");
+        assert_eq!(written(0..100_000), "[0-99999]");
+        assert_eq!(written((0..100).step_by(2)), "[0, 2, 4, 6, 8, 10, 12, 14, ...]");
+    }
+}
