@@ -4,7 +4,7 @@
 //! releases with a feature in early access wrote other fields under the same version, and only the length shows that.
 
 use super::context::{DecodeContext, DecodeMessageFn};
-use crate::bytes::fault::{Fault, RecordMismatch, StopReason};
+use crate::bytes::fault::RecordMismatch;
 use crate::bytes::reader::ByteReader;
 use crate::bytes::tape::{FieldId, FieldValue, Tape, is_sound};
 use crate::schema::{CoordinatorRecordType, CoordinatorTopic, MessageSpec};
@@ -93,13 +93,13 @@ impl CoordinatorDecoder<'_> {
         };
         let first_event = self.tape.len();
         let result = (self.decode_message)(&mut context, message, version, reader, self.tape);
-        if result.is_ok() && reader.remaining() == 0 && is_sound(&self.tape.events()[first_event..]) {
-            return Ok(());
+        if self.tape.is_full() {
+            return Err(RecordMismatch::TooManyValues);
         }
-        match self.tape.stop().map(|stop| stop.reason) {
-            Some(StopReason::Fault(Fault::TooManyValues { .. })) => Err(RecordMismatch::TooManyValues),
-            _ => Err(RecordMismatch::OtherFields),
+        if result.is_err() || reader.remaining() > 0 || !is_sound(&self.tape.events()[first_event..]) {
+            return Err(RecordMismatch::OtherFields);
         }
+        Ok(())
     }
 }
 

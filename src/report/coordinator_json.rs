@@ -35,7 +35,10 @@ pub fn coordinator_json(
     };
     let topic = match topic {
         Some(name) => CoordinatorTopic::from_name(name)?,
-        None => decoder.recognize(key, value?)?,
+        None => {
+            decoder.tape.clear();
+            decoder.recognize(key, value?)?
+        }
     };
 
     decoder.tape.clear();

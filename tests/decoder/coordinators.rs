@@ -315,6 +315,18 @@ fn broken_values_do_not_use_up_the_limit_of_faults() {
 }
 
 #[test]
+fn a_value_with_more_fields_than_the_tape_takes_is_not_called_broken() {
+    const TOPIC_COUNT: [u8; 3] = [0x81, 0x80, 0x20];
+    let regular_expression = b"\0\x10\0\x01g\0\x01.";
+    let empty_names = vec![1; 1 << 19];
+    let value = [&[0, 0][..], &TOPIC_COUNT, &empty_names, &[0; 17]].concat();
+    let shown = show_record(regular_expression, &value);
+    assert_eq!(shown.faults, [Fault::CoordinatorRecord(RecordMismatch::TooManyValues)]);
+    let json = coordinator_json(Some(OFFSETS), regular_expression, Some(&value), &mut Tape::new());
+    assert!(json.is_some_and(|json| json.value.is_some()));
+}
+
+#[test]
 fn without_the_name_of_the_topic_an_exact_match_is_decoded() {
     for record in dumped_records().iter().filter(|record| record.value.is_some()) {
         // An empty id is too weak a sign.
