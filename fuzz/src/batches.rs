@@ -136,7 +136,6 @@ fn convert_records(topic: Option<&[u8]>, pdu: &[u8], events: &[TapeEvent], analy
     const KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Key");
     const VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Value");
 
-    let mut scratch = Tape::new();
     let mut key: &[u8] = &[];
     for (position, event) in events.iter().enumerate() {
         let (field, bytes) = match *event {
@@ -152,7 +151,7 @@ fn convert_records(topic: Option<&[u8]>, pdu: &[u8], events: &[TapeEvent], analy
                 write_item(RECORD, &view, false, &analysis.state, &mut String::new());
             }
             KEY => key = bytes,
-            VALUE => drop(coordinator_json(topic, key, Some(bytes), &mut scratch)),
+            VALUE => drop(coordinator_json(topic, key, Some(bytes))),
             _ => {}
         }
     }

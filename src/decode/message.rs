@@ -416,6 +416,7 @@ impl MessageDecoder<'_, '_, '_> {
             tape: self.tape,
             decode_message: decode_with_context,
             may_contain_secrets: self.context.may_contain_secrets,
+            is_in_record: self.context.is_record,
         };
         match content {
             FieldContent::Request | FieldContent::Response if self.context.is_nested => false,

@@ -17,6 +17,8 @@ pub(super) struct NestedMessage<'d, 'a> {
     pub(super) decode_message: DecodeMessageFn,
     /// Whether bytes that cannot be decoded may be secret.
     pub(super) may_contain_secrets: bool,
+    /// Whether the message is inside a record. Decompressed bytes must not raise the limit of the tape.
+    pub(super) is_in_record: bool,
 }
 
 impl NestedMessage<'_, '_> {
@@ -94,6 +96,7 @@ impl NestedMessage<'_, '_> {
     fn decode(&mut self, message: &'static MessageSpec, version: i16) -> Option<()> {
         let mut context = DecodeContext {
             is_nested: true,
+            is_record: self.is_in_record,
             may_contain_secrets: self.may_contain_secrets,
             ..DecodeContext::default()
         };

@@ -9,54 +9,54 @@ use crate::bytes::tape::{FieldValue, FoundValue, StructView, Tape, is_sound};
 use crate::bytes::text::kafka_uuid;
 use crate::decode::coordinator::{CoordinatorDecoder, reader_of};
 use crate::decode::message::{CONSUMER_PROTOCOL_TYPE, decode, decode_with_context};
-use crate::schema::{CoordinatorTopic, FieldContent, FieldDefault, FieldSpec, FieldType, MessageSpec};
+use crate::schema::{
+    CoordinatorRecordType, CoordinatorTopic, FieldContent, FieldDefault, FieldSpec, FieldType, MessageSpec,
+};
+
+/// The maximum size in bytes of a value that is converted, because its JSON takes many times as much memory. This is
+/// twice Kafka's default for `message.max.bytes`.
+const MAX_VALUE_SIZE: usize = 2 << 20;
 
 /// The key and the value of a coordinator's record.
 #[derive(Debug, PartialEq)]
 pub struct CoordinatorJson {
     /// The key, such as `{"type": "1", "data": {"group": "billing", "topic": "orders", "partition": 0}}`.
     pub key: Value,
-    /// The value, such as `{"version": "4", "data": {"offset": 3, ...}}`. It is `None` for a tombstone, and if the
-    /// version is unknown or the bytes do not match it.
+    /// The value, such as `{"version": "4", "data": {"offset": 3, ...}}`. It is null for a tombstone, and `None`
+    /// if the version is unknown, the bytes do not match it, or they are too many.
     pub value: Option<Value>,
 }
 
 /// Converts a record of the topic with this name. If the name is unknown, the content of the record decides. Returns
-/// `None` if the record is not a coordinator's, or if its key cannot be decoded. `tape` is scratch space.
-pub fn coordinator_json(
-    topic: Option<&[u8]>,
-    key: &[u8],
-    value: Option<&[u8]>,
-    tape: &mut Tape,
-) -> Option<CoordinatorJson> {
+/// `None` if the record is not a coordinator's, or if its key cannot be decoded.
+pub fn coordinator_json(topic: Option<&[u8]>, key: &[u8], value: Option<&[u8]>) -> Option<CoordinatorJson> {
     let mut decoder = CoordinatorDecoder {
-        tape,
+        tape: &mut Tape::new(),
         decode_message: decode_with_context,
     };
     let topic = match topic {
         Some(name) => CoordinatorTopic::from_name(name)?,
-        None => {
-            decoder.tape.clear();
-            decoder.recognize(key, value?)?
-        }
+        None => decoder.recognize(key, value?)?,
     };
 
-    decoder.tape.clear();
     let record_type = decoder.decode_key(topic, reader_of(key)).ok()?;
     let data = message_json(record_type.key, decoder.tape, key)?;
-    let mut record = CoordinatorJson {
+    Some(CoordinatorJson {
         key: json!({"type": record_type.key.key.to_string(), "data": data}),
-        value: None,
-    };
+        value: match value {
+            Some(bytes) => value_json(record_type, bytes, &mut decoder),
+            None => Some(Value::Null),
+        },
+    })
+}
 
-    let Some(value) = value else { return Some(record) };
-    decoder.tape.clear();
-    decoder.tape.raise_event_limit(value.len() as u32);
-    if let Ok(version) = decoder.decode_value(record_type, reader_of(value)) {
-        let data = message_json(record_type.value, decoder.tape, value)?;
-        record.value = Some(json!({"version": version.to_string(), "data": data}));
+fn value_json(record_type: &CoordinatorRecordType, bytes: &[u8], decoder: &mut CoordinatorDecoder) -> Option<Value> {
+    if bytes.len() > MAX_VALUE_SIZE {
+        return None;
     }
-    Some(record)
+    let version = decoder.decode_value(record_type, reader_of(bytes)).ok()?;
+    let data = message_json(record_type.value, decoder.tape, bytes)?;
+    Some(json!({"version": version.to_string(), "data": data}))
 }
 
 /// Converts the message on a tape that was decoded from `bytes`. Returns `None` if the tape does not have it.

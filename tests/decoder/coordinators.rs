@@ -18,7 +18,8 @@ use kraft::internals::schema::{self, COORDINATOR_RECORDS};
 use kraft::internals::summary::records::write_item;
 use serde_json::{Value, json};
 
-use crate::support::batches::{batch, control_batch, keyed_record, varint};
+use crate::support::batches::{batch, batch_with_payload, control_batch, keyed_record, varint};
+use crate::support::bombs::gzip;
 use crate::support::captured::as_pdu;
 use crate::support::corpus::name;
 use crate::support::dissection::{analysis_with_connections_of, pdus_of};
@@ -83,7 +84,7 @@ fn status_number(status: &Value) -> Value {
 impl DumpedRecord {
     fn json(&self) -> CoordinatorJson {
         let topic = Some(self.topic.as_bytes());
-        coordinator_json(topic, &self.key, self.value.as_deref(), &mut Tape::new())
+        coordinator_json(topic, &self.key, self.value.as_deref())
             .unwrap_or_else(|| panic!("not decoded: {}", self.line))
     }
 
@@ -106,10 +107,12 @@ fn tombstone(key: &[u8]) -> Vec<u8> {
 struct ShownRecords {
     labels: Vec<String>,
     faults: Vec<Fault>,
+    event_count: usize,
 }
 
 impl ShownRecords {
     fn add(&mut self, pdu: &[u8], tape: &Tape, analysis: &Analysis) {
+        self.event_count += tape.len();
         let mut bytes = pdu;
         for (position, event) in tape.events().iter().enumerate() {
             match *event {
@@ -154,7 +157,7 @@ fn the_json_is_that_of_kafka_dump_log() {
         let line = &record.line;
         let Some(text) = line["value"].as_str() else {
             assert_eq!(key, line["key"]);
-            assert_eq!(value.unwrap_or_default(), line["value"]);
+            assert_eq!(value.as_ref(), Some(&line["value"]));
             continue;
         };
 
@@ -197,13 +200,31 @@ fn every_type_and_version_has_a_record_from_kafka() {
     );
 }
 
+#[test]
+fn exported_records_have_the_json_of_kafka_dump_log() {
+    let dumped = records_in(Path::new("captures/records/coordinators.internal.jsonl"));
+    let mut compared = 0;
+    for record in kraft::records("captures/records/coordinators.pcap").expect("the capture should be readable") {
+        let is_same = |line: &&Value| {
+            line["topic"] == json!(record.topic)
+                && line["partition"] == record.partition
+                && line["offset"] == json!(record.offset)
+        };
+        let line = dumped.iter().map(|dumped| &dumped.line).find(is_same);
+        assert_eq!(record.key_decoded.as_ref(), line.map(|line| &line["key"]));
+        assert_eq!(record.payload_decoded.as_ref(), line.map(|line| &line["value"]));
+        compared += usize::from(line.is_some());
+    }
+    assert_eq!(compared, dumped.len());
+}
+
 /// Kafka does not write such a field, but its converter decides by the value.
 #[test]
 fn the_json_omits_a_tagged_field_at_its_default_and_an_unknown_one() {
     let data_with = |tagged_field: &[u8]| {
         let value = [b"\0\0\0\0\0\x05\0\0\0\0\0\0\0\0\x01", tagged_field].concat();
         let streams_group_metadata = b"\0\x11\0\x01g";
-        let record = coordinator_json(Some(OFFSETS), streams_group_metadata, Some(&value), &mut Tape::new());
+        let record = coordinator_json(Some(OFFSETS), streams_group_metadata, Some(&value));
         record
             .and_then(|record| record.value)
             .expect("the value should be decoded")["data"]
@@ -299,7 +320,7 @@ fn what_does_not_match_the_schema_gets_a_note_and_stays_bytes() {
         assert_eq!(shown.faults, [Fault::CoordinatorRecord(mismatch)]);
         assert_eq!(shown.faults[0].expert_info().severity, Severity::Note);
 
-        let json = coordinator_json(Some(OFFSETS), key, Some(value), &mut Tape::new());
+        let json = coordinator_json(Some(OFFSETS), key, Some(value));
         assert_eq!(json.is_some(), key == COMMIT_KEY);
         assert_eq!(json.and_then(|json| json.value), None);
     }
@@ -322,8 +343,20 @@ fn a_value_with_more_fields_than_the_tape_takes_is_not_called_broken() {
     let value = [&[0, 0][..], &TOPIC_COUNT, &empty_names, &[0; 17]].concat();
     let shown = show_record(regular_expression, &value);
     assert_eq!(shown.faults, [Fault::CoordinatorRecord(RecordMismatch::TooManyValues)]);
-    let json = coordinator_json(Some(OFFSETS), regular_expression, Some(&value), &mut Tape::new());
-    assert!(json.is_some_and(|json| json.value.is_some()));
+}
+
+#[test]
+fn a_compressed_subscription_does_not_raise_the_limit_of_the_tape() {
+    const TOPICS: u32 = 450_000;
+    let subscription = [&[0, 0][..], &TOPICS.to_be_bytes(), &vec![0; 2 * TOPICS as usize + 4]].concat();
+    let group = b"\0\0\0\x08consumer\0\0\0\x01\xff\xff\xff\xff\0\0\0\x01";
+    let size = (subscription.len() as u32).to_be_bytes();
+    let value = [&group[..], &[0; 10], &size, &subscription, &[0; 4]].concat();
+    let compressed = gzip(&keyed_record(b"\0\x02\0\x01g", &value), flate2::Compression::fast());
+
+    let shown = show(&fetch_response(OFFSETS, &batch_with_payload(0, 1, 1, &compressed)));
+    assert_eq!(shown.labels, ["GroupMetadata: group g, generation 1, 1 member"]);
+    assert!(shown.event_count < 100, "{} events", shown.event_count);
 }
 
 #[test]
@@ -334,7 +367,7 @@ fn without_the_name_of_the_topic_an_exact_match_is_decoded() {
         let by_name = show(&fetch_response(record.topic.as_bytes(), &record.batch()));
         let by_id = show(&fetch_response_by_id(&record.batch()));
         assert_eq!(by_id.labels == by_name.labels, has_id, "{}", record.line);
-        let json = coordinator_json(None, &record.key, record.value.as_deref(), &mut Tape::new());
+        let json = coordinator_json(None, &record.key, record.value.as_deref());
         assert_eq!(json == Some(record.json()), has_id, "{}", record.line);
     }
 
@@ -359,10 +392,7 @@ fn records_of_other_topics_are_not_decoded() {
         assert!(shown.labels[0].starts_with("key of"), "{:?}", shown.labels);
         assert_eq!(shown.faults, []);
     }
-    assert_eq!(
-        coordinator_json(Some(b"orders"), COMMIT_KEY, Some(COMMIT_VALUE), &mut Tape::new()),
-        None
-    );
+    assert_eq!(coordinator_json(Some(b"orders"), COMMIT_KEY, Some(COMMIT_VALUE)), None);
 }
 
 /// Runs the fuzz target on one record of each type, with each byte of its value changed in turn.

@@ -11,6 +11,7 @@ use crate::decode::records::{
     BatchError, BatchHeader, RawRecord, RecordCursor, RecordTime, batch_size, may_start_batch,
 };
 use crate::facts::produce::Acknowledgment;
+use crate::report::coordinator_json::{CoordinatorJson, coordinator_json};
 use crate::report::value::Value;
 
 /// The maximum number of headers in a record. A header may have two bytes on the wire, and takes 64 in memory.
@@ -260,4 +261,18 @@ fn add_content(raw: &RawRecord, partition: &PartitionBatches, record: &mut Recor
 }
 
 /// Fills in `key_decoded` and `payload_decoded`, if the format of the record is known.
-fn add_decoded(_record: &mut Record) {}
+fn add_decoded(record: &mut Record) {
+    if let Some(json) = as_coordinator_record(record) {
+        record.key_decoded = Some(json.key);
+        record.payload_decoded = json.value;
+    }
+}
+
+fn as_coordinator_record(record: &Record) -> Option<CoordinatorJson> {
+    let topic = record.topic.as_deref().map(str::as_bytes);
+    match (&record.key, &record.payload) {
+        (Value::Bytes(key), Value::Bytes(value)) => coordinator_json(topic, key, Some(value)),
+        (Value::Bytes(key), Value::Null) => coordinator_json(topic, key, None),
+        _ => None,
+    }
+}
