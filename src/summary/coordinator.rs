@@ -4,6 +4,7 @@
 
 use std::fmt::Write;
 
+use super::partition_sets::write_partitions_of;
 use super::phrases::{self, write_short};
 use crate::bytes::name::NameTable;
 use crate::bytes::tape::{FieldValue, StructView, TapeEvent};
@@ -186,7 +187,7 @@ impl CoordinatorSummary<'_, '_> {
         write_number(partition, self.out);
     }
 
-    /// Writes `orders [0, 1] + returns [0]` or `orders + returns + refunds and 2 more`.
+    /// Writes `orders [0-1], returns [0]` or `orders, returns, refunds and 2 more`.
     fn write_elements(&mut self, array: &FieldSpec, ord: u16, count: u64) {
         let view = self.view;
         let FieldType::Array(element) = array.kind else { return };
@@ -195,13 +196,13 @@ impl CoordinatorSummary<'_, '_> {
             for each in view.structs(ord).take(MAX_ELEMENTS) {
                 self.out.push_str(separator);
                 self.write_name_and_partitions(&each);
-                separator = " + ";
+                separator = ", ";
             }
         } else {
             for each in view.values(ord).take(MAX_ELEMENTS) {
                 self.out.push_str(separator);
                 phrases::write_topic(&each, self.names, self.out);
-                separator = " + ";
+                separator = ", ";
             }
         }
         if let Some(more @ 1..) = count.checked_sub(MAX_ELEMENTS as u64) {
@@ -209,20 +210,12 @@ impl CoordinatorSummary<'_, '_> {
         }
     }
 
-    /// Writes a struct with a topic or subtopology, and its partitions if it lists any: `orders [0, 1]`.
+    /// Writes a struct with a topic or subtopology, and its partitions if it lists any: `orders [0-1]`.
     fn write_name_and_partitions(&mut self, element: &StructView) {
         let text = element.leaves().find(|(_, leaf)| leaf.text().is_some());
         if let Some((_, name)) = text.or_else(|| element.leaves().next()) {
             phrases::write_topic(&name, self.names, self.out);
         }
-        let Some((partitions, _)) = element.arrays().next() else {
-            return;
-        };
-        let first = element.values(partitions).next();
-        if first.is_some_and(|first| first.int().is_some()) {
-            self.out.push_str(" [");
-            phrases::write_numbers(element, partitions, self.out);
-            self.out.push(']');
-        }
+        write_partitions_of(element, self.out);
     }
 }

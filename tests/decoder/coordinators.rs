@@ -262,9 +262,9 @@ fn a_record_is_summarized_in_one_line() {
         "GroupMetadata: group post-classic, generation 1, protocol range, 1 member",
         "ConsumerGroupRegularExpression: group post-consumer, regex (^letters$), topics letters",
         "ConsumerGroupCurrentMemberAssignment: group post-consumer, member X7+tHqubQF+KsmJZot0Sag, epoch 2, STABLE, \
-         partitions letters [0, 1]",
+         partitions letters [0-1]",
         "TransactionLog: transaction post-txn-rd, producer 1002, epoch 0, Ongoing, \
-         partitions __consumer_offsets [1] + letters-out [0]",
+         partitions __consumer_offsets [1], letters-out [0]",
         "ShareUpdate: group post-share, letters-0, start offset 0, 1 state batch",
     ] {
         assert!(
