@@ -4,16 +4,17 @@
 //! filter of the option. A Produce response need not match.
 
 use std::io::{self, BufWriter, ErrorKind, Write};
+use std::path::Path;
 
 use super::sys;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::Tape;
 use crate::report::not_read;
 use crate::report::records::export::RecordExport;
-use crate::report::records::transfer::Transfer;
+use crate::report::records::transfer::{RecordFilter, Transfer};
 
 /// The state of the option.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct RecordPrinter {
     export: RecordExport,
     /// The batches in the packet that is being dissected.
@@ -23,6 +24,15 @@ pub(super) struct RecordPrinter {
 }
 
 impl RecordPrinter {
+    /// Starts an export, which decodes Avro if there is a folder with schemas.
+    pub(super) fn new(schema_folder: Option<&Path>) -> RecordPrinter {
+        RecordPrinter {
+            export: RecordExport::new(RecordFilter::default(), schema_folder),
+            transfers: Vec::new(),
+            failure: None,
+        }
+    }
+
     /// Processes the PDU that was dissected last.
     pub(super) fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         if self.failure.is_some() {

@@ -17,6 +17,7 @@ use super::registry::INTERNAL_ERROR;
 use super::sys;
 use crate::analysis::Analysis;
 use crate::bytes::name::RedactableText;
+use crate::decode::avro::AvroDecoder;
 use crate::report::Report;
 use crate::report::mask::NameMasker;
 use crate::report::rows::{Cell, ColumnType, TableSection, omitted_rows_text};
@@ -289,7 +290,10 @@ fn show_text(row: &sys::kraft_row, column: u32, text: &str) {
 /// Starts `-z kraft,records`. tshark has opened the file, but has not read a frame.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_records_start() {
-    with_plugin(|plugin| plugin.records = Some(RecordPrinter::default()));
+    with_plugin(|plugin| {
+        let schema_folder = plugin.avro.as_ref().map(AvroDecoder::folder);
+        plugin.records = Some(RecordPrinter::new(schema_folder));
+    });
 }
 
 /// Exports the records in a frame that has matched the filter.

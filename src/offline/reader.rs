@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::dissect::PduObserver;
@@ -74,6 +74,7 @@ pub struct Reader<'a> {
     analysis: Analysis,
     mask: Option<NameMasker>,
     record_filter: RecordFilter,
+    schema_folder: Option<PathBuf>,
     allows_incomplete: bool,
 }
 
@@ -152,6 +153,22 @@ impl<'a> Reader<'a> {
         self
     }
 
+    /// Decodes the keys and values of [records](Reader::records) that are Avro behind the prefix of a Schema Registry.
+    /// `folder` has a file `ID.avsc` for each schema id.
+    ///
+    /// A key or value that has a schema id, but cannot be decoded, counts as [not read](Records#panics).
+    ///
+    /// ```
+    /// let reader = kraft::Reader::new().file("captures/records/avro.pcap");
+    /// let order = reader.schemas("captures/records/avro.schemas").records()?.next().expect("a record");
+    /// assert_eq!(order.payload_decoded.expect("it is Avro")["customer"]["name"], "Ann");
+    /// # Ok::<(), std::io::Error>(())
+    /// ```
+    pub fn schemas(mut self, folder: impl AsRef<Path>) -> Self {
+        self.schema_folder = Some(folder.as_ref().to_owned());
+        self
+    }
+
     /// Reads all captures to their end, and returns the diagnosis.
     ///
     /// # Errors
@@ -186,7 +203,8 @@ impl<'a> Reader<'a> {
     /// Fails in the same cases as [`report`].
     pub fn start_records(mut self) -> io::Result<RecordReader<'a>> {
         self.analysis.health.is_skipped = true;
-        let export = RecordExport::new(std::mem::take(&mut self.record_filter));
+        let filter = std::mem::take(&mut self.record_filter);
+        let export = RecordExport::new(filter, self.schema_folder.as_deref());
         self.observe(export).map(RecordReader::new)
     }
 

@@ -1,5 +1,6 @@
 //! Tests the library and the `kraftshark` command through their public interfaces.
 
+mod avro;
 mod brokers;
 #[cfg(target_os = "linux")]
 mod capture;

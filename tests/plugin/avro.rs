@@ -108,6 +108,17 @@ fn values_that_are_not_decoded_have_a_note_with_the_remedy() {
 }
 
 #[test]
+fn the_export_of_tshark_uses_the_schemas_of_the_preference() {
+    let lines = on_recording(&["-q", "-z", "kraft,records"]);
+    assert_eq!(
+        lines
+            .matches(r#""key_decoded":"order-1","payload_decoded":{"id":1,"paid":true,"#)
+            .count(),
+        2
+    );
+}
+
+#[test]
 fn a_missing_folder_is_a_note_but_an_unset_preference_is_not() {
     let tree = tshark().run(&["-r", &recording(), "-o", "kraft.schemas:/no/such/folder", "-V"]);
     assert!(tree.contains("The schema folder /no/such/folder does not exist. Correct the preference"));

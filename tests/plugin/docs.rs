@@ -225,13 +225,11 @@ fn commands(block: &[&str], out: &mut String) {
 /// All commands share a directory, so they can read the files of earlier ones.
 fn printed(command: &str) -> String {
     let folder = tshark().folder("pages");
-    for capture in command.split([' ', '\'']).filter(|word| word.starts_with("captures/")) {
-        let (place, _) = capture.rsplit_once('/').expect("the path should have a directory");
-        tshark().folder(&format!("pages/{place}"));
-        tshark().write(
-            &format!("pages/{capture}"),
-            &fs::read(root().join(capture)).expect("a capture can be read"),
-        );
+    for path in command
+        .split([' ', '\'', ':'])
+        .filter(|word| word.starts_with("captures/"))
+    {
+        copy_for_commands(path);
     }
     let line = format!(
         "cd '{}' && PATH='{}':$PATH && {command}",
@@ -257,6 +255,24 @@ fn printed(command: &str) -> String {
         .flat_map(|tree| tree.lines().chain([""]))
         .collect::<Vec<_>>()
         .join("\n")
+}
+
+/// Copies a file or folder of the repository to the directory of the commands.
+fn copy_for_commands(path: &str) {
+    let source = root().join(path);
+    if source.is_dir() {
+        for entry in fs::read_dir(source).expect("the folder can be listed") {
+            let name = entry.expect("the folder can be listed").file_name();
+            copy_for_commands(&format!("{path}/{}", name.to_string_lossy()));
+        }
+        return;
+    }
+    let (place, _) = path.rsplit_once('/').expect("the path should have a directory");
+    tshark().folder(&format!("pages/{place}"));
+    tshark().write(
+        &format!("pages/{path}"),
+        &fs::read(source).expect("the file can be read"),
+    );
 }
 
 fn readable(capture: &str) -> String {

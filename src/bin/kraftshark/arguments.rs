@@ -126,6 +126,10 @@ pub struct RecordsArguments {
     #[arg(long)]
     pub direction: Option<DirectionArgument>,
 
+    /// Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder
+    #[arg(long, value_name = "FOLDER")]
+    pub schemas: Option<PathBuf>,
+
     /// A broker port, in addition to 9092, for connections that were opened before the capture began
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     pub port: Vec<u16>,

@@ -57,6 +57,9 @@ fn start_reader(arguments: &RecordsArguments, is_live: bool) -> io::Result<Recor
     for topic in &arguments.topic {
         reader = reader.topic(topic);
     }
+    if let Some(folder) = &arguments.schemas {
+        reader = reader.schemas(folder);
+    }
     reader = match arguments.direction {
         Some(DirectionArgument::Produce) => reader.direction(RecordDirection::Produce),
         Some(DirectionArgument::Fetch) => reader.direction(RecordDirection::Fetch),

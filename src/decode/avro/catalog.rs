@@ -27,7 +27,7 @@ enum SchemaFile {
 /// The schemas of a folder, by their ids.
 #[derive(Debug, Default)]
 pub(super) struct SchemaCatalog {
-    folder: PathBuf,
+    pub(super) folder: PathBuf,
     /// The reason why the folder cannot be listed.
     folder_error: Option<AvroCause>,
     files: BTreeMap<u32, SchemaFile>,

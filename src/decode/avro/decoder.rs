@@ -47,6 +47,11 @@ impl AvroDecoder {
         decoder
     }
 
+    /// The folder with the schemas.
+    pub fn folder(&self) -> &Path {
+        &self.catalog.folder
+    }
+
     /// Decodes a key or value, including its prefix. Returns `None` if it is not Avro, as far as one can tell. Do not
     /// call this for [internal topics](schema_registry::is_internal_topic).
     ///

@@ -1,9 +1,11 @@
 //! Decides when the records of a message are exported: a fetched record at once, and a produced one with its response.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use foldhash::HashMap;
 
+use super::avro::AvroExport;
 use super::queue::RecordQueue;
 use super::record::Record;
 use super::transfer::{Delivery, RecordFilter, RecordMessage, Transfer, record_direction};
@@ -51,13 +53,16 @@ pub(crate) struct RecordExport {
     originals: OriginalsOnly<Transfer>,
     queue: RecordQueue,
     unread: UnreadRecords,
+    /// `None` if there is no folder with schemas.
+    avro: Option<AvroExport>,
 }
 
 impl RecordExport {
-    /// Creates an export of the records that pass `filter`.
-    pub(crate) fn new(filter: RecordFilter) -> RecordExport {
+    /// Creates an export of the records that pass `filter`. It decodes Avro if there is a folder with schemas.
+    pub(crate) fn new(filter: RecordFilter, schema_folder: Option<&Path>) -> RecordExport {
         RecordExport {
             filter,
+            avro: schema_folder.map(AvroExport::new),
             ..RecordExport::default()
         }
     }
@@ -121,7 +126,11 @@ impl RecordExport {
 
     /// Removes the next record whose outcome is known. Returns `None` if there is none for now.
     pub(crate) fn next_record(&mut self) -> Option<Record> {
-        self.queue.pop(&mut self.unread)
+        let mut record = self.queue.pop(&mut self.unread)?;
+        if let Some(avro) = &mut self.avro {
+            avro.add_decoded(&mut record);
+        }
+        Some(record)
     }
 
     /// Gives up some of the requests whose connections are closed. Repeated calls find all of them.
@@ -150,7 +159,7 @@ impl RecordExport {
     }
 
     /// Everything that may hide records: the defects of the capture, which the host passes in, and the messages and
-    /// batches that could not be exported.
+    /// batches that could not be exported. Also the keys and values that could not be decoded as Avro.
     pub(crate) fn not_read(&self, mut entries: Vec<NotRead>, state: &State) -> Vec<NotRead> {
         for entry in &mut entries {
             if entry.reason == NotReadReason::Encrypted {
@@ -158,6 +167,7 @@ impl RecordExport {
             }
         }
         entries.extend(self.unread.describe(&self.filter, state));
+        entries.extend(self.avro.iter().flat_map(AvroExport::describe));
         entries
     }
 

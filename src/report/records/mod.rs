@@ -9,6 +9,7 @@
 //!
 //! Batches stay as they are on the wire until their records are asked for, so a compressed one takes no more memory.
 
+mod avro;
 pub(crate) mod export;
 mod queue;
 pub(crate) mod record;

@@ -1,0 +1,85 @@
+//! Decodes the keys and values of exported records that are Avro, and counts those that cannot be decoded.
+
+use std::path::Path;
+
+use hashlink::LinkedHashMap;
+
+use super::record::Record;
+use crate::decode::avro::{AvroDatum, AvroDecoder, AvroProblem};
+use crate::decode::schema_registry::is_internal_topic;
+use crate::report::not_read::CountedItems;
+use crate::report::value::Value;
+use crate::report::{NotRead, NotReadReason};
+use crate::state::coverage::count_with_example;
+
+/// The maximum number of causes that are listed. Binary data of another format can have a new schema id in each record.
+const MAX_CAUSES: usize = 20;
+
+/// The part of an export that decodes Avro. Each count has the frame of its first key or value.
+#[derive(Debug)]
+pub(super) struct AvroExport {
+    decoder: AvroDecoder,
+    /// The keys and values that are not decoded, by their causes in the order of first occurrence.
+    problems: LinkedHashMap<AvroProblem, Option<(u64, u32)>>,
+    /// The keys and values whose causes are not listed.
+    others: Option<(u64, u32)>,
+}
+
+impl AvroExport {
+    /// Creates an export for the schemas in a folder.
+    pub(super) fn new(folder: &Path) -> AvroExport {
+        AvroExport {
+            decoder: AvroDecoder::new(folder),
+            problems: LinkedHashMap::new(),
+            others: None,
+        }
+    }
+
+    /// Fills in `key_decoded` and `payload_decoded`, as far as they are Avro.
+    pub(super) fn add_decoded(&mut self, record: &mut Record) {
+        if record
+            .topic
+            .as_ref()
+            .is_some_and(|topic| is_internal_topic(topic.as_bytes()))
+        {
+            return;
+        }
+        record.key_decoded = self.decode(&record.key, record.frame);
+        record.payload_decoded = self.decode(&record.payload, record.frame);
+    }
+
+    fn decode(&mut self, value: &Value, frame: u32) -> Option<serde_json::Value> {
+        // Null and secrets have no bytes.
+        let Value::Bytes(bytes) = value else { return None };
+        let problem = match self.decoder.decode(bytes) {
+            Ok(datum) => return datum.map(AvroDatum::to_json),
+            Err(problem) => problem,
+        };
+        if self.problems.len() < MAX_CAUSES && !self.problems.contains_key(&problem) {
+            self.problems.insert(problem.clone(), None);
+        }
+        count_with_example(self.problems.get_mut(&problem).unwrap_or(&mut self.others), frame);
+        None
+    }
+
+    /// An entry for each cause for which keys or values are not decoded.
+    pub(super) fn describe(&self) -> Vec<NotRead> {
+        let describe = |count_and_frame, predicate: &str, remedy: &str| {
+            let items = CountedItems {
+                count_and_frame,
+                nouns: ["A key or value", "keys or values"],
+            };
+            items.describe(NotReadReason::Undecoded, predicate, remedy)
+        };
+        let mut entries = Vec::new();
+        for (problem, &count_and_frame) in &self.problems {
+            entries.extend(describe(count_and_frame, "could not be decoded", &problem.to_string()));
+        }
+        entries.extend(describe(
+            self.others,
+            "could not be decoded as Avro for other reasons",
+            "Solve the problems above, or select fewer topics",
+        ));
+        entries
+    }
+}

@@ -1,0 +1,85 @@
+//! Tests the export of Avro keys and values: `Reader::schemas` and `kraftshark records --schemas`.
+
+use std::fs;
+use std::process::{Command, Output};
+
+use kraft::{Reader, Record};
+use serde_json::Value as Json;
+
+use crate::support::avro::prefixed;
+use crate::support::batches::{batch, record};
+use crate::support::capture_writer::{CaptureWriter, End};
+use crate::support::produce;
+
+const CAPTURE: &str = "captures/records/avro.pcap";
+const SCHEMAS: &str = "captures/records/avro.schemas";
+
+fn kraftshark_records(options: &[&str]) -> Output {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_kraftshark"));
+    command.args(["records", CAPTURE]).args(options);
+    command.output().expect("kraftshark should start")
+}
+
+fn json_lines(text: &[u8]) -> Vec<Json> {
+    let lines = serde_json::Deserializer::from_slice(text).into_iter();
+    lines.map(|line| line.expect("each line is JSON")).collect()
+}
+
+#[test]
+fn avro_keys_and_values_are_those_that_fastavro_reads() {
+    let truth = json_lines(&fs::read("captures/records/avro.avro.jsonl").expect("the file exists"));
+    let lines = json_lines(&kraftshark_records(&["--schemas", SCHEMAS]).stdout);
+    assert_eq!(lines.len(), 28);
+    for line in &lines {
+        for part in ["key", "payload"] {
+            let is_same = |known: &&Json| known["offset"] == line["offset"] && known["part"] == part;
+            let expected = truth.iter().find(is_same).and_then(|known| known.get("plain"));
+            assert_eq!(line.get(format!("{part}_decoded")), expected, "{part} of {line}");
+        }
+    }
+}
+
+#[test]
+fn each_cause_of_undecoded_avro_is_reported_once() {
+    let output = kraftshark_records(&["--schemas", SCHEMAS]);
+    let messages = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(3));
+    assert_eq!(messages.matches("2 keys or values").count(), 3, "{messages}");
+    for cause in ["has no 999.avsc", "the bytes end too early", "bytes are left over"] {
+        assert_eq!(messages.matches(cause).count(), 1, "{messages}");
+    }
+}
+
+#[test]
+fn without_its_schema_folder_an_export_has_the_raw_bytes() {
+    let without_option = kraftshark_records(&[]);
+    assert!(without_option.status.success() && without_option.stderr.is_empty());
+
+    let misspelled = kraftshark_records(&["--schemas", "no-such-folder"]);
+    let messages = String::from_utf8_lossy(&misspelled.stderr);
+    assert_eq!(
+        messages.matches("no-such-folder does not exist").count(),
+        1,
+        "{messages}"
+    );
+    assert_eq!(misspelled.status.code(), Some(3));
+    assert!(misspelled.stdout == without_option.stdout);
+}
+
+#[test]
+fn the_causes_of_undecoded_avro_are_bounded() {
+    let unknown: Vec<Vec<u8>> = (0..100).map(|n| record(n, &prefixed(100 + n as u32, &[1]))).collect();
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    let request = produce::request_with_batches(9, 1, "app", batch(0, 0, &unknown));
+    writer.send(&mut connection, End::Client, &request);
+    let capture = writer.finish();
+
+    let reader = Reader::new().stream("capture", &capture[..]).schemas(SCHEMAS);
+    let mut records = reader.allow_incomplete().records().expect("the capture is readable");
+    let all: Vec<Record> = records.by_ref().collect();
+    assert_eq!(all.len(), 100);
+    let not_read = records.not_read();
+    assert_eq!(not_read.len(), 21, "{not_read:?}");
+    assert_eq!(not_read[20].count, 80);
+}
