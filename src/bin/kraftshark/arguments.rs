@@ -22,7 +22,8 @@ Examples of records:
 Exit status of records:
   0  All records were printed, or the reader of the output has closed it
   2  Wrong usage, a file cannot be read, or the output cannot be written
-  3  Some traffic could not be read, so records may be missing. Standard error says why";
+  3  Some traffic could not be read, so records may be missing, or some Avro
+     could not be decoded. Standard error says why";
 
 const DECODE_EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples of decode:

@@ -11,7 +11,6 @@ use super::causes::RecordCause;
 use super::component::Component;
 use super::health::Health;
 use super::marks::Failure;
-#[cfg(feature = "internals")]
 use crate::findings::rule::Rule;
 use crate::state::State;
 

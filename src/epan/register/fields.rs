@@ -151,7 +151,7 @@ const EXTRA_FIELDS: [ExtraField; 19] = [
         title: "Avro field",
         filter: generated::AVRO_FIELD,
         kind: ExtraFieldType::Plain(FilterType::String),
-        description: "A field of an Avro key or value, with its path: customer.id=42",
+        description: "A field of an Avro key or value. Filters see it as path=value",
     },
 ];
 
