@@ -449,3 +449,27 @@ fn a_record_from_a_live_capture_is_printed_before_the_input_ends() {
     drop(input);
     assert_eq!(wait_for(child).status, 0);
 }
+
+#[test]
+fn a_schema_folder_does_not_affect_the_records_of_an_unnamed_internal_topic() {
+    // Group g commits an offset of t-7. With version 0, the value starts like the prefix of a Schema Registry.
+    let key = b"\0\x01\0\x01g\0\x01t\0\0\0\x07";
+    let value = [
+        &[0, 0][..],
+        &(1_i64 << 40).to_be_bytes(),
+        &[0, 0],
+        &1_798_248_806_000_i64.to_be_bytes(),
+    ]
+    .concat();
+    let mut session = Session::new();
+    session.fetch(0, batch(0, 0, &[keyed_record(key, &value)]));
+    let capture = session.capture.finish();
+
+    let export = Export::of(
+        Reader::new()
+            .stream("", &capture[..])
+            .schemas("captures/records/avro.schemas"),
+    );
+    assert!(export.records[0].payload_decoded.is_some(), "{export:?}");
+    assert!(export.not_read.is_empty(), "{export:?}");
+}

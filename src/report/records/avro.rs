@@ -37,11 +37,9 @@ impl AvroExport {
 
     /// Fills in `key_decoded` and `payload_decoded`, as far as they are Avro.
     pub(super) fn add_decoded(&mut self, record: &mut Record) {
-        if record
-            .topic
-            .as_ref()
-            .is_some_and(|topic| is_internal_topic(topic.as_bytes()))
-        {
+        let topic = record.topic.as_deref().unwrap_or_default();
+        // A coordinator's record is also decoded if its topic is only known by its id.
+        if is_internal_topic(topic.as_bytes()) || record.key_decoded.is_some() {
             return;
         }
         record.key_decoded = self.decode(&record.key, record.frame);
