@@ -8,20 +8,9 @@ use crate::schema;
 use crate::state::State;
 
 /// The entries of [`Report::not_read`](super::Report::not_read).
-pub(crate) fn collect(analysis: &Analysis) -> Vec<NotRead> {
-    let mut list = NotReadList {
-        state: &analysis.state,
-        entries: Vec::new(),
-    };
-    list.add_encrypted();
-    list.add_decryption_stopped();
-    list.add_capture_defects();
+pub(super) fn collect(analysis: &Analysis) -> Vec<NotRead> {
+    let mut list = NotReadList::of_traffic(&analysis.state);
     list.add_clock_faults();
-    list.add_late_segments();
-    list.add_unknown_apis();
-    list.add_doubtful_messages();
-    list.add_oversized_batches();
-
     for (what, count) in analysis.state.evictions() {
         list.add_evictions(what, count);
     }
@@ -32,16 +21,17 @@ pub(crate) fn collect(analysis: &Analysis) -> Vec<NotRead> {
     list.entries
 }
 
-/// The entries for a view without a verdict. `of_host` has those that only the reader of the files knows. A capture
-/// without Kafka gets an entry, too, so that an empty result always has an explanation.
+/// The entries for a view without a verdict, which only lacks something if messages are missing. `of_host` has those
+/// that only the reader of the files knows. A capture without Kafka gets an entry, so that an empty result is explained.
 pub(crate) fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<NotRead> {
-    let mut entries = collect(analysis);
+    let mut entries = NotReadList::of_traffic(&analysis.state).entries;
     entries.extend(of_host);
     if entries.is_empty() && !analysis.state.coverage.has_requests {
         entries.push(NotRead {
             reason: NotReadReason::Undecoded,
             text: "The capture has no Kafka requests".to_owned().into(),
-            remedy: "Check the capture filter. If Kafka uses another port than 9092, name that port".to_owned(),
+            remedy: "Check the capture filter and the port. If connections fail, the report of this capture says why"
+                .to_owned(),
             count: 1,
         });
     }
@@ -96,6 +86,25 @@ struct NotReadList<'a> {
 }
 
 impl NotReadList<'_> {
+    /// Starts a list with the reasons why messages may be missing or undecoded.
+    fn of_traffic(state: &State) -> NotReadList<'_> {
+        let mut list = NotReadList {
+            state,
+            entries: Vec::new(),
+        };
+        list.add_encrypted();
+        list.add_decryption_stopped();
+        list.add_capture_defects();
+        list.add_late_segments();
+        list.add_unknown_apis();
+        list.add_doubtful_messages();
+        list.add_oversized_batches();
+        list.add_evictions("connections at a time", state.coverage.evicted_connections);
+        list.add_evictions("outstanding requests", state.coverage.evicted_requests);
+        list.add_evictions("large messages at a time", state.coverage.evicted_messages);
+        list
+    }
+
     fn push(&mut self, reason: NotReadReason, count: u64, text: Sentence, remedy: &str) {
         self.entries.push(NotRead {
             reason,

@@ -416,8 +416,9 @@ impl State {
 
 /// Eviction counters.
 impl State {
-    /// The number of evicted entries of each kind, with the name of the kind in the report.
-    pub fn evictions(&self) -> [(&'static str, u64); 11] {
+    /// The number of evicted entries of each kind, with the name of the kind in the report. [`Coverage`] counts the
+    /// evictions that lose messages.
+    pub fn evictions(&self) -> [(&'static str, u64); 8] {
         [
             ("names", self.names.evictions()),
             ("servers", self.servers.all.evictions() + self.advertised.evicted()),
@@ -427,9 +428,6 @@ impl State {
             ("brokers or nodes", self.node_evictions()),
             ("clusters or their metadata", self.cluster_evictions()),
             ("events", self.changes.evicted()),
-            ("connections at a time", self.coverage.evicted_connections),
-            ("outstanding requests", self.coverage.evicted_requests),
-            ("large messages at a time", self.coverage.evicted_messages),
         ]
     }
 

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::{BufRead, BufReader, ErrorKind, Write};
 use std::panic::catch_unwind;
+use std::time::Duration;
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
@@ -17,6 +18,7 @@ use super::command::{start, wait_for};
 use crate::support::batches::{METADATA_TOPIC, batch, batch_with_payload, fetch_response, keyed_record, record};
 use crate::support::bombs::zstd_zeros;
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
+use crate::support::frames::{frames, pcap};
 use crate::support::produce::{self, framed};
 
 const SHOP: &str = "captures/records/shop.pcap";
@@ -422,6 +424,18 @@ fn unread_traffic_is_explained_on_standard_error_with_status_3() {
     let outcome = wait_for(child);
     assert_eq!(outcome.status, 3);
     assert!(outcome.stderr.contains("no Kafka requests"), "{outcome:?}");
+}
+
+#[test]
+fn a_step_of_the_clock_loses_no_record() {
+    let mut frames = frames(SHOP);
+    let half = frames.len() / 2;
+    for frame in &mut frames[half..] {
+        frame.0 -= Duration::from_secs(3600);
+    }
+    let capture = pcap(&frames);
+    assert!(!kraft::report_from(&capture[..]).expect("readable").not_read.is_empty());
+    assert_eq!(Export::of(Reader::new().stream("", &capture[..])).not_read, [""; 0]);
 }
 
 #[test]
