@@ -1,12 +1,13 @@
 //! Decodes the records in a batch of a coordinator's topic, and recognizes such batches.
 
-use super::decoder::{BatchDecoder, LengthPrefix, read_varint};
+use super::decoder::{BatchDecoder, LengthPrefix};
 use super::fields;
+use super::header::take_record;
 use super::layout::{ATTRIBUTES_AT, CODEC_BITS, CONTROL_BIT, MAGIC_AT, RECORDS_AT, batch_size, bytes_at};
 use crate::bytes::fault::{Fault, RecordMismatch, StopReason};
 use crate::bytes::reader::ByteReader;
 use crate::bytes::tape::FieldId;
-use crate::decode::coordinator::{CoordinatorDecoder, reader_of, starts_like_key};
+use crate::decode::coordinator::{CoordinatorDecoder, starts_like_key};
 use crate::schema::{CoordinatorRecordType, CoordinatorTopic};
 
 impl BatchDecoder<'_, '_> {
@@ -83,25 +84,13 @@ pub(in crate::decode) fn recognize_topic(
             continue;
         }
 
-        let mut records = reader_of(batch.get(RECORDS_AT..)?);
-        while records.remaining() > 0 {
-            let mut record = reader_of(read_nullable_bytes(&mut records)?);
-            let [_attributes] = record.array().ok()?;
-            let _timestamp_delta = record.varlong().ok()?;
-            let _offset_delta = read_varint(&mut record).ok()?;
-            let key = read_nullable_bytes(&mut record)?;
-            if !starts_like_key(key) {
-                return None;
-            }
-            if let Some(value) = read_nullable_bytes(&mut record) {
+        let mut records = batch.get(RECORDS_AT..)?;
+        while !records.is_empty() {
+            let (_, fields) = take_record(&mut records)?;
+            let key = fields.key.filter(|key| starts_like_key(key))?;
+            if let Some(value) = fields.value {
                 return decoder.recognize(key, value);
             }
         }
     }
-}
-
-/// Reads a varint length and that many bytes. Returns `None` for null, and if bytes are missing.
-fn read_nullable_bytes<'a>(reader: &mut ByteReader<'a>) -> Option<&'a [u8]> {
-    let length = u64::try_from(read_varint(reader).ok()?).ok()?;
-    reader.bytes(length).ok()
 }

@@ -3,6 +3,7 @@
 
 use super::header::{BatchHeader, RecordFields, take_record};
 use super::layout::{ATTRIBUTES_AT, CODEC_BITS, LOG_APPEND_TIME_BIT, MAGIC_AT, RECORDS_AT, batch_size, bytes_at};
+use super::offsets::RecordOffsets;
 use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
 
 /// The position of the attributes in a message of magic 0 or 1.
@@ -29,8 +30,9 @@ pub(crate) struct RecordTime {
 /// A record of any format. It borrows its bytes from a [`RecordCursor`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RawRecord<'a> {
-    /// The offset according to the batch. In a Produce request, it is not the one that the broker assigns.
-    pub(crate) offset: i64,
+    /// The offset according to the batch; `None` if its offsets contradict each other. In a Produce request, it is not
+    /// the one that the broker assigns.
+    pub(crate) offset: Option<i64>,
     /// The timestamp; `None` for magic 0.
     pub(crate) time: Option<RecordTime>,
     /// The key, the value and the headers.
@@ -50,8 +52,7 @@ enum RecordEncoding {
     },
     /// Messages of magic 0 or 1.
     Legacy {
-        /// The number to add to the offset in each message.
-        base_offset: i64,
+        offsets: RecordOffsets,
         log_append_time: Option<i64>,
     },
 }
@@ -107,27 +108,20 @@ impl RecordCursor {
         if wrapper.attributes & CODEC_BITS == 0 {
             self.fill_buffer(batch, 0, true)?;
             return Ok(RecordEncoding::Legacy {
-                base_offset: 0,
+                offsets: RecordOffsets::Stored(0),
                 log_append_time: None,
             });
         }
-        let compressed = wrapper.record.fields.value.ok_or(BatchError::Malformed)?;
+        let compressed = wrapper.fields.value.ok_or(BatchError::Malformed)?;
         self.fill_buffer(compressed, wrapper.attributes, true)?;
 
-        // In magic 1, the inner offsets are relative, and the wrapper has the absolute offset of the last message.
-        let mut base_offset = 0;
-        if wrapper.record.time.is_some() && wrapper.record.offset != 0 {
-            let mut messages = &self.buffer[..];
-            let last = std::iter::from_fn(|| take_legacy_message(&mut messages)).last();
-            let last = last.filter(|last| last.record.offset <= wrapper.record.offset);
-            let (Some(last), true) = (last, messages.is_empty()) else {
-                return Err(BatchError::Malformed);
-            };
-            base_offset = wrapper.record.offset.wrapping_sub(last.record.offset);
+        let mut offsets = RecordOffsets::Stored(0);
+        if batch[MAGIC_AT] == 1 {
+            offsets = offsets.inside_wrapper(wrapper.offset, &self.buffer, true);
         }
-        let time = wrapper.record.time.filter(|time| time.is_log_append_time);
+        let time = wrapper.time.filter(|time| time.is_log_append_time);
         Ok(RecordEncoding::Legacy {
-            base_offset,
+            offsets,
             log_append_time: time.map(|time| time.millis),
         })
     }
@@ -187,21 +181,22 @@ impl RecordEncoding {
                     is_log_append_time: false,
                 };
                 let record = RawRecord {
-                    offset: base_offset.wrapping_add(deltas.offset),
+                    offset: Some(base_offset.wrapping_add(deltas.offset)),
                     time: Some(time),
                     fields,
                 };
                 (record, *log_append_time)
             }
             RecordEncoding::Legacy {
-                base_offset,
+                offsets,
                 log_append_time,
             } => {
                 // Kafka allows only one level of compression.
                 let message = take_legacy_message(bytes).filter(|message| message.attributes & CODEC_BITS == 0)?;
                 let record = RawRecord {
-                    offset: base_offset.wrapping_add(message.record.offset),
-                    ..message.record
+                    offset: offsets.take(message.offset),
+                    time: message.time,
+                    fields: message.fields,
                 };
                 (record, *log_append_time)
             }
@@ -218,8 +213,10 @@ impl RecordEncoding {
 
 /// A message of magic 0 or 1 (Kafka's `LegacyRecord`).
 struct LegacyMessage<'a> {
+    offset: i64,
     attributes: i64,
-    record: RawRecord<'a>,
+    time: Option<RecordTime>,
+    fields: RecordFields<'a>,
 }
 
 /// Takes a message of magic 0 or 1 from the start of `bytes`. Returns `None` if it is malformed.
@@ -237,13 +234,13 @@ fn take_legacy_message<'a>(bytes: &mut &'a [u8]) -> Option<LegacyMessage<'a>> {
     };
     let key = take_legacy_bytes(&mut fields)?;
     let value = take_legacy_bytes(&mut fields)?;
-    let record = RawRecord {
+    *bytes = rest;
+    Some(LegacyMessage {
         offset: i64::from_be_bytes(bytes_at(message, 0)?),
+        attributes,
         time,
         fields: RecordFields::without_headers(key, value),
-    };
-    *bytes = rest;
-    Some(LegacyMessage { attributes, record })
+    })
 }
 
 /// Takes an int32 length and that many bytes. Returns `Some(None)` for null, and `None` if bytes are missing.

@@ -180,19 +180,20 @@ impl QueuePosition {
 
     /// Returns `None` for a record that is only sent because it shares a batch with others.
     fn outcome(self, raw: &RawRecord, delivery: &Delivery) -> Option<RecordOutcome> {
-        let is_wanted = match delivery {
-            Delivery::Produced(acknowledgment) => return Some(self.produced_outcome(raw, *acknowledgment)),
-            Delivery::Fetched { fetch_offset, .. } => fetch_offset.is_none_or(|first| raw.offset >= first),
-            Delivery::Acquired(ranges) => {
-                let starting_earlier = &ranges[..ranges.partition_point(|range| range.start <= raw.offset)];
-                starting_earlier.last().is_some_and(|range| range.contains(&raw.offset))
+        let is_wanted = match (delivery, raw.offset) {
+            (Delivery::Produced(acknowledgment), _) => return Some(self.produced_outcome(raw, *acknowledgment)),
+            (_, None) => true,
+            (Delivery::Fetched { fetch_offset, .. }, Some(offset)) => fetch_offset.is_none_or(|first| offset >= first),
+            (Delivery::Acquired(ranges), Some(offset)) => {
+                let starting_earlier = &ranges[..ranges.partition_point(|range| range.start <= offset)];
+                starting_earlier.last().is_some_and(|range| range.contains(&offset))
             }
         };
         if !is_wanted {
             return None;
         }
         Some(RecordOutcome {
-            offset: Some(raw.offset),
+            offset: raw.offset,
             time: raw.time,
             status: self.batch_status.unwrap_or(RecordStatus::Ok),
         })
