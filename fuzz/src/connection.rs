@@ -14,7 +14,7 @@ use kraft::internals::net::recognize::{SenderRole, Side, is_kafka_connection};
 use kraft::internals::net::sequence::SeqRange;
 
 use super::expert_items::pdu_expert_items;
-use super::invariants::{check_tape, render};
+use super::invariants::{check_tape, render, without_assigned_offsets};
 
 /// Flag: the server sends the segment.
 pub const FROM_SERVER: u8 = 1;
@@ -275,7 +275,11 @@ impl Capture {
             let pdu = Pdu { captured, ..*template };
             let second = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut self.tape);
             if !self.has_topic_named_later(captured, events, index) {
-                assert_eq!(self.tape.events(), events, "the second pass decodes other events");
+                assert_eq!(
+                    without_assigned_offsets(self.tape.events()),
+                    without_assigned_offsets(events),
+                    "the second pass decodes other events"
+                );
             }
             let key_fields = |summary: &Summary| {
                 (

@@ -1,11 +1,14 @@
 //! Properties that the tape of every PDU must have, whatever its bytes.
 
+use std::borrow::Cow;
+
 use kraft::DecodedMessage;
 use kraft::internals::analysis::{Analysis, Pdu, Summary};
 use kraft::internals::bytes::fault::StopReason;
 use kraft::internals::bytes::tape::BASE_EVENT_LIMIT;
 use kraft::internals::bytes::tape::{Tape, TapeEvent};
 use kraft::internals::report::statistics::PduStats;
+use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS, PRODUCE_REQUEST};
 
 use super::tiling::assert_contiguous;
 
@@ -98,4 +101,25 @@ pub fn render(pdu: &Pdu, tape: &Tape, summary: &Summary, analysis: &Analysis, te
     let mut rows = 0;
     PduStats::new(summary, pdu.connection, pdu.captured, tape, analysis).count(analysis, &mut |_, _| rows += 1);
     assert!(rows > 0, "the PDU appears in no statistics row");
+}
+
+/// The events of a PDU without the offsets of produced records, which only a second pass has from the response.
+pub fn without_assigned_offsets(events: &[TapeEvent]) -> Cow<'_, [TapeEvent]> {
+    let is_produce =
+        |event: &TapeEvent| matches!(event, TapeEvent::Open { field, .. } if field.message == PRODUCE_REQUEST.id);
+    if !events.iter().any(is_produce) {
+        return events.into();
+    }
+    let offsets = [
+        BATCHES.id_of("RecordBatch.Records.Record.Offset"),
+        MESSAGE_SETS.id_of("RecordSet.RecordOffset"),
+    ];
+    let mut kept = events.to_vec();
+    kept.retain(|event| !matches!(event, TapeEvent::Leaf { field, .. } if offsets.contains(field)));
+    for event in &mut kept {
+        if let TapeEvent::Open { events, .. } = event {
+            *events = 0;
+        }
+    }
+    kept.into()
 }

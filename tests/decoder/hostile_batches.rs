@@ -491,8 +491,8 @@ fn damaged_batches_do_not_affect_the_next_message() {
                 for next in &next {
                     dissect_pdu(&next.captured, Pass::First, &mut analysis, &mut tape);
                     assert_eq!(
-                        tape.events(),
-                        next.tape.events(),
+                        invariants::without_assigned_offsets(tape.events()),
+                        invariants::without_assigned_offsets(next.tape.events()),
                         "{}, frame {}",
                         capture.display(),
                         next.captured.frame

@@ -20,6 +20,7 @@ use crate::support::damage::damaged;
 use crate::support::dissection::{
     DissectedCapture, DissectedPdu, analysis_with_connections_of, dissect_capture, dissect_pdu, pdus_of,
 };
+use crate::support::fuzz::invariants::without_assigned_offsets;
 use crate::support::random::Random;
 use crate::support::tiling::assert_contiguous;
 
@@ -61,8 +62,8 @@ fn decoding_a_message_again_gives_the_same_tape() {
         {
             dissect_pdu(captured, Pass::First, &mut fresh_analysis, &mut tape);
             assert_eq!(
-                tape.events(),
-                later.events(),
+                without_assigned_offsets(tape.events()),
+                without_assigned_offsets(later.events()),
                 "{} frame {}, first pass",
                 name(&capture),
                 captured.frame

@@ -418,7 +418,8 @@ fn decoded_batches(name: &str) -> Vec<DecodedBatch> {
             if !row.path.ends_with(".RecordBatch") {
                 continue;
             }
-            let Part(batch_rows) = within(&format!("{}.", row.path), &rows[at + 1..]);
+            let Part(mut batch_rows) = within(&format!("{}.", row.path), &rows[at + 1..]);
+            batch_rows.retain(|row| row.path != "UncompressedSize");
             let header_len = match batch_rows.iter().position(|row| row.path == "Records") {
                 Some(records_at) => records_at + 1,
                 None => batch_rows.len(),
@@ -618,19 +619,16 @@ impl Batch {
         ));
         pairs.push(pair("records", self.records.len(), decoded.records.len()));
         // A producer knows neither the base offset of a batch nor the epoch of the leader that will append it.
-        let base = if decoded.is_fetched {
+        if decoded.is_fetched {
             pairs.push(pair("baseOffset", &self.fields["baseOffset"], header.int("BaseOffset")));
             pairs.push(pair(
                 "epoch",
                 &self.fields["partitionLeaderEpoch"],
                 header.int("PartitionLeaderEpoch"),
             ));
-            0
-        } else {
-            self.number("baseOffset") - header.int("BaseOffset")
-        };
+        }
         for (expected, record) in iter::zip(&self.records, &decoded.records) {
-            expected.pairs(record, time, first, base, &mut pairs);
+            expected.pairs(record, time, first, &mut pairs);
         }
         pairs
     }
@@ -642,9 +640,9 @@ impl Batch {
 
 impl Record {
     /// Adds the pairs of this record. `time` is the name of the timestamp in the dump, and `base` is added to the decoded offset.
-    fn pairs(&self, decoded: &Part, time: &str, base_sequence: i64, base: i64, pairs: &mut Vec<ValuePair>) {
+    fn pairs(&self, decoded: &Part, time: &str, base_sequence: i64, pairs: &mut Vec<ValuePair>) {
         let of_record = [
-            ("offset", base + decoded.int("Offset")),
+            ("offset", decoded.int("Offset")),
             (time, decoded.int("Timestamp")),
             ("keySize", decoded.size("Key")),
             ("valueSize", decoded.size("Value")),

@@ -148,7 +148,9 @@ fn info_describes_records_groups_and_transactions() {
 fn a_response_has_the_group_id_and_the_transactional_id_of_its_request() {
     let messages = messages("coordinators");
     let mut apis = BTreeSet::new();
-    for response in messages.iter().filter(|message| message.has("kraft.response_to")) {
+    // The records of a Fetch response may have ids of their own.
+    let is_compared = |message: &&Message| message.has("kraft.response_to") && message.api() != Some("Fetch");
+    for response in messages.iter().filter(is_compared) {
         let is_its_request = |request: &&Message| {
             response["kraft.response_to"] == i64::from(request.frame())
                 && request["kraft.correlation_id"] == response["kraft.correlation_id"]

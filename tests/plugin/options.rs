@@ -127,9 +127,12 @@ fn a_second_pass_only_adds_what_comes_from_later_frames() {
             let mut items = one.items;
             items.retain(|item| !FROM_LATER_FRAMES.contains(&&*item.name));
             two.items.retain(|item| !FROM_LATER_FRAMES.contains(&&*item.name));
-            // The offsets of produced records are in the response.
+            // The offsets of produced records are in the response, and the headings of records have them, too.
             if items.iter().any(|item| item.name == "kraft.acks") {
-                two.items.retain(|item| item.name != "kraft.record.offset");
+                const HEADINGS: [&str; 3] = ["kraft.record_batch", "kraft.record", "kraft.record_set"];
+                items.retain(|item| !HEADINGS.contains(&&*item.name));
+                two.items
+                    .retain(|item| item.name != "kraft.record.offset" && !HEADINGS.contains(&&*item.name));
             }
             assert_same_items(&two.items, &items, &format!("{file}, frame {}", one.number));
         }

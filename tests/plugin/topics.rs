@@ -104,7 +104,7 @@ fn lua_dissectors_can_decode_keys_and_values() {
         "-T",
         "fields",
     ];
-    let shown = tshark().run(&[&arguments[..], &["-e", "told.value", "-e", "kraft.record.offset"]].concat());
+    let shown = tshark().run(&[&arguments[..], &["-e", "told.value", "-e", "kraft.record.offset_delta"]].concat());
     // The Lua dissector fails on every key, but still gets all keys, and the message is complete. One key is not text.
     let first = shown.lines().next().expect("a message should match");
     assert!(
