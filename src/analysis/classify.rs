@@ -91,7 +91,7 @@ impl Analysis {
 
         let role = if self.is_receiver_known_as_kafka(route) {
             SenderRole::ClientOfKnownServer
-        } else if initiator.is_some() {
+        } else if route.client(&self.state.ports) == Some(route.sender) {
             SenderRole::Client
         } else {
             SenderRole::Unknown

@@ -67,7 +67,7 @@ impl Side {
 /// The role of the side that sent the first captured bytes of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SenderRole {
-    /// The client. This is known because the start of the connection was captured.
+    /// The client. This is known because the start of the connection was captured, or only its peer has a Kafka port.
     Client,
     /// The client of a server that has used Kafka on another connection.
     ClientOfKnownServer,

@@ -58,6 +58,9 @@ impl<'a> RecordReader<'a> {
 
     /// Stops reading. The produced records that still wait for a response become unacknowledged.
     pub fn finish(&mut self) {
+        if self.is_finished {
+            return;
+        }
         self.is_finished = true;
         self.pipeline.processor.finish();
         let sink = &mut self.pipeline.processor.sink;

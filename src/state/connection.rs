@@ -362,7 +362,7 @@ impl Connection {
     ///
     /// Call this only in the first pass; later passes use the recorded PDUs.
     pub fn first_pdu(&mut self, sender: Side, segment: &Segment) -> Option<u32> {
-        let from_client = self.client.map(|client| client == sender);
+        let from_client = self.client.or(self.expected_client).map(|client| client == sender);
         // Decrypted data has no TCP sequence number.
         if segment.sequence.is_none() {
             self.inside_tls = true;

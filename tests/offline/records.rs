@@ -10,7 +10,7 @@ use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{
     FetchRequest, MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader, TopicName,
 };
-use kraft::{NotRead, Reader, Record, RecordDirection, RecordStatus, Value};
+use kraft::{NotRead, Reader, Record, RecordDirection, RecordStatus, TimestampType, Value};
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
@@ -271,13 +271,20 @@ fn a_consumer_gets_neither_records_before_its_offset_nor_a_cut_batch() {
 }
 
 #[test]
-fn a_fetched_batch_with_a_wrong_checksum_is_corrupt() {
+fn a_batch_with_a_wrong_checksum_is_corrupt() {
     let mut damaged = batch_of(0, "a");
     let value_at = damaged.len() - 2;
     damaged[value_at] = b'z';
     let mut session = Session::new();
-    session.fetch(0, [damaged, batch_of(1, "b")].concat());
-    assert_eq!(session.export().lines(), ["0 z corrupt", "1 b ok"]);
+    // A message of magic 0 at offset 2, with the checksum 0, no key, and the value `y`.
+    let legacy = b"\0\0\0\0\0\0\0\x02\0\0\0\x0f\0\0\0\0\0\0\xff\xff\xff\xff\0\0\0\x01y";
+    session.fetch(0, [&damaged[..], &batch_of(1, "b"), legacy].concat());
+    session.produce(damaged);
+    session.acknowledge(3);
+    assert_eq!(
+        session.export().lines(),
+        ["0 z corrupt", "1 b ok", "2 y corrupt", "3 z corrupt"]
+    );
 }
 
 #[test]
@@ -325,6 +332,54 @@ fn a_response_from_before_the_capture_is_reported_if_it_may_have_records() {
         assert_eq!(export.lines(), ["1 b ok"]);
         assert_eq!(export.not_read.len(), expected, "{export:?}");
     }
+}
+
+#[test]
+fn a_capture_that_begins_inside_a_response_loses_no_later_exchange() {
+    // The first looks like the start of a Produce request of 32 MB, and the second like another protocol.
+    let acquired_records = b"\x02\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0\x0b\0\x01\0\0\0\0\0";
+    for tail in [&acquired_records[..], &[0xff; 35]] {
+        let mut session = Session::new();
+        session.connection = Connection::midstream(40_001, 9092);
+        session.send(End::Server, tail);
+        session.fetch(1, batch_of(1, "b"));
+        assert_eq!(session.export().lines(), ["1 b ok"]);
+    }
+}
+
+#[test]
+fn a_capture_that_ends_inside_a_request_is_reported_unless_the_client_broke_it_off() {
+    let request = produce::request(PRODUCE_VERSION, 2, "app", 1000);
+    for (is_closed, expected) in [(false, 1), (true, 0)] {
+        let mut session = Session::new();
+        session.produce(batch_of(0, "a"));
+        session.acknowledge(0);
+        session.send(End::Client, &request[..500]);
+        if is_closed {
+            session.capture.close(&session.connection, End::Client);
+        }
+        assert_eq!(session.export().not_read.len(), expected);
+    }
+}
+
+#[test]
+fn the_answer_to_a_duplicate_batch_has_no_append_time() {
+    let mut records = kraft::records("captures/records/duplicate-batch.pcap").expect("readable");
+    let retry = records.find(|record| record.key == "k2" && record.status == "ok" && record.frame > 100);
+    let retry = retry.expect("it is sent again");
+    assert_eq!(retry.direction, RecordDirection::Produce);
+    assert_eq!(retry.timestamp, Some((TimestampType::CreateTime, 1_798_367_420_858)));
+}
+
+#[test]
+fn a_follower_without_a_replica_id_is_known_by_its_client_id() {
+    let mut session = Session::new();
+    let header = session
+        .next_header(1, FETCH_VERSION)
+        .with_client_id(Some("broker-2-fetcher-0".into()));
+    session.send(End::Client, &framed(&header, &FetchRequest::default(), FETCH_VERSION));
+    session.send(End::Server, &session.fetched(TOPIC_ID, batch_of(0, "a")));
+    assert_eq!(session.export().lines(), [""; 0]);
 }
 
 #[test]

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use super::layout::{
-    ATTRIBUTES_AT, BASE_TIMESTAMP_AT, CONTROL_BIT, CRC_AT, LAST_OFFSET_DELTA_AT, MAGIC_AT, MAX_TIMESTAMP_AT,
-    PRODUCER_ID_AT, RECORD_COUNT_AT, RECORDS_AT, TRANSACTIONAL_BIT, batch_size, bytes_at,
+    ATTRIBUTES_AT, BASE_TIMESTAMP_AT, CONTROL_BIT, CRC_AT, LAST_OFFSET_DELTA_AT, LOG_OVERHEAD, MAGIC_AT,
+    MAX_TIMESTAMP_AT, PRODUCER_ID_AT, RECORD_COUNT_AT, RECORDS_AT, TRANSACTIONAL_BIT, batch_size, bytes_at,
 };
 use crate::bytes::reader::ByteReader;
 use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
@@ -299,6 +299,15 @@ pub(super) fn starts_with_valid_batch(bytes: &[u8]) -> bool {
         return false;
     };
     declared_checksum(batch).is_some_and(|declared| declared == crc::castagnoli(&batch[ATTRIBUTES_AT..]))
+}
+
+/// Whether a complete batch, or a message of magic 0 or 1, has a wrong checksum. An unknown format has none.
+pub(crate) fn has_wrong_checksum(batch: &[u8]) -> bool {
+    match batch.get(MAGIC_AT) {
+        Some(0 | 1) => bytes_at(batch, LOG_OVERHEAD) != Some(crc::ieee(&batch[MAGIC_AT..]).to_be_bytes()),
+        Some(2) => !starts_with_valid_batch(batch),
+        _ => false,
+    }
 }
 
 /// The checksum in the header of a complete batch; `None` unless the magic is 2.

@@ -34,7 +34,9 @@ pub(crate) use self::fields::{
     RECORD_KEY, RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,
 };
 pub use self::fields::{RECORD_BATCH, SET_VALUE};
-pub(crate) use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_headers, count_records};
+pub(crate) use self::header::{
+    BatchHeader, CompressedBatch, batch_checksums, batch_headers, count_records, has_wrong_checksum,
+};
 pub(crate) use self::layout::{RECORDS_AT, batch_size, may_start_batch};
 pub(super) use self::offsets::RecordOffsets;
 pub(crate) use self::tally::{OffsetRange, RecordTally};

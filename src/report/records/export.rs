@@ -8,13 +8,14 @@ use foldhash::HashMap;
 use super::avro::AvroExport;
 use super::queue::RecordQueue;
 use super::record::Record;
-use super::transfer::{Delivery, RecordFilter, RecordMessage, Transfer, record_direction};
+use super::transfer::{Delivery, RecordFilter, RecordMessage, Transfer, is_replica, record_direction};
 use super::unread::UnreadRecords;
 use crate::analysis::{Pdu, Summary};
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::tape::{StructView, Tape};
-use crate::decode::records::RECORDS_AT;
+use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::decode::records::{RECORDS_AT, batch_headers};
 use crate::facts::produce::Acknowledgment;
 use crate::facts::traffic::partition_entries;
 use crate::net::pdus::PduKind;
@@ -148,13 +149,32 @@ impl RecordExport {
         self.queue_originals(state);
     }
 
-    /// Gives up all requests that still wait. Call this after the last frame.
+    /// Gives up all requests that still wait. Call this once, after the last frame.
     pub(crate) fn finish(&mut self, state: &State) {
         while !self.waiting.is_empty() {
             self.give_up_oldest(state);
         }
         for transfer in self.originals.release_all(&state.copies) {
             self.queue.push(transfer);
+        }
+        self.count_partial_messages(state);
+    }
+
+    /// Counts the messages inside of which the capture ends, and those on connections that were never identified.
+    fn count_partial_messages(&mut self, state: &State) {
+        for ((connection, _), &frame) in self.unidentified.iter() {
+            if state.connection(connection).first_request_at.is_none() {
+                count_with_example(&mut self.unread.partial_messages, frame);
+            }
+        }
+        for connection in state.connections() {
+            // A message that its sender has broken off has not reached anybody.
+            let is_broken_off = connection.is_closed() && connection.gaps.is_in_step();
+            let is_relevant = !is_broken_off && !connection.is_copy() && !is_replica(connection, state);
+            let mut unfinished = connection.flows.iter().filter_map(|flow| flow.partial_pdu_progress(0));
+            if is_relevant && unfinished.any(|pdu| pdu.size as usize > RECORDS_AT) {
+                self.unread.unfinished_messages += 1;
+            }
         }
     }
 
@@ -215,6 +235,26 @@ fn acknowledge(request: &mut Transfer, response: &StructView) {
     }
     // If a request names a partition twice, Kafka takes the last records.
     for partition in request.partitions.iter_mut().rev() {
-        partition.delivery = Delivery::Produced(results.remove(&partition.key).flatten());
+        let mut result = results.remove(&partition.key).flatten();
+        if let Some(result) = &mut result {
+            let is_append_time = |millis: &i64| !is_echoed_time(*millis, &partition.bytes, request.time);
+            result.log_append_time = result.log_append_time.filter(is_append_time);
+        }
+        partition.delivery = Delivery::Produced(result);
     }
+}
+
+/// Whether the append time in a response is only the producer's own timestamp. A broker answers a retry that it has
+/// already appended with the newest timestamp of that batch, whatever its type (`UnifiedLog.append`). A true append
+/// time can be the same by chance, but only if the request was sent at that very moment.
+fn is_echoed_time(append_time: i64, batches: &[u8], sent_at: Timestamp) -> bool {
+    /// Less than the default of `retry.backoff.ms` with its jitter.
+    const MIN_RETRY_DELAY: TimeDelta = TimeDelta::from_millis(50);
+
+    let Some(batch) = batch_headers(batches).next() else {
+        return false;
+    };
+    let is_idempotent = batch.producer_id().is_some();
+    let delay = (sent_at - Timestamp::from_millis(append_time)).abs();
+    is_idempotent && batch.max_timestamp() == Some(append_time) && delay >= MIN_RETRY_DELAY
 }

@@ -8,7 +8,7 @@ use super::unread::UnreadRecords;
 use crate::decode::connect;
 use crate::decode::message::METADATA_TOPIC;
 use crate::decode::records::{
-    BatchError, BatchHeader, RawRecord, RecordCursor, RecordTime, batch_size, may_start_batch,
+    BatchError, BatchHeader, RawRecord, RecordCursor, RecordTime, batch_size, has_wrong_checksum, may_start_batch,
 };
 use crate::facts::produce::Acknowledgment;
 use crate::report::coordinator_json::{CoordinatorJson, coordinator_json};
@@ -35,8 +35,8 @@ struct QueuePosition {
     next_batch: usize,
     /// The number of records that were read from that partition.
     records_read: i64,
-    /// The status of all fetched records in the current batch, unless it is `Ok`.
-    batch_status: Option<RecordStatus>,
+    /// The result of [`batch_status`] for the current batch.
+    batch_status: RecordStatus,
 }
 
 impl RecordQueue {
@@ -90,7 +90,7 @@ impl RecordQueue {
         position.next_batch += batch.len();
 
         let header = BatchHeader::parse(batch);
-        position.batch_status = header.and_then(|header| batch_status(&header, &mut partition.delivery));
+        position.batch_status = batch_status(batch, header, &mut partition.delivery);
         // Transaction markers never reach an application. A producer that sends one gets an error, which is shown.
         let is_fetched = !matches!(partition.delivery, Delivery::Produced(_));
         if is_fetched && header.is_some_and(|header| header.is_control) {
@@ -112,19 +112,18 @@ fn is_normal_end(rest: &[u8], delivery: &Delivery) -> bool {
     }
 }
 
-/// The status of the records in a fetched batch; `None` if they are fine, or were produced.
-fn batch_status(header: &BatchHeader, delivery: &mut Delivery) -> Option<RecordStatus> {
-    let is_aborted = match delivery {
-        Delivery::Produced(_) => return None,
-        Delivery::Fetched { aborted, .. } => header.is_aborted(aborted),
-        Delivery::Acquired(_) => false,
+/// The status of the records in a batch, unless the response that has delivered or rejected them says more.
+fn batch_status(batch: &[u8], header: Option<BatchHeader>, delivery: &mut Delivery) -> RecordStatus {
+    let is_aborted = match (header, delivery) {
+        (Some(header), Delivery::Fetched { aborted, .. }) => header.is_aborted(aborted),
+        _ => false,
     };
-    if header.is_corrupt() {
-        Some(RecordStatus::Corrupt)
+    if has_wrong_checksum(batch) {
+        RecordStatus::Corrupt
     } else if is_aborted {
-        Some(RecordStatus::Aborted)
+        RecordStatus::Aborted
     } else {
-        None
+        RecordStatus::Ok
     }
 }
 
@@ -195,7 +194,7 @@ impl QueuePosition {
         Some(RecordOutcome {
             offset: raw.offset,
             time: raw.time,
-            status: self.batch_status.unwrap_or(RecordStatus::Ok),
+            status: self.batch_status,
         })
     }
 
@@ -217,7 +216,7 @@ impl QueuePosition {
                 .and_then(|base| base.checked_add(self.records_read)),
             time: log_append_time.or(raw.time),
             status: match acknowledgment.error {
-                0 => RecordStatus::Ok,
+                0 => self.batch_status,
                 code => RecordStatus::Error(code),
             },
         }

@@ -89,10 +89,11 @@ pub enum RecordDirection {
 ///
 /// # Panics
 /// A comparison panics if no status has that text. Otherwise, a test with a misspelled error could never fail.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RecordStatus {
     /// `ok`: the broker has acknowledged the record, or the consumer has received it.
+    #[default]
     Ok,
     /// The broker has answered with this error code. The text is Kafka's name for it.
     Error(i16),
@@ -100,7 +101,7 @@ pub enum RecordStatus {
     Unacknowledged,
     /// `aborted`: the record belongs to an aborted transaction, so a `read_committed` consumer skips it.
     Aborted,
-    /// `corrupt`: the record was fetched in a batch with a wrong checksum.
+    /// `corrupt`: the record would be `ok`, but its batch has a wrong checksum.
     Corrupt,
 }
 

@@ -10,13 +10,16 @@ use crate::bytes::name::{Name, NameKind};
 use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::tape::StructView;
 use crate::bytes::text::kafka_uuid;
+use crate::bytes::time::Timestamp;
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
+use crate::facts::client::is_replica_fetcher;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::{HIGH_WATERMARK, PartitionKey, acquired_records};
 use crate::facts::produce::{Acknowledgment, expects_response};
 use crate::facts::traffic::{PartitionEntry, partition_entries};
 use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_RESPONSE};
 use crate::state::State;
+use crate::state::connection::Connection;
 
 /// The topics and the direction whose records are exported.
 #[derive(Clone, Debug, Default)]
@@ -47,6 +50,8 @@ pub(crate) struct Transfer {
     pub(super) connection: ConnectionId,
     /// The frame that completes the message.
     pub(crate) frame: u32,
+    /// The time of that frame.
+    pub(super) time: Timestamp,
     pub(super) direction: RecordDirection,
     pub(super) client_id: Option<Rc<[u8]>>,
     pub(super) broker: Option<i32>,
@@ -94,14 +99,24 @@ pub(super) enum Delivery {
 pub(super) fn record_direction(summary: &Summary, pdu: &Pdu, state: &State) -> Option<RecordDirection> {
     let (key, _) = summary.api?;
     let is_response = summary.request.is_some();
-    let is_replica = || state.connection(pdu.connection).fetch_config.replica_id.is_some();
     if key == PRODUCE_REQUEST.key && !is_response {
         Some(RecordDirection::Produce)
-    } else if is_response && (key == SHARE_FETCH_RESPONSE.key || (key == FETCH_RESPONSE.key && !is_replica())) {
+    } else if is_response
+        && (key == SHARE_FETCH_RESPONSE.key
+            || (key == FETCH_RESPONSE.key && !is_replica(state.connection(pdu.connection), state)))
+    {
         Some(RecordDirection::Fetch)
     } else {
         None
     }
+}
+
+/// Whether the client of a connection replicates partitions. Newer requests have the replica id at their end, which a
+/// snap length may cut off, so the client id counts, too.
+pub(super) fn is_replica(connection: &Connection, state: &State) -> bool {
+    let client_id = connection.client_ids.last().flatten();
+    connection.fetch_config.replica_id.is_some()
+        || client_id.is_some_and(|id| is_replica_fetcher(&state.names.bytes(id)))
 }
 
 /// A message with records in a known direction, and its body.
@@ -126,6 +141,7 @@ impl RecordMessage<'_> {
             pdu: self.id,
             connection: self.pdu.connection,
             frame: self.pdu.frame.frame,
+            time: self.pdu.frame.time,
             direction: self.direction,
             client_id: client_id.filter(|id| id.is_known()).map(|id| state.names.bytes(id)),
             broker: advertised.and_then(|advertised| advertised.broker),

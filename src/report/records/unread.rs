@@ -21,6 +21,8 @@ pub(super) struct UnreadRecords {
     pub(super) messages: Option<(u64, u32)>,
     /// The messages of producers and consumers whose start or whose request was not captured.
     pub(super) partial_messages: Option<(u64, u32)>,
+    /// The number of connections that end inside a message.
+    pub(super) unfinished_messages: u64,
     malformed_batches: Option<(u64, u32)>,
     oversized_batches: Option<(u64, u32)>,
     /// The placeholders of the topic ids that the filter has rejected without knowing their names.
@@ -59,11 +61,27 @@ impl UnreadRecords {
                 "may have records, but the capture lacks the start or the request",
                 START_EARLIER,
             ),
+            self.describe_unfinished_messages(),
             malformed_batches.describe(reason, "could not be decoded, so records are missing", OPEN_FRAME),
             describe_oversized_batches(self.oversized_batches),
             self.describe_skipped_ids(filter, state),
         ];
         entries.into_iter().flatten().collect()
+    }
+
+    fn describe_unfinished_messages(&self) -> Option<NotRead> {
+        let count = self.unfinished_messages;
+        let connections = match count {
+            0 => return None,
+            1 => "a connection".to_owned(),
+            _ => format!("{count} connections"),
+        };
+        Some(NotRead {
+            reason: NotReadReason::Undecoded,
+            text: format!("The capture of {connections} ends inside a message, which may have records").into(),
+            remedy: "Capture for longer, or add the next file of the ring buffer".to_owned(),
+            count,
+        })
     }
 
     /// Describes the skipped topic ids, except for those that have turned out to belong to other topics.
