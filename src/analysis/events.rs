@@ -80,6 +80,9 @@ pub(crate) fn on_tcp_frame(
     match frame.event {
         Some(TcpEvent::DataRetransmitted) => connection.retransmitted_at = Some(frame.frame_ref.time),
         Some(TcpEvent::Closed) => {
+            if !connection.is_closed() {
+                connection.close_frame = frame.frame_ref.frame;
+            }
             connection.close(frame.sender);
             if let Some((client_side, tls_event)) = connection.tls.on_close() {
                 on_tls_event(tls_event, client_side, id, frame.frame_ref, state, journal, health);

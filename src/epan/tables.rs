@@ -309,11 +309,12 @@ extern "C" fn kraft_records_packet(frame: u32) {
 /// Prints the remaining records, and reports what could not be read.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_records_finish() {
-    let messages = with_plugin(|plugin| Some(plugin.records.take()?.finish(&plugin.analysis)));
-    for message in messages
-        .flatten()
-        .unwrap_or_else(|| vec![INTERNAL_ERROR.summary.to_owned()])
-    {
+    let messages = with_plugin(|plugin| match plugin.records.take() {
+        Some(printer) => printer.finish(&plugin.analysis),
+        // tshark has closed the session and opened another one.
+        None => vec!["The records after the first reset of -M are missing. Use kraftshark records".to_owned()],
+    });
+    for message in messages.unwrap_or_else(|| vec![INTERNAL_ERROR.summary.to_owned()]) {
         let text = CString::new(message.replace(char::is_control, "\u{fffd}")).unwrap_or_default();
         // SAFETY: the shim does not keep the text.
         unsafe { sys::kraft_report_unread_records(text.as_ptr()) };

@@ -246,6 +246,8 @@ pub struct Connection {
     pub(crate) retransmitted_at: Option<Timestamp>,
     /// The side that closed the connection first.
     closed_by: Option<Side>,
+    /// The frame in which the connection was closed, or 0.
+    pub(crate) close_frame: u32,
     /// The requests that wait for their response.
     pub(crate) exchanges: InFlightRequests<PendingRequest>,
     /// Whether any data from the server was captured.
@@ -310,6 +312,7 @@ impl Connection {
             gaps: CaptureGaps::default(),
             retransmitted_at: None,
             closed_by: None,
+            close_frame: 0,
             exchanges: InFlightRequests::default(),
             has_server_data: false,
             first_matched_response: None,

@@ -61,10 +61,12 @@ struct ErrorCount {
 }
 
 /// Writes the first error at any depth, and how many elements of its array have failed:
-/// `, 2 of 3 partitions: NOT_LEADER_OR_FOLLOWER (6)`. Returns whether there is an error.
+/// `, 2 of 3 partitions: NOT_LEADER_OR_FOLLOWER (6)`. With different errors: `, 2 of 3 partitions failed, first with
+/// INVALID_RECORD (87)`. Returns whether there is an error.
 pub(crate) fn write_errors(message: &'static MessageSpec, view: &StructView, out: &mut String) -> bool {
     let mut counts = [ErrorCount::default(); MAX_ERROR_FIELDS];
     let mut first_error = None;
+    let mut has_other_errors = false;
     for ErrorCodeField { ord, code, .. } in error_codes(message, view) {
         if let Some(count) = counts.iter_mut().find(|count| count.ord == ord || count.total == 0) {
             count.ord = ord;
@@ -73,8 +75,9 @@ pub(crate) fn write_errors(message: &'static MessageSpec, view: &StructView, out
                 count.failed += 1;
             }
         }
-        if code != 0 && first_error.is_none() {
-            first_error = Some((ord, code));
+        if code != 0 {
+            let (first_ord, first_code) = *first_error.get_or_insert((ord, code));
+            has_other_errors |= ord == first_ord && code != first_code;
         }
     }
     let Some((ord, code)) = first_error else {
@@ -86,7 +89,7 @@ pub(crate) fn write_errors(message: &'static MessageSpec, view: &StructView, out
     if let (Some(count), Some(array)) = (count, enclosing_array(message, ord)) {
         let _ = write!(out, "{} of {} ", count.failed, count.total);
         write_element_noun(message, array, out);
-        out.push_str(": ");
+        out.push_str(if has_other_errors { " failed, first with " } else { ": " });
     }
     write_error_name(code, out);
     if let Some(text) = error_message(message, view) {

@@ -160,6 +160,10 @@ mod fetch {
             info(response(vec![empty])),
             ", __cluster_metadata-0, high watermark 4012, no records"
         );
+        assert_eq!(
+            info(response(vec![partition_with_error(6), partition_with_error(1)])),
+            ", 2 of 2 partitions failed, first with NOT_LEADER_OR_FOLLOWER (6)"
+        );
         let expected = ", 2 of 3 partitions: NOT_LEADER_OR_FOLLOWER (6)";
         assert_eq!(
             info(response(vec![

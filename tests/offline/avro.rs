@@ -51,19 +51,9 @@ fn each_cause_of_undecoded_avro_is_reported_once() {
 }
 
 #[test]
-fn without_its_schema_folder_an_export_has_the_raw_bytes() {
+fn without_a_schema_folder_avro_is_not_reported_as_unread() {
     let without_option = kraftshark_records(&[]);
     assert!(without_option.status.success() && without_option.stderr.is_empty());
-
-    let misspelled = kraftshark_records(&["--schemas", "no-such-folder"]);
-    let messages = String::from_utf8_lossy(&misspelled.stderr);
-    assert_eq!(
-        messages.matches("no-such-folder does not exist").count(),
-        1,
-        "{messages}"
-    );
-    assert_eq!(misspelled.status.code(), Some(3));
-    assert!(misspelled.stdout == without_option.stdout);
 }
 
 #[test]

@@ -83,7 +83,8 @@ fn no_word_and_no_address_of_a_recording_is_left() {
     let own_words: BTreeSet<&str> = words(&code).filter(|word| word.contains(char::is_alphabetic)).collect();
     let checked = in_parallel(&[all_captures(), regression_captures()].concat(), |path| {
         let mut names = BTreeSet::new();
-        for message in kraft::messages(path).expect("the bundled capture should be readable") {
+        let messages = kraft::Reader::new().file(path).allow_incomplete().messages();
+        for message in messages.expect("the bundled capture should be readable") {
             names.extend([message.source(), message.destination()].map(|end| end.ip().to_string()));
             let texts = message
                 .fields()

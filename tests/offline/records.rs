@@ -494,6 +494,17 @@ fn a_step_of_the_clock_loses_no_record() {
 }
 
 #[test]
+fn a_misspelled_topic_or_schema_folder_gets_a_message() {
+    let outcome = wait_for(start(&["records", "--topic", "order", SHOP]));
+    assert_eq!((outcome.status, &*outcome.stdout), (0, ""));
+    assert!(outcome.stderr.contains("No record matches --topic"), "{outcome:?}");
+
+    let outcome = wait_for(start(&["records", "--schemas", "no-such-folder", SHOP]));
+    assert_eq!((outcome.status, &*outcome.stdout), (2, ""));
+    assert!(outcome.stderr.contains("no-such-folder cannot be read"), "{outcome:?}");
+}
+
+#[test]
 fn a_closed_pipe_is_no_error() {
     // The lines of this capture do not fit into a pipe.
     let mut child = start(&["records", SHOP]);

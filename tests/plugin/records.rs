@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use crate::support::capture_writer::{CaptureWriter, End};
+use crate::support::produce;
 use crate::support::tshark::tshark;
 
 fn readable(capture: &str) -> String {
@@ -54,4 +56,21 @@ fn records_are_decrypted_with_keys_and_reported_as_missing_without() {
 fn records_cannot_be_masked() {
     let output = tshark().try_run(&["-q", "-r", &readable("records/shop.pcap"), "-z", "kraft,records,mask"]);
     assert!(!output.status.success() && output.stdout.is_empty(), "{output:?}");
+}
+
+#[test]
+fn a_response_after_the_close_counts_in_neither_pass() {
+    let mut capture = CaptureWriter::new();
+    let mut connection = capture.open(40_000, 9092);
+    capture.send(&mut connection, End::Client, &produce::request(9, 1, "app", 1));
+    capture.close(&connection, End::Client);
+    capture.send(&mut connection, End::Server, &produce::result(9, 1, 0, 7));
+    let file = tshark().write("late-response.pcap", &capture.finish());
+    for passes in ["-n", "-2"] {
+        let printed = tshark().run(&[passes, "-q", "-r", &file, "-z", "kraft,records"]);
+        assert!(
+            printed.ends_with("\"status\":\"unacknowledged\"}\n"),
+            "{passes}: {printed}"
+        );
+    }
 }

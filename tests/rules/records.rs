@@ -9,8 +9,8 @@ use super::pair::Pair;
 use super::quorum::{log_fetch_request, log_fetch_response};
 use super::scenes::register_broker;
 use crate::support::batches::{
-    METADATA_TOPIC, batch, batch_at_time, batch_with_payload, feature_level, fence, fetch_response, metadata_record,
-    record, register, unregister,
+    METADATA_TOPIC, batch, batch_at_time, batch_with_payload, feature_level, fence, fetch_response, keyed_record,
+    metadata_record, record, register, unregister,
 };
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
@@ -190,6 +190,20 @@ const BATCHES: &[Pair] = &[
         field: "Responses[0].Partitions[0].Records.RecordBatch.Records[0].Value",
         evidence_frame: None,
         text: "does not begin with 1 like a metadata record: the record is not decoded",
+    },
+    Pair {
+        rule: "undecoded_internal_record",
+        triggers: |scenario| {
+            let records = batch(5, 0, &[keyed_record(b"\0\x63\0\x01g", b"value")]);
+            fetch_records(scenario, "__consumer_offsets", records);
+        },
+        does_not_trigger: |scenario| {
+            let records = batch(5, 0, &[keyed_record(b"\0\x63\0\x01g", b"value")]);
+            fetch_records(scenario, "orders", records);
+        },
+        field: "Responses[0].Partitions[0].Records.RecordBatch.Records[0].Key",
+        evidence_frame: None,
+        text: "record type 99 is unknown: not decoded",
     },
     Pair {
         rule: "part_of_batch",

@@ -26,7 +26,10 @@ pub fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
     let is_live = arguments.files.iter().any(|file| is_pipe(file));
     let mut reader = start_reader(arguments, is_live)?;
     match print_records(&mut reader, is_live) {
-        Ok(()) => {}
+        Ok(0) if !arguments.topic.is_empty() => {
+            print_message("No record matches --topic. To see the topics: kraftshark --table topics FILE")
+        }
+        Ok(_) => {}
         // A reader that closes the pipe, such as `head`, has all that it wants.
         Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(ExitCode::SUCCESS),
         Err(error) => return Err(io::Error::other(format!("The records cannot be written: {error}"))),
@@ -58,6 +61,12 @@ fn start_reader(arguments: &RecordsArguments, is_live: bool) -> io::Result<Recor
         reader = reader.topic(topic);
     }
     if let Some(folder) = &arguments.schemas {
+        if let Err(error) = folder.read_dir() {
+            let folder = folder.display();
+            return Err(io::Error::other(format!(
+                "{folder} cannot be read: {error}. --schemas takes a folder of ID.avsc files"
+            )));
+        }
         reader = reader.schemas(folder);
     }
     reader = match arguments.direction {
@@ -68,12 +77,13 @@ fn start_reader(arguments: &RecordsArguments, is_live: bool) -> io::Result<Recor
     reader.start_records()
 }
 
-/// Prints the records up to the end of the input, or until the user presses Ctrl+C.
-fn print_records(reader: &mut RecordReader, is_live: bool) -> io::Result<()> {
+/// Prints the records up to the end of the input, or until the user presses Ctrl+C. Returns their number.
+fn print_records(reader: &mut RecordReader, is_live: bool) -> io::Result<u64> {
     let mut out = BufWriter::with_capacity(OUTPUT_BUFFER_SIZE, io::stdout().lock());
     let is_terminal = io::stdout().is_terminal();
     let mut bar = Some(DelayedBar::new("Ctrl+C stops"));
     let mut flushed_at = Instant::now();
+    let mut count = 0;
     loop {
         let step = reader.step();
         let is_last = step == ReadStep::End || pipe::should_stop(step == ReadStep::WouldBlock);
@@ -86,9 +96,11 @@ fn print_records(reader: &mut RecordReader, is_live: bool) -> io::Result<()> {
                 bar = None;
             }
             record.write_json(&mut out)?;
+            count += 1;
         }
         if is_last {
-            return out.flush();
+            out.flush()?;
+            return Ok(count);
         }
         if is_terminal || (is_live && flushed_at.elapsed() >= FLUSH_INTERVAL) {
             out.flush()?;

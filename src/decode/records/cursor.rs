@@ -30,7 +30,7 @@ pub(crate) struct RecordTime {
 /// A record of any format. It borrows its bytes from a [`RecordCursor`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RawRecord<'a> {
-    /// The offset according to the batch; `None` if its offsets contradict each other. In a Produce request, it is not
+    /// The offset according to the batch; `None` if its offsets overflow or contradict each other. In a Produce request, it is not
     /// the one that the broker assigns.
     pub(crate) offset: Option<i64>,
     /// The timestamp; `None` for magic 0.
@@ -181,7 +181,7 @@ impl RecordEncoding {
                     is_log_append_time: false,
                 };
                 let record = RawRecord {
-                    offset: Some(base_offset.wrapping_add(deltas.offset)),
+                    offset: base_offset.checked_add(deltas.offset),
                     time: Some(time),
                     fields,
                 };

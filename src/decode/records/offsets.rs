@@ -21,7 +21,9 @@ impl RecordOffsets {
         match *self {
             RecordOffsets::Stored(shift) => Some(written.wrapping_add(shift)),
             RecordOffsets::Assigned(next) => {
-                *self = RecordOffsets::Assigned(next.wrapping_add(1));
+                *self = next
+                    .checked_add(1)
+                    .map_or(RecordOffsets::Unknown, RecordOffsets::Assigned);
                 Some(next)
             }
             RecordOffsets::Unknown => None,

@@ -37,7 +37,7 @@ const MAX_UNIDENTIFIED: usize = 100_000;
 
 /// The remedy for encrypted connections.
 const DECRYPT_WITH_TSHARK: &str = "With the keys (docs/tls.md), tshark exports their records: \
-    tshark -q -r FILE -o tls.keylog_file:KEYLOG -z kraft,records";
+    tshark -q -r FILE -z kraft,records, with -o tls.keylog_file:KEYLOG if the keys are not in the file";
 
 /// Collects the records of clients from the messages of a capture.
 #[derive(Debug, Default)]
@@ -222,9 +222,13 @@ impl RecordExport {
 }
 
 /// Whether the client of a waiting request cannot get a response any more. In a second pass, connections are in their
-/// final state, so the first pass has to tell.
+/// final state, so the order of the frames has to tell.
 fn is_abandoned(request: &Transfer, state: &State) -> bool {
-    !request.has_response && state.connection(request.connection).is_closed()
+    let connection = state.connection(request.connection);
+    connection.is_closed()
+        && request
+            .response_frame
+            .is_none_or(|frame| frame > connection.close_frame)
 }
 
 /// Gives each partition of a Produce request its result from the response.

@@ -57,8 +57,8 @@ pub(crate) struct Transfer {
     pub(super) broker: Option<i32>,
     /// Whether this is a Produce request that has not asked for `acks=0`.
     pub(super) expects_response: bool,
-    /// Whether an earlier pass has seen the response.
-    pub(super) has_response: bool,
+    /// The frame of the response to a Produce request, if an earlier pass has seen it.
+    pub(super) response_frame: Option<u32>,
     /// The partitions that have batches and pass the filter.
     pub(super) partitions: Vec<PartitionBatches>,
     /// The placeholders of the topic ids that the filter has rejected without knowing their names.
@@ -146,7 +146,7 @@ impl RecordMessage<'_> {
             client_id: client_id.filter(|id| id.is_known()).map(|id| state.names.bytes(id)),
             broker: advertised.and_then(|advertised| advertised.broker),
             expects_response: self.direction == RecordDirection::Produce && expects_response(&self.body),
-            has_response: self.summary.counterpart.is_some(),
+            response_frame: self.summary.counterpart.map(|response| response.frame),
             partitions: Vec::new(),
             skipped_ids: Vec::new(),
         };

@@ -58,7 +58,7 @@ impl UnreadRecords {
             ),
             messages(self.partial_messages).describe(
                 reason,
-                "may have records, but the capture lacks the start or the request",
+                "may have records, but cannot be decoded without bytes that were not captured",
                 START_EARLIER,
             ),
             self.describe_unfinished_messages(),
