@@ -27,7 +27,7 @@ pub fn run(arguments: &RecordsArguments) -> io::Result<ExitCode> {
     let mut reader = start_reader(arguments, is_live)?;
     match print_records(&mut reader, is_live) {
         Ok(0) if !arguments.topic.is_empty() => {
-            print_message("No record matches --topic. To see the topics: kraftshark --table topics FILE")
+            print_message("No record matches --topic. To see the topics: kraftshark --table topics FILE");
         }
         Ok(_) => {}
         // A reader that closes the pipe, such as `head`, has all that it wants.
