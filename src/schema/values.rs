@@ -470,9 +470,13 @@ mod tests {
         assert_eq!(
             times,
             [
+                "AssignmentTimestamp",
                 "BaseTimestamp",
                 "CommitTimestamp",
+                "CreateTimestamp",
+                "CurrentStateTimestamp",
                 "ExpirationTimestamp",
+                "ExpireTimestamp",
                 "ExpiryTimestamp",
                 "ExpiryTimestampMs",
                 "IssueTimestamp",
@@ -485,7 +489,10 @@ mod tests {
                 "MaxTimestamp",
                 "MaxTimestampMs",
                 "Timestamp",
+                "TransactionLastUpdateTimestampMs",
                 "TransactionStartTimeMs",
+                "TransactionStartTimestampMs",
+                "WriteTimestamp"
             ]
         );
     }
