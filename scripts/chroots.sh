@@ -15,7 +15,7 @@ END
 
 readonly PACKAGES=(
     tshark wireshark-common wireshark-dev libwireshark-dev libwiretap-dev libwsutil-dev
-    libclang-dev gcc libc6-dev pkg-config dpkg-dev git python3 util-linux ca-certificates
+    libclang-dev gcc libc6-dev pkg-config dpkg-dev git python3 jq util-linux ca-certificates
 )
 readonly FOR_WINDOWS=(clang gcc-mingw-w64-ucrt64 binutils-mingw-w64-x86-64 rust-src zip)
 # shellcheck disable=SC2034 # for the scripts that source this file

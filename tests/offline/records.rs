@@ -348,6 +348,19 @@ fn a_capture_that_begins_inside_a_response_loses_no_later_exchange() {
 }
 
 #[test]
+fn a_connection_with_only_a_response_is_reported() {
+    let mut session = Session::new();
+    session.produce(batch_of(0, "a"));
+    session.connection = Connection::midstream(40_001, 9092);
+    session.send(End::Server, &session.fetched(TOPIC_ID, batch_of(0, "b")));
+    let export = session.export();
+    assert!(
+        export.not_read[0].starts_with("A message in frame 5 may have records"),
+        "{export:?}"
+    );
+}
+
+#[test]
 fn a_capture_that_ends_inside_a_request_is_reported_unless_the_client_broke_it_off() {
     let request = produce::request(PRODUCE_VERSION, 2, "app", 1000);
     for (is_closed, expected) in [(false, 1), (true, 0)] {

@@ -162,8 +162,10 @@ impl RecordExport {
 
     /// Counts the messages inside of which the capture ends, and those on connections that were never identified.
     fn count_partial_messages(&mut self, state: &State) {
-        for ((connection, _), &frame) in self.unidentified.iter() {
-            if state.connection(connection).first_request_at.is_none() {
+        for ((id, _), &frame) in self.unidentified.iter() {
+            // An evicted connection has no known client, whether it had requests or not.
+            let connection = state.connection(id);
+            if connection.expected_client.is_some() && connection.first_request_at.is_none() {
                 count_with_example(&mut self.unread.partial_messages, frame);
             }
         }
