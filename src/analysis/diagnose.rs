@@ -503,9 +503,10 @@ impl<'a> MessageContext<'a> {
         }
 
         let partitions = fetch::partitions(self.kind.id, view).filter_map(|partition| {
-            // `record_offsets` has already stored the lag, which is the high watermark minus the fetch offset.
-            let lag = state.lags.get(self.new_pdu.id, partition.range.at)?;
-            let fetch_offset = partition.offset.saturating_sub(lag);
+            // `record_offsets` has already stored the lag of the partition.
+            let fetch_offset = state
+                .lags
+                .fetch_offset(self.new_pdu.id, partition.range.at, partition.offset)?;
             let mut fetched = partition.to_fetched(fetch_offset, config.is_read_committed, &state.names)?;
             let target = state.inferred_topics.resolve(fetched.target);
             if target != fetched.target {

@@ -2,7 +2,6 @@
 
 use crate::bytes::cursor::SearchCursor;
 use crate::bytes::pdu::PduId;
-use crate::bytes::tape::FoundValue;
 
 /// The lag of one partition in one Fetch response.
 #[derive(Clone, Copy, Debug)]
@@ -49,10 +48,10 @@ impl FetchLags {
         if entry.key() == key { Some(entry.lag) } else { None }
     }
 
-    /// The offset from which a client has fetched the partition with this `high_watermark` in `response`. Returns
-    /// `None` if that was not captured.
-    pub(crate) fn fetch_offset(&self, response: PduId, high_watermark: &FoundValue) -> Option<i64> {
-        let lag = self.get(response, high_watermark.at)?;
-        Some(high_watermark.int()?.saturating_sub(lag))
+    /// The offset from which a client has fetched the partition whose `high_watermark` is at the byte offset `position`
+    /// in `response`. Returns `None` if that was not captured.
+    pub(crate) fn fetch_offset(&self, response: PduId, position: u32, high_watermark: i64) -> Option<i64> {
+        let lag = self.get(response, position)?;
+        Some(high_watermark.saturating_sub(lag))
     }
 }

@@ -100,15 +100,16 @@ pub(super) fn record_direction(summary: &Summary, pdu: &Pdu, state: &State) -> O
     let (key, _) = summary.api?;
     let is_response = summary.request.is_some();
     if key == PRODUCE_REQUEST.key && !is_response {
-        Some(RecordDirection::Produce)
-    } else if is_response
-        && (key == SHARE_FETCH_RESPONSE.key
-            || (key == FETCH_RESPONSE.key && !is_replica(state.connection(pdu.connection), state)))
-    {
-        Some(RecordDirection::Fetch)
-    } else {
-        None
+        return Some(RecordDirection::Produce);
     }
+    if key == SHARE_FETCH_RESPONSE.key && is_response {
+        return Some(RecordDirection::Fetch);
+    }
+    let is_fetch_response = key == FETCH_RESPONSE.key && is_response;
+    if is_fetch_response && !is_replica(state.connection(pdu.connection), state) {
+        return Some(RecordDirection::Fetch);
+    }
+    None
 }
 
 /// Whether the client of a connection replicates partitions. Newer requests have the replica id at their end, which a
@@ -196,7 +197,7 @@ impl RecordMessage<'_> {
         if self.kind == FETCH_RESPONSE.id {
             let high_watermark = entry.view.find(HIGH_WATERMARK.ord);
             return Delivery::Fetched {
-                fetch_offset: high_watermark.and_then(|field| state.lags.fetch_offset(self.id, &field)),
+                fetch_offset: high_watermark.and_then(|field| state.lags.fetch_offset(self.id, field.at, field.int()?)),
                 aborted: entry.aborted_transactions(),
             };
         }
