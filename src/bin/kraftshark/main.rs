@@ -1,4 +1,5 @@
-//! The command `kraftshark`, which prints the report of captures. It uses only the public API of the library.
+//! The command `kraftshark`, which prints the report or the records of captures, and decodes single messages. It uses
+//! only the public API of the library.
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,5 @@
-//! Reads a pipe without blocking for long, so that `--follow` and Ctrl+C work while a live capture has no traffic.
+//! Reads a pipe without blocking for long, so that `--follow`, `records` and Ctrl+C work while a live capture has no
+//! traffic.
 
 use std::io::{self, Cursor, ErrorKind, Read};
 use std::sync::OnceLock;

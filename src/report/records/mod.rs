@@ -7,6 +7,8 @@
 //!         in a message    for their responses       time is decoded    its line of JSON
 //! ```
 //!
+//! avro.rs adds the decoded form of Avro keys and values, and unread.rs counts what cannot be exported.
+//!
 //! Batches stay as they are on the wire until their records are asked for, so a compressed one takes no more memory.
 
 mod avro;

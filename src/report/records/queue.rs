@@ -173,11 +173,11 @@ impl QueuePosition {
             status: outcome.status,
         };
         add_content(raw, partition, &mut record)?;
-        add_decoded(&mut record);
+        decode_coordinator_record(&mut record);
         Ok(Some(record))
     }
 
-    /// Returns `None` for a record that is only sent because it shares a batch with others.
+    /// The outcome of a record. Returns `None` if it is only sent because it shares a batch with others.
     fn outcome(self, raw: &RawRecord, delivery: &Delivery) -> Option<RecordOutcome> {
         let is_wanted = match (delivery, raw.offset) {
             (Delivery::Produced(acknowledgment), _) => return Some(self.produced_outcome(raw, *acknowledgment)),
@@ -260,8 +260,8 @@ fn add_content(raw: &RawRecord, partition: &PartitionBatches, record: &mut Recor
     visited.ok_or(BatchError::Malformed)
 }
 
-/// Fills in `key_decoded` and `payload_decoded`, if the format of the record is known.
-fn add_decoded(record: &mut Record) {
+/// Fills in `key_decoded` and `payload_decoded`, if the record belongs to a coordinator, as in `__consumer_offsets`.
+fn decode_coordinator_record(record: &mut Record) {
     if let Some(json) = as_coordinator_record(record) {
         record.key_decoded = Some(json.key);
         record.payload_decoded = json.value;
