@@ -53,7 +53,7 @@ run_cargo() {
     say "\$ cargo --locked $*"
     as_builder env PATH="${cargo%/*}:$PATH" "$cargo" --locked "$@" && return
     locked=$(as_builder find target/ -name '.cargo-*lock' ! -writable -print -quit 2>/dev/null) || true
-    [[ -z $locked ]] || die "You cannot produce to $PWD/$locked. A previous run as root may have created it.
+    [[ -z $locked ]] || die "You cannot write to $PWD/$locked. A previous run as root may have created it.
 Remove the build output (sudo rm -rf ${PWD@Q}/target), then try again."
     die "$message; see the messages above."
 }
