@@ -7,8 +7,15 @@ source scripts/common.sh
 
 readonly CAPTURE=captures/ok/problem-duplicate-id.pcap
 readonly PROFILE=packaging/profile/KRaft
-readonly COMMAND=bin/kraftshark MANUAL=share/man/man1/kraftshark.1 # below the prefix
-readonly OLD_FILES=(bin/kraft-story share/man/man1/kraft-story.1)      # the command's name before version 0.2.0
+readonly COMMAND=bin/kraftshark # below the prefix
+# The manual page and the shell completions. They have the same paths below packaging and below the prefix.
+readonly SHARED_FILES=(
+    share/man/man1/kraftshark.1
+    share/bash-completion/completions/kraftshark
+    share/fish/vendor_completions.d/kraftshark.fish
+    share/zsh/site-functions/_kraftshark
+)
+readonly OLD_FILES=(bin/kraft-story share/man/man1/kraft-story.1) # the command's name before version 0.2.0
 
 usage() {
     cat <<'END'
@@ -22,8 +29,8 @@ Usage: ./install.sh [--test | --package | --uninstall | --help]
 
 The first three install missing build tools, after asking. Only that needs sudo.
 
-If you run the script as a normal user, it installs for you alone: kraftshark and its manual page go to ~/.local. As root, it
-installs for all users, because Wireshark ignores personal plugins when root runs it: kraftshark goes to /usr/local.
+If you run the script as a normal user, it installs for you alone: kraftshark, its manual page and its shell completions go to
+~/.local. As root, it installs for all users, because Wireshark ignores personal plugins when root runs it: they go to /usr/local.
 END
 }
 
@@ -93,8 +100,9 @@ prefix() { if [[ $1 == Global ]]; then echo /usr/local; else echo "$HOME/.local"
 owner_of() { package_of "$(realpath --canonicalize-missing -- "${1%/*}")/${1##*/}"; }
 
 check_command_is_ours() {
-    local file package
-    for file in "$1/$COMMAND" "$1/$MANUAL"; do
+    local name file package
+    for name in "$COMMAND" "${SHARED_FILES[@]}"; do
+        file=$1/$name
         package=$(owner_of "$file")
         [[ -z $package ]] || die "$file belongs to the package $package. Remove the package first: sudo apt purge $package"
     done
@@ -102,7 +110,7 @@ check_command_is_ours() {
 
 # Installs a built command below a prefix. The previous one is only replaced if the new one runs there.
 put_command() (
-    built=$1 command=$2/$COMMAND manual=$2/$MANUAL
+    built=$1 prefix=$2 command=$2/$COMMAND
     step "Installing the command kraftshark"
     trap 'rm -f "$command.new"' EXIT
     install -D -m 755 "$built" "$command.new" || die "$command cannot be written. Check the permissions of its folder, then try again."
@@ -110,8 +118,11 @@ put_command() (
 The new kraftshark does not run in ${command%/*}, so it was not installed."
     mv -f "$command.new" "$command"
     say "$command"
-    install -D -m 644 packaging/kraftshark.1 "$manual" || die "$manual cannot be written. Check the permissions of its folder, then try again."
-    say "$manual"
+    for name in "${SHARED_FILES[@]}"; do
+        install -D -m 644 "packaging/$name" "$prefix/$name" ||
+            die "$prefix/$name cannot be written. Check the permissions of its folder, then try again."
+        say "$prefix/$name"
+    done
 )
 
 # Removes the command that an earlier version has installed below a prefix, unless it belongs to a package.
@@ -175,14 +186,14 @@ remove() {
     fi
     say "removed $1"
     # The folders of the command are shared with other programs.
-    [[ $folder != */bin && $folder != */man1 ]] || return 0
+    [[ ${1##*/} == kraft.so* || ${1##*/} == KRaft ]] || return 0
     [[ -n $(package_of "$folder") ]] || (cd "$top" && rmdir --parents ".${folder#"$top"}") 2>/dev/null || true
 }
 
 # The installed files of the command, under its current and its old name.
 command_files() {
     local name file
-    for name in "$COMMAND" "$MANUAL" "${OLD_FILES[@]}"; do
+    for name in "$COMMAND" "${SHARED_FILES[@]}" "${OLD_FILES[@]}"; do
         for file in {"$(prefix Personal)","$(prefix Global)"}/"$name"; do
             [[ ! -e $file ]] || printf '%s\n' "$file"
         done

@@ -98,6 +98,7 @@ class Installer:
     def test_installs_and_removes_the_command(self):
         self.assertIn(f"Installed the command: {self.kraftshark}", self.install())
         self.assertEqual(self.kraftshark.read_bytes(), (self.home / "wireshark-kraft" / self.kraftshark.name).read_bytes())
+        self.assertIn("--controller-port", (self.user / self.completion_path).read_text())
         self.install(self.uninstall)
         self.assertEqual([path for path in self.user.rglob("*") if path.is_file()], [])
 
@@ -140,6 +141,7 @@ class Windows(Installer, unittest.TestCase):
     name, tshark, uninstall = "kraft.dll", "tshark.exe", "-Uninstall"
     command = "pwsh", "-NoProfile", "-File", "../with-registry.ps1"
     kraftshark_path = "Programs/kraftshark/kraftshark.exe"
+    completion_path = "Programs/kraftshark/_kraftshark.ps1"
 
     def setUp(self):
         super().setUp()
@@ -201,6 +203,7 @@ class MacOS(Installer, unittest.TestCase):
     name, tshark, uninstall = "kraft.so", "tshark", "--uninstall"
     command = "sh", "install.sh"
     kraftshark_path = ".local/bin/kraftshark"
+    completion_path = ".local/share/zsh/site-functions/_kraftshark"
 
     def setUp(self):
         super().setUp()

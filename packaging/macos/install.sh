@@ -16,7 +16,7 @@ stop() {
 folder() { tshark -G folders 2>/dev/null | sed -n "s/^$1:[[:space:]]*//p"; }
 
 install_command() {
-    mkdir -p "${command%/*}" "${manual%/*}"
+    mkdir -p "${command%/*}"
     # Copies only the content: macOS marks downloaded files, and refuses to run or load them.
     cat kraftshark >"$command.new"
     chmod 755 "$command.new"
@@ -25,8 +25,12 @@ install_command() {
         stop "kraftshark does not run on this Mac, so nothing was installed. Is this the zip for its processor ($(uname -m))?"
     fi
     mv -f "$command.new" "$command"
-    cat kraftshark.1 >"$manual"
+    for name in $shared_files; do
+        mkdir -p "$HOME/.local/${name%/*}"
+        cat "$name" >"$HOME/.local/$name"
+    done
     echo "Installed the command: $command"
+    echo 'For completion in zsh, add this line to ~/.zshrc, before compinit: fpath+=(~/.local/share/zsh/site-functions)'
     remove_files "$old_command" "$old_manual"
     case :$users_path: in
     *:"${command%/*}":*) ;;
@@ -93,7 +97,8 @@ uninstall_plugin() {
 }
 
 command=$HOME/.local/bin/kraftshark
-manual=$HOME/.local/share/man/man1/kraftshark.1
+# The manual page and the shell completions. They have the same paths here and below ~/.local.
+shared_files=$(find share -type f -name '*kraftshark*')
 # The command's name before version 0.2.0.
 old_command=$HOME/.local/bin/kraft-story
 old_manual=$HOME/.local/share/man/man1/kraft-story.1
@@ -105,7 +110,8 @@ case ${1:-} in
     install_plugin
     ;;
 --uninstall)
-    remove_files "$command" "$manual" "$old_command" "$old_manual"
+    remove_files "$command" "$old_command" "$old_manual"
+    for name in $shared_files; do remove_files "$HOME/.local/$name"; done
     find_wireshark
     uninstall_plugin
     ;;

@@ -99,6 +99,9 @@ function Install-Command {
     Assert-Unused $command 'kraftshark'
     Copy-Content (Join-Path $PSScriptRoot 'kraftshark.exe') $command
     Write-Host "Installed the command: $command"
+    $completion = Join-Path $commandFolder '_kraftshark.ps1'
+    Copy-Content (Join-Path $PSScriptRoot '_kraftshark.ps1') $completion
+    Write-Host "For completion in PowerShell, add this line to the file `$PROFILE: . `"$completion`""
     $folders = @(Read-UserPath)
     if ($folders -notcontains $commandFolder) {
         Write-UserPath ($folders + $commandFolder)
@@ -106,13 +109,15 @@ function Install-Command {
     }
 }
 
-# Removes a command, its folder, and the entry of that folder in PATH.
+# Removes a command, its completion, its folder, and the entry of that folder in PATH.
 function Uninstall-Command([string]$name) {
     $folder = Get-CommandFolder $name
     $file = Join-Path $folder "$name.exe"
     if (Test-Path -LiteralPath $file) {
         Assert-Unused $file $name
         Remove-Item -LiteralPath $file
+        $completion = Join-Path $folder "_$name.ps1"
+        if (Test-Path -LiteralPath $completion) { Remove-Item -LiteralPath $completion }
         if (-not (Get-ChildItem -LiteralPath $folder -Force)) { Remove-Item -LiteralPath $folder }
         Write-Host "Removed $file"
     }

@@ -89,6 +89,29 @@ fn a_command_that_does_not_run_does_not_replace_the_old_one() {
 }
 
 #[test]
+fn the_installed_bash_completion_offers_commands_options_and_tables() {
+    let prefix = empty_folder("completion");
+    let cases = [
+        ("kraftshark rec", "records"),
+        ("kraftshark records --sch", "--schemas"),
+        ("kraftshark --table lat", "latency"),
+    ];
+    for (line, expected) in cases {
+        let commands = format!(
+            r#"put_command /bin/true '{0}' >/dev/null
+            source '{0}/share/bash-completion/completions/kraftshark'
+            COMP_WORDS=({line})
+            COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))
+            _kraftshark kraftshark "${{COMP_WORDS[-1]}}" "${{COMP_WORDS[-2]}}"
+            printf %s "${{COMPREPLY[*]}}""#,
+            prefix.display()
+        );
+        let run = in_script("install.sh", &commands);
+        assert_eq!(String::from_utf8_lossy(&run.stdout), expected, "{run:?}");
+    }
+}
+
+#[test]
 fn the_command_of_a_package_is_neither_replaced_nor_removed() {
     let prefix = empty_folder("owned").canonicalize().expect("a folder has a path");
     fs::create_dir(prefix.join("packaged")).expect("a folder can be made");
@@ -120,7 +143,13 @@ fn uninstalling_removes_the_command_and_keeps_its_folders() {
     );
 
     assert!(run.status.success(), "{run:?}");
-    for folder in ["Personal/bin", "Personal/share/man/man1"] {
+    for folder in [
+        "Personal/bin",
+        "Personal/share/man/man1",
+        "Personal/share/bash-completion/completions",
+        "Personal/share/fish/vendor_completions.d",
+        "Personal/share/zsh/site-functions",
+    ] {
         assert_eq!(
             fs::read_dir(prefix.join(folder)).expect("the folder stays").count(),
             0,

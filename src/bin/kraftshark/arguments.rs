@@ -1,10 +1,10 @@
-//! The command line. The manual page is generated from these definitions.
+//! The command line. The manual page and the shell completions are generated from these definitions.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::builder::{PathBufValueParser, PossibleValuesParser, TypedValueParser};
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Parser, Subcommand, ValueHint};
 use kraft::Report;
 
 const USAGE: &str = "\
@@ -128,7 +128,7 @@ pub struct RecordsArguments {
     pub direction: Option<DirectionArgument>,
 
     /// Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder
-    #[arg(long, value_name = "FOLDER")]
+    #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
     pub schemas: Option<PathBuf>,
 
     /// A broker port, in addition to 9092, for connections that were opened before the capture began
@@ -287,7 +287,7 @@ pub struct CaptureArguments {
     pub file: PathBuf,
 
     /// The program to run, and its arguments
-    #[arg(last = true, required = true)]
+    #[arg(last = true, required = true, value_hint = ValueHint::CommandWithArguments)]
     pub program: Vec<OsString>,
 
     /// The agent that logs the TLS keys of a Java program
@@ -326,6 +326,7 @@ mod tests {
     use std::fmt::Write;
 
     use clap::{Command, CommandFactory};
+    use clap_complete::Shell;
     use clap_mangen::Man;
 
     use super::*;
@@ -405,6 +406,22 @@ mod tests {
             literal_sections(DECODE_EXAMPLES_AND_EXIT_STATUS),
             SEE_ALSO.to_owned(),
         ];
-        expect_test::expect_file!["../../../packaging/kraftshark.1"].assert_eq(&page.concat());
+        expect_test::expect_file!["../../../packaging/share/man/man1/kraftshark.1"].assert_eq(&page.concat());
+    }
+
+    #[test]
+    fn the_shell_completions_match_the_help() {
+        let files = [
+            (Shell::Bash, "share/bash-completion/completions/kraftshark"),
+            (Shell::Fish, "share/fish/vendor_completions.d/kraftshark.fish"),
+            (Shell::Zsh, "share/zsh/site-functions/_kraftshark"),
+            (Shell::PowerShell, "windows/_kraftshark.ps1"),
+        ];
+        for (shell, file) in files {
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut CommandLine::command(), "kraftshark", &mut script);
+            let script = String::from_utf8(script).expect("the script is UTF-8");
+            expect_test::expect_file![format!("../../../packaging/{file}")].assert_eq(&script);
+        }
     }
 }

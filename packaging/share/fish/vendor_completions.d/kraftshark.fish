@@ -1,0 +1,137 @@
+# Print an optspec for argparse to handle cmd's options that are independent of any subcommand.
+function __fish_kraftshark_global_optspecs
+    string join \n json html mask table= q/quiet check= verify port= controller-port= session-timeout= follow keys= h/help V/version
+end
+
+function __fish_kraftshark_needs_command
+    # Figure out if the current invocation already has a command.
+    set -l cmd (commandline -opc)
+    set -e cmd[1]
+    argparse -s (__fish_kraftshark_global_optspecs) -- $cmd 2>/dev/null
+    or return
+    if set -q argv[1]
+        # Also print the command, so this can be used to figure out what it is.
+        echo $argv[1]
+        return 1
+    end
+    return 0
+end
+
+function __fish_kraftshark_using_subcommand
+    set -l cmd (__fish_kraftshark_needs_command)
+    test -z "$cmd"
+    and return 1
+    contains -- $cmd[1] $argv
+end
+
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -l table -d 'Print a table with all its rows and columns instead of the report; repeatable, or all' -r -f -a "clients\t''
+errors\t''
+producers\t''
+consumers\t''
+groups\t''
+members\t''
+offsets\t''
+rebalances\t''
+topics\t''
+brokers\t''
+quorum\t''
+replication\t''
+servers\t''
+latency\t''
+events\t''
+all\t''"
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
+strict\t'Warnings fail it, too'"
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -l port -d 'A broker port, in addition to 9092' -r
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -l controller-port -d 'A controller port, in addition to 9093' -r
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -l json -d 'Print the whole report as one JSON object'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -l html -d 'Print the report as one HTML page with charts'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -s q -l quiet -d 'Print only the verdict and its entries, without the overview'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -l verify -d 'Decompress and check the records of every batch'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -l follow -d 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -s V -l version -d 'Print version'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -a "report" -d 'Print the report of capture files (the default)'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
+complete -c kraftshark -n "__fish_kraftshark_needs_command" -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l table -d 'Print a table with all its rows and columns instead of the report; repeatable, or all' -r -f -a "clients\t''
+errors\t''
+producers\t''
+consumers\t''
+groups\t''
+members\t''
+offsets\t''
+rebalances\t''
+topics\t''
+brokers\t''
+quorum\t''
+replication\t''
+servers\t''
+latency\t''
+events\t''
+all\t''"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
+strict\t'Warnings fail it, too'"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l port -d 'A broker port, in addition to 9092' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l controller-port -d 'A controller port, in addition to 9093' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l json -d 'Print the whole report as one JSON object'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l html -d 'Print the report as one HTML page with charts'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s q -l quiet -d 'Print only the verdict and its entries, without the overview'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l verify -d 'Decompress and check the records of every batch'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l follow -d 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s t -l topic -d 'Print only the records of this topic, given by name or by id; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l direction -d 'Print only the records that are produced, or only those that are fetched' -r -f -a "produce\t'From producers to brokers'
+fetch\t'From brokers to consumers'"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder' -r -f -a "(__fish_complete_directories)"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092, for connections that were opened before the capture began' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l java-agent -d 'The agent that logs the TLS keys of a Java program' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l capture-filter -d 'The packets to capture, in the syntax of tcpdump' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l table -d 'Print a table with all its rows and columns instead of the report; repeatable, or all' -r -f -a "clients\t''
+errors\t''
+producers\t''
+consumers\t''
+groups\t''
+members\t''
+offsets\t''
+rebalances\t''
+topics\t''
+brokers\t''
+quorum\t''
+replication\t''
+servers\t''
+latency\t''
+events\t''
+all\t''"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
+strict\t'Warnings fail it, too'"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l port -d 'A broker port, in addition to 9092' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l controller-port -d 'A controller port, in addition to 9093' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l json -d 'Print the whole report as one JSON object'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l html -d 'Print the report as one HTML page with charts'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s q -l quiet -d 'Print only the verdict and its entries, without the overview'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l verify -d 'Decompress and check the records of every batch'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api -d 'The API of a response without its request: a name such as Metadata, or an API key' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l api-version -d 'The API version of a response without its request' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l request -d 'Take each message for a request, even if it is too broken to look like one'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l size-prefix -d 'Each message starts with its int32 size; by default, this is detected'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l no-size-prefix -d 'The messages start with their headers'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l json -d 'Print one JSON object instead of text'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records capture decode help" -f -a "report" -d 'Print the report of capture files (the default)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records capture decode help" -f -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records capture decode help" -f -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records capture decode help" -f -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records capture decode help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'

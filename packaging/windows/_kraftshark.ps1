@@ -1,0 +1,132 @@
+
+using namespace System.Management.Automation
+using namespace System.Management.Automation.Language
+
+Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
+    param($wordToComplete, $commandAst, $cursorPosition)
+
+    $commandElements = $commandAst.CommandElements
+    $command = @(
+        'kraftshark'
+        for ($i = 1; $i -lt $commandElements.Count; $i++) {
+            $element = $commandElements[$i]
+            if ($element -isnot [StringConstantExpressionAst] -or
+                $element.StringConstantType -ne [StringConstantType]::BareWord -or
+                $element.Value.StartsWith('-') -or
+                $element.Value -eq $wordToComplete) {
+                break
+        }
+        $element.Value
+    }) -join ';'
+
+    $completions = @(switch ($command) {
+        'kraftshark' {
+            [CompletionResult]::new('--table', '--table', [CompletionResultType]::ParameterName, 'Print a table with all its rows and columns instead of the report; repeatable, or all')
+            [CompletionResult]::new('--check', '--check', [CompletionResultType]::ParameterName, 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete')
+            [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092')
+            [CompletionResult]::new('--controller-port', '--controller-port', [CompletionResultType]::ParameterName, 'A controller port, in addition to 9093')
+            [CompletionResult]::new('--session-timeout', '--session-timeout', [CompletionResultType]::ParameterName, 'broker.session.timeout.ms of the controllers, if it is not 9000')
+            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; needs tshark with the plugin')
+            [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print the whole report as one JSON object')
+            [CompletionResult]::new('--html', '--html', [CompletionResultType]::ParameterName, 'Print the report as one HTML page with charts')
+            [CompletionResult]::new('--mask', '--mask', [CompletionResultType]::ParameterName, 'Mask ids and the names of hosts, users, clients, groups and topics')
+            [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only the verdict and its entries, without the overview')
+            [CompletionResult]::new('--quiet', '--quiet', [CompletionResultType]::ParameterName, 'Print only the verdict and its entries, without the overview')
+            [CompletionResult]::new('--verify', '--verify', [CompletionResultType]::ParameterName, 'Decompress and check the records of every batch')
+            [CompletionResult]::new('--follow', '--follow', [CompletionResultType]::ParameterName, 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('-V', '-V ', [CompletionResultType]::ParameterName, 'Print version')
+            [CompletionResult]::new('--version', '--version', [CompletionResultType]::ParameterName, 'Print version')
+            [CompletionResult]::new('report', 'report', [CompletionResultType]::ParameterValue, 'Print the report of capture files (the default)')
+            [CompletionResult]::new('records', 'records', [CompletionResultType]::ParameterValue, 'Print each record that a client has produced or consumed, as a line of JSON')
+            [CompletionResult]::new('capture', 'capture', [CompletionResultType]::ParameterValue, 'Capture the traffic and TLS keys of a program, then print the report (Linux only)')
+            [CompletionResult]::new('decode', 'decode', [CompletionResultType]::ParameterValue, 'Decode and check messages from hex or raw bytes, without a capture')
+            [CompletionResult]::new('help', 'help', [CompletionResultType]::ParameterValue, 'Print this message or the help of the given subcommand(s)')
+            break
+        }
+        'kraftshark;report' {
+            [CompletionResult]::new('--table', '--table', [CompletionResultType]::ParameterName, 'Print a table with all its rows and columns instead of the report; repeatable, or all')
+            [CompletionResult]::new('--check', '--check', [CompletionResultType]::ParameterName, 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete')
+            [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092')
+            [CompletionResult]::new('--controller-port', '--controller-port', [CompletionResultType]::ParameterName, 'A controller port, in addition to 9093')
+            [CompletionResult]::new('--session-timeout', '--session-timeout', [CompletionResultType]::ParameterName, 'broker.session.timeout.ms of the controllers, if it is not 9000')
+            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; needs tshark with the plugin')
+            [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print the whole report as one JSON object')
+            [CompletionResult]::new('--html', '--html', [CompletionResultType]::ParameterName, 'Print the report as one HTML page with charts')
+            [CompletionResult]::new('--mask', '--mask', [CompletionResultType]::ParameterName, 'Mask ids and the names of hosts, users, clients, groups and topics')
+            [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only the verdict and its entries, without the overview')
+            [CompletionResult]::new('--quiet', '--quiet', [CompletionResultType]::ParameterName, 'Print only the verdict and its entries, without the overview')
+            [CompletionResult]::new('--verify', '--verify', [CompletionResultType]::ParameterName, 'Decompress and check the records of every batch')
+            [CompletionResult]::new('--follow', '--follow', [CompletionResultType]::ParameterName, 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'kraftshark;records' {
+            [CompletionResult]::new('-t', '-t', [CompletionResultType]::ParameterName, 'Print only the records of this topic, given by name or by id; repeatable')
+            [CompletionResult]::new('--topic', '--topic', [CompletionResultType]::ParameterName, 'Print only the records of this topic, given by name or by id; repeatable')
+            [CompletionResult]::new('--direction', '--direction', [CompletionResultType]::ParameterName, 'Print only the records that are produced, or only those that are fetched')
+            [CompletionResult]::new('--schemas', '--schemas', [CompletionResultType]::ParameterName, 'Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder')
+            [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092, for connections that were opened before the capture began')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'kraftshark;capture' {
+            [CompletionResult]::new('--java-agent', '--java-agent', [CompletionResultType]::ParameterName, 'The agent that logs the TLS keys of a Java program')
+            [CompletionResult]::new('--capture-filter', '--capture-filter', [CompletionResultType]::ParameterName, 'The packets to capture, in the syntax of tcpdump')
+            [CompletionResult]::new('--table', '--table', [CompletionResultType]::ParameterName, 'Print a table with all its rows and columns instead of the report; repeatable, or all')
+            [CompletionResult]::new('--check', '--check', [CompletionResultType]::ParameterName, 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete')
+            [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092')
+            [CompletionResult]::new('--controller-port', '--controller-port', [CompletionResultType]::ParameterName, 'A controller port, in addition to 9093')
+            [CompletionResult]::new('--session-timeout', '--session-timeout', [CompletionResultType]::ParameterName, 'broker.session.timeout.ms of the controllers, if it is not 9000')
+            [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print the whole report as one JSON object')
+            [CompletionResult]::new('--html', '--html', [CompletionResultType]::ParameterName, 'Print the report as one HTML page with charts')
+            [CompletionResult]::new('--mask', '--mask', [CompletionResultType]::ParameterName, 'Mask ids and the names of hosts, users, clients, groups and topics')
+            [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only the verdict and its entries, without the overview')
+            [CompletionResult]::new('--quiet', '--quiet', [CompletionResultType]::ParameterName, 'Print only the verdict and its entries, without the overview')
+            [CompletionResult]::new('--verify', '--verify', [CompletionResultType]::ParameterName, 'Decompress and check the records of every batch')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'kraftshark;decode' {
+            [CompletionResult]::new('--api', '--api', [CompletionResultType]::ParameterName, 'The API of a response without its request: a name such as Metadata, or an API key')
+            [CompletionResult]::new('--api-version', '--api-version', [CompletionResultType]::ParameterName, 'The API version of a response without its request')
+            [CompletionResult]::new('--request', '--request', [CompletionResultType]::ParameterName, 'Take each message for a request, even if it is too broken to look like one')
+            [CompletionResult]::new('--size-prefix', '--size-prefix', [CompletionResultType]::ParameterName, 'Each message starts with its int32 size; by default, this is detected')
+            [CompletionResult]::new('--no-size-prefix', '--no-size-prefix', [CompletionResultType]::ParameterName, 'The messages start with their headers')
+            [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print one JSON object instead of text')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'kraftshark;help' {
+            [CompletionResult]::new('report', 'report', [CompletionResultType]::ParameterValue, 'Print the report of capture files (the default)')
+            [CompletionResult]::new('records', 'records', [CompletionResultType]::ParameterValue, 'Print each record that a client has produced or consumed, as a line of JSON')
+            [CompletionResult]::new('capture', 'capture', [CompletionResultType]::ParameterValue, 'Capture the traffic and TLS keys of a program, then print the report (Linux only)')
+            [CompletionResult]::new('decode', 'decode', [CompletionResultType]::ParameterValue, 'Decode and check messages from hex or raw bytes, without a capture')
+            [CompletionResult]::new('help', 'help', [CompletionResultType]::ParameterValue, 'Print this message or the help of the given subcommand(s)')
+            break
+        }
+        'kraftshark;help;report' {
+            break
+        }
+        'kraftshark;help;records' {
+            break
+        }
+        'kraftshark;help;capture' {
+            break
+        }
+        'kraftshark;help;decode' {
+            break
+        }
+        'kraftshark;help;help' {
+            break
+        }
+    })
+
+    $completions.Where{ $_.CompletionText -like "$wordToComplete*" } |
+        Sort-Object -Property ListItemText
+}
