@@ -140,7 +140,7 @@ fn tshark_accepts_each_command_and_option_in_the_text() {
 /// The rows of the page have the form `| [question](capture) | filter |`.
 #[test]
 fn each_example_filter_matches_in_its_linked_capture() {
-    let page = read(&root().join("docs/questions.md"));
+    let page = read(&root().join("docs/filters.md"));
     let rows = page
         .lines()
         .filter_map(|line| line.strip_prefix("| [")?.strip_suffix("` |")?.split_once(") | `"));

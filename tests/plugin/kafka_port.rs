@@ -186,9 +186,9 @@ fn decode_as_gives_port_9092_back() {
     assert!(shown(tshark(), &[]) != without);
 }
 
-/// Returns the `kafka.*` field names in the table of docs/traffic.md.
+/// Returns the `kafka.*` field names in the table of docs/built-in.md.
 fn legacy_names() -> BTreeSet<String> {
-    let page = fs::read_to_string("docs/traffic.md").expect("the page should exist");
+    let page = fs::read_to_string("docs/built-in.md").expect("the page should exist");
     let rows = page
         .lines()
         .filter_map(|line| line.strip_prefix("| `kafka.")?.split_once('`'));
