@@ -38,8 +38,11 @@ pub(super) struct Plugin {
 }
 
 impl Plugin {
-    fn new() -> Plugin {
-        Plugin {
+    /// Creates the state on the heap. Otherwise, each entry point would reserve room for it on the stack.
+    #[cold]
+    #[inline(never)]
+    fn boxed() -> Box<Plugin> {
+        Box::new(Plugin {
             analysis: Analysis::new(),
             frames: FrameNumbers::default(),
             fingerprints: Fingerprints::default(),
@@ -51,11 +54,11 @@ impl Plugin {
             taps: Taps::default(),
             records: None,
             window: DiagnosisWindow::default(),
-        }
+        })
     }
 }
 
-struct PluginCell(RefCell<Option<Plugin>>);
+struct PluginCell(RefCell<Option<Box<Plugin>>>);
 
 // SAFETY: epan opens, dissects and closes files in a single thread, and the plugin starts no others.
 unsafe impl Sync for PluginCell {}
@@ -66,7 +69,7 @@ static PLUGIN: PluginCell = PluginCell(RefCell::new(None));
 /// body panics, or if another entry point is running.
 #[inline]
 pub(super) fn with_plugin<T>(body: impl FnOnce(&mut Plugin) -> T) -> Option<T> {
-    catch_panic(|| body(PLUGIN.0.borrow_mut().get_or_insert_with(Plugin::new)))
+    catch_panic(|| body(PLUGIN.0.borrow_mut().get_or_insert_with(Plugin::boxed)))
 }
 
 /// Frees the state when the capture file is closed.
