@@ -23,6 +23,7 @@ mod messages;
 mod old_clients;
 mod overview;
 pub(crate) mod protocol;
+mod readme;
 mod rebalances;
 mod records;
 mod report;
