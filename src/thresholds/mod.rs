@@ -46,7 +46,7 @@ pub(crate) const REPEATED: u32 = 3;
 /// This many blips in the window are more than a restart or a rebalance brings.
 pub(crate) const MANY_BLIPS: u32 = 10;
 
-/// A group with this many rebalances in a row is restless. Each consumer that restarts causes two.
+/// A group with this many rebalances in a row is in a rebalance storm. Each consumer that restarts causes two.
 pub(crate) const MANY_REBALANCES: u32 = 5;
 
 /// A record that is delivered this often is not being processed. It is the default delivery limit of share groups.

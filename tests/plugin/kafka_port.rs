@@ -18,7 +18,7 @@ const BROKER_PORT: u16 = 9092;
 /// A port that has no registered dissector and occurs in no capture.
 const UNASSIGNED_PORT: u16 = 39_092;
 
-/// Kafka 4.2 with clients in Java, C, Python, Go and JavaScript. 527 of 907 messages are on port 9092.
+/// Kafka 4.2 with clients in C, Python, Go and JavaScript. 527 of 907 messages are on port 9092.
 const CLIENTS: &str = "healthy-clients.pcap";
 /// Matches the frames that Wireshark's built-in Kafka dissector decoded.
 const BUILTIN_DISSECTOR_FILTER: &str = "frame.protocols contains \"tcp:kafka\"";
