@@ -451,7 +451,9 @@ impl<'a> MessageContext<'a> {
                 .map(|message| (message, raft::cluster_of_message(message, pdu.connection, state))),
         };
 
-        run_rules(&facts, pdu.frame, state, journal);
+        if !journal.is_skipped {
+            run_rules(&facts, pdu.frame, state, journal);
+        }
         if !health.is_skipped {
             health.on_facts(&RuleContext::new(&facts, state), identify_requester(&facts, state));
         }

@@ -43,6 +43,9 @@ impl DecodedPdu<'_> {
             return self.check_stray_bytes(state, journal);
         }
         self.track_framing(pending, state);
+        if journal.is_skipped {
+            return;
+        }
         if self.summary.is_malformed && !self.may_blame_sender(state) {
             return;
         }

@@ -119,15 +119,10 @@ pub(crate) unsafe fn find_fields() {
 }
 
 impl BuiltinFields {
-    /// Whether tshark prints one of the fields, but does not mark it as needed.
-    pub(crate) fn is_printed(&self) -> bool {
-        self.fields.iter().flatten().any(|hf| hf.is_printed())
-    }
-
     /// Returns a field if this Wireshark has it, and a filter, column or output option needs it.
-    pub(crate) fn if_requested(&self, field: BuiltinField) -> Option<TypedField> {
+    pub(crate) fn if_referenced(&self, field: BuiltinField) -> Option<TypedField> {
         let hf = self.fields[field as usize]?;
-        if !hf.is_requested() {
+        if !hf.is_referenced() {
             return None;
         }
         let (_, _, kind) = NAMES[field as usize];

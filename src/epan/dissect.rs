@@ -93,12 +93,6 @@ extern "C" fn kraft_has_failure(frame: u32) -> c_int {
     has_failure.unwrap_or(false).into()
 }
 
-/// Says whether anybody may ask for a report of the open file. If not, the health of components is not recorded.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_record_health(is_needed: c_int) {
-    with_plugin(|plugin| plugin.analysis.health.is_skipped = is_needed == 0);
-}
-
 /// Shows the findings of a frame about its connection.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_paint_connection(packet: *mut sys::kraft_pdu) {

@@ -20,8 +20,10 @@
 #![allow(unsafe_code)]
 
 mod builtin;
+mod command_line;
 mod connections;
 mod convert;
+mod demand;
 mod diagnosis;
 mod dissect;
 mod frames;

@@ -1,9 +1,8 @@
 //! Handles to the fields, subtrees and expert items that the plugin has registered, and which of them are needed.
 
-use std::env;
-use std::ffi::{CStr, CString, c_int};
+use std::ffi::{CStr, c_int};
 use std::ops::Range;
-use std::sync::{LazyLock, OnceLock};
+use std::sync::OnceLock;
 
 use foldhash::HashMap;
 
@@ -46,18 +45,6 @@ impl HeaderField {
         unsafe { (*self.0).ref_type != sys::HF_REF_TYPE_NONE }
     }
 
-    /// Whether tshark prints this field, but does not mark it as referenced. It then makes the whole tree visible.
-    #[inline]
-    pub(crate) fn is_printed(self) -> bool {
-        !TSHARK_MARKS_PRINTED_FIELDS && PRINTED_FIELDS.contains(&self.id())
-    }
-
-    /// Whether the field is [referenced](Self::is_referenced) or [printed](Self::is_printed).
-    #[inline]
-    pub(crate) fn is_requested(self) -> bool {
-        self.is_referenced() || self.is_printed()
-    }
-
     /// Looks up a field of another dissector. Returns `None` if there is none with this name and type.
     ///
     /// # Safety
@@ -71,25 +58,6 @@ impl HeaderField {
             None
         }
     }
-}
-
-/// Up to version 4.0, tshark does not mark the fields that it prints with `-T fields -e` as referenced.
-const TSHARK_MARKS_PRINTED_FIELDS: bool = sys::WIRESHARK_VERSION_MAJOR * 100 + sys::WIRESHARK_VERSION_MINOR >= 404;
-
-/// The ids of the fields that tshark's arguments name, as in `-e kraft.topic.name`.
-static PRINTED_FIELDS: LazyLock<Vec<c_int>> = LazyLock::new(|| {
-    env::args_os()
-        .filter_map(|argument| field_in_argument(argument.to_str()?))
-        .collect()
-});
-
-/// The id of the field whose name ends a command-line argument.
-fn field_in_argument(argument: &str) -> Option<c_int> {
-    let start = argument.find("kraft.").or_else(|| argument.find("kafka."))?;
-    let name = CString::new(&argument[start..]).ok()?;
-    // SAFETY: all dissectors are registered before a packet is dissected. Registered fields are never freed.
-    let info = unsafe { sys::proto_registrar_get_byname(name.as_ptr()).as_ref() }?;
-    Some(info.id)
 }
 
 /// A registered expert item. epan and the user's preferences may change its settings.
@@ -255,6 +223,24 @@ impl Registry {
     /// Whether a filter, column or output option needs a field that can occur in records.
     pub(crate) fn is_record_field_referenced(&self) -> bool {
         self.record_fields.iter().any(|hf| hf.is_referenced()) || self.is_ubiquitous_field_referenced()
+    }
+
+    /// Whether a filter, column or output option needs a field that comes from the latency breakdown.
+    pub(super) fn is_latency_referenced(&self) -> bool {
+        self.queue_time.is_referenced() || self.service_time.is_referenced()
+    }
+
+    /// Whether a filter, column or output option needs an expert item, or a field that comes with a finding.
+    pub(super) fn is_finding_referenced(&self) -> bool {
+        let fields = [
+            self.evidence,
+            self.occurrences,
+            self.last_occurrence,
+            self.retry_of,
+            self.previous_registration,
+        ];
+        let experts = self.experts.values().map(|expert| expert.hf());
+        experts.chain(fields).any(HeaderField::is_referenced)
     }
 
     /// The registered expert item of a rule or fault; `None` if it was not registered.

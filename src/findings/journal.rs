@@ -52,6 +52,8 @@ type Awaited = BTreeMap<Goal, SmallVec<[(ProblemId, Option<Name>); 1]>>;
 /// All problems and findings.
 #[derive(Debug, Default)]
 pub struct Journal {
+    /// Whether nobody reads the findings, so that the rules for messages need not run.
+    pub(crate) is_skipped: bool,
     pools: [BoundedMap<ProblemId, Box<Problem>, MAX_PROBLEMS>; Pool::ALL.len()],
     /// The problems that can still be repeated, by key.
     open: HashMap<u64, (ProblemId, Pool)>,

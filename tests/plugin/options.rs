@@ -30,6 +30,17 @@ const LINKS: [&str; 6] = [
 /// The fields that only a second pass can add, because they come from later frames.
 const FROM_LATER_FRAMES: [&str; 3] = ["kraft.response_in", "kraft.occurrences", "kraft.last_occurrence"];
 
+/// The fields that need the latency breakdown or the rules, apart from expert items.
+const FROM_ANALYSIS: [&str; 7] = [
+    "kraft.queue_time",
+    "kraft.service_time",
+    "kraft.evidence",
+    "kraft.occurrences",
+    "kraft.last_occurrence",
+    "kraft.previous_registration",
+    "kraft.retry_of",
+];
+
 /// A part of the text for bytes that only a later pass gets.
 const NOT_IN_FIRST_PASS: &str = "the first pass did not see these bytes";
 
@@ -161,6 +172,58 @@ fn a_filter_finds_exactly_the_frames_whose_tree_has_its_name() {
 
     let captures: Vec<PathBuf> = checks.keys().cloned().collect();
     in_parallel(&captures, |capture| assert_filters_find(capture, &checks[capture]));
+}
+
+#[test]
+fn skipped_analysis_changes_neither_the_packet_list_nor_printed_fields() {
+    let mut captures = sample(sample(all_captures(), 3), 0);
+    captures.push(bundled("healthy-clients.pcap"));
+    in_parallel(&captures, |capture| {
+        assert_same_as_with_report(capture, &[]);
+
+        let mut options = vec!["-T", "fields", "-e", "frame.number"];
+        for name in frames_by_name(capture).into_keys() {
+            if name.starts_with("kraft.") && !name.starts_with("kraft.expert.") && !FROM_ANALYSIS.contains(&name) {
+                options.extend(["-e", name]);
+            }
+        }
+        assert_same_as_with_report(capture, &options);
+    });
+}
+
+#[test]
+fn a_single_field_turns_on_the_analysis_that_it_needs() {
+    let mut captures = all_captures();
+    captures.sort_by_key(|capture| fs::metadata(capture).expect("the capture exists").len());
+    for name in FROM_ANALYSIS {
+        let capture = captures
+            .iter()
+            .find(|capture| frames_by_name(capture).contains_key(name));
+        let capture = capture.unwrap_or_else(|| panic!("no capture has {name}"));
+        assert_same_as_with_report(capture, &["-T", "fields", "-e", name]);
+        assert_same_as_with_report(capture, &["-Y", name, "-T", "fields", "-e", "frame.number"]);
+    }
+    for name in [
+        "kraft.expert.duplicate_registration",
+        "_ws.expert.message",
+        "_ws.col.Info",
+        "kraft",
+    ] {
+        assert_same_as_with_report(&bundled("problem-duplicate-id.pcap"), &["-T", "fields", "-e", name]);
+    }
+}
+
+/// Asserts that tshark prints the same for each packet as with a report, which turns on the whole analysis.
+fn assert_same_as_with_report(capture: &Path, options: &[&str]) {
+    let file = tshark().readable_copy(capture);
+    let alone = tshark().run(&[&["-n", "-r", &file], options].concat());
+    let with_report = tshark().run(&[&["-n", "-r", &file, "-z", "kraft,json"], options].concat());
+
+    let expected: Vec<&str> = with_report.lines().take_while(|line| *line != "{").collect();
+    assert_eq!(alone.lines().count(), expected.len(), "{file} {options:?}");
+    for (actual, expected) in alone.lines().zip(expected) {
+        assert_eq!(actual, expected, "{file} {options:?}");
+    }
 }
 
 /// Records are only decoded if something needs them, so each way to ask for their faults has to be recognized.

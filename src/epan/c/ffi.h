@@ -167,6 +167,8 @@ void kraft_on_frame(guint32 frame, gint64 time_ns, gint64 since_start_ns);
 gboolean kraft_has_findings(guint32 frame);
 gboolean kraft_has_failure(guint32 frame);
 void kraft_record_health(gboolean is_needed);
+gboolean kraft_reference_printed_fields(void);
+void kraft_skip_unused_analysis(gboolean shows_findings);
 void kraft_paint_connection(kraft_pdu *frame);
 void kraft_begin_frame(void);
 guint32 kraft_revisit_frame(guint32 frame);
@@ -213,6 +215,7 @@ const char *kraft_window_save(const char *path, const char *capture, gboolean is
 extern int proto_kraft;
 void kraft_register_plugin(void);
 gboolean kraft_is_tshark(void);
+void kraft_reference_field(int hf);
 void kraft_set_generated(proto_item *item);
 void kraft_set_hidden(proto_item *item);
 void kraft_set_label(proto_item *item, const char *label, guint32 length, guint32 value_at);

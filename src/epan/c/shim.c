@@ -151,6 +151,35 @@ is_tree_read(proto_tree *tree)
     return !PTREE_DATA(tree)->fake_protocols || (union_of_tap_listener_flags() & TL_REQUIRES_PROTO_TREE);
 }
 
+/* Does what epan does for the fields of a filter. epan removes the marks after each packet that has the field. */
+void
+kraft_reference_field(int hf)
+{
+    while (hf >= 0) {
+        header_field_info *field = proto_registrar_get_nth(hf);
+
+        field->ref_type = HF_REF_TYPE_DIRECT;
+        if (field->parent >= 0 && !is_protocol_referenced(field->parent))
+            proto_registrar_get_nth(field->parent)->ref_type = HF_REF_TYPE_INDIRECT;
+        /* Several fields may have one name. A search by name finds the last of them. */
+        hf = field->same_name_prev_id;
+    }
+}
+
+/*
+ * Sets whether all items are needed with their labels. Before 4.4, tshark makes the whole tree visible for -T fields,
+ * instead of marking the fields that it prints. A tap may rely on that.
+ */
+static void
+determine_visibility(kraft_pdu *pdu)
+{
+    pdu->is_visible = pdu->tree && PTREE_DATA(pdu->tree)->visible;
+#if KRAFT_WIRESHARK < 404
+    if (pdu->is_visible && kraft_reference_printed_fields())
+        pdu->is_visible = tap_listeners_require_dissection();
+#endif
+}
+
 /* Finds out what is needed. Nothing else is painted or written. */
 static void
 determine_needs(kraft_pdu *pdu)
@@ -163,13 +192,13 @@ determine_needs(kraft_pdu *pdu)
     if (pinfo->cinfo && col_get_writable(pinfo->cinfo, COL_INFO))
         pdu->columns = pinfo->cinfo;
     pdu->has_subdissectors = tree && kraft_has_subdissectors();
-    pdu->is_visible = tree && PTREE_DATA(tree)->visible;
+    determine_visibility(pdu);
     pdu->needs_experts = pdu->is_visible || needs_expert_fields || are_experts_tapped();
     pdu->needs_payloads = pdu->has_subdissectors
         || (has_schema_folder && (pdu->needs_experts || has_expert_column || (tree && kraft_is_avro_referenced())));
     pdu->needs_builtin_fields = tree && are_builtin_fields_needed();
-    pdu->needs_fields = proto_field_is_referenced(tree, proto_kraft) || pdu->needs_payloads
-        || pdu->needs_builtin_fields;
+    pdu->needs_fields = pdu->is_visible || pdu->needs_payloads || pdu->needs_builtin_fields
+        || (tree && (is_protocol_referenced(proto_kraft) || !PTREE_DATA(tree)->fake_protocols));
     /* Only if a filter or output option names the protocol itself, not only one of its fields. */
     pdu->needs_label = pdu->is_visible
         || (pdu->needs_fields && ref_type_of(proto_kraft) > HF_REF_TYPE_INDIRECT);
@@ -182,6 +211,14 @@ determine_needs(kraft_pdu *pdu)
     pdu->severity = has_expert_column ? 0 : expert_get_highest_severity();
 }
 
+/* In a single pass, tshark needs the same of every PDU. So the first one shows what the analysis can leave out. */
+static void
+limit_analysis(const kraft_pdu *first)
+{
+    if (!first->is_visible && !tap_listeners_require_dissection())
+        kraft_skip_unused_analysis(first->pinfo->cinfo || first->needs_experts || first->needs_label);
+}
+
 /* The data that is the same for all PDUs in a segment. */
 static kraft_pdu
 pdu_of_segment(packet_info *pinfo, proto_tree *tree)
@@ -189,6 +226,8 @@ pdu_of_segment(packet_info *pinfo, proto_tree *tree)
     kraft_pdu pdu = { .pinfo = pinfo, .tree = tree, .frame = kraft_frame_of(pinfo) };
 
     determine_needs(&pdu);
+    if (first_pass_frame == 0)
+        limit_analysis(&pdu);
     kraft_fill_connection(&pdu);
     pdu.time_ns = (gint64)pinfo->abs_ts.secs * 1000000000 + pinfo->abs_ts.nsecs;
     pdu.session_timeout_ms = session_timeout_ms;
@@ -290,12 +329,13 @@ show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
 int
 kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
 {
+    const guint32 frame = kraft_frame_of(pinfo);
     gboolean has_findings;
 
     if (!PINFO_FD_VISITED(pinfo))
         kraft_report_frame(pinfo);
-    has_findings = kraft_has_findings(kraft_frame_of(pinfo));
-    if (has_findings || kraft_has_failure(kraft_frame_of(pinfo)))
+    has_findings = kraft_has_findings(frame);
+    if (has_findings || kraft_has_failure(frame))
         kraft_tap_frame(pinfo);
     /* The frame may have a response that a table waits for, although it does not pass the filter. */
     kraft_refresh_windows(pinfo->num);

@@ -93,7 +93,7 @@ impl Painter<'_> {
         // SAFETY: as the caller promises.
         unsafe {
             self.add_duration(registry.time, "Time: ", response_time);
-            if registry.time_ms.is_requested() {
+            if registry.time_ms.is_referenced() {
                 let millis = response_time.rounded_millis();
                 let item = sys::kraft_add_int(self.root, registry.time_ms.id(), self.tvb, 0, 0, millis);
                 sys::kraft_set_hidden(item);

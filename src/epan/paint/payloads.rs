@@ -95,7 +95,7 @@ impl Painter<'_> {
                 }
             }
             // A visible tree alone does not need this field, because the label of the payload has the text already.
-            if let Some(hf) = role.text_field(registry).filter(|hf| hf.is_requested()) {
+            if let Some(hf) = role.text_field(registry).filter(|hf| hf.is_referenced()) {
                 self.add_payload_text(hf, tree, start, bytes);
             }
             if self.packet.has_subdissectors != 0 && role != PayloadRole::Header {

@@ -43,7 +43,7 @@ impl SeenSubjects {
 }
 
 impl Painter<'_> {
-    /// Adds generated items for the errors, topics, partitions, groups and transactions of the message. A requested
+    /// Adds generated items for the errors, topics, partitions, groups and transactions of the message. A referenced
     /// field gets all its values. Otherwise, a visible tree gets one line each, because a message may contain thousands of
     /// partitions.
     pub(super) unsafe fn add_subjects(&mut self, summary: &Summary) {
@@ -55,7 +55,11 @@ impl Painter<'_> {
             registry.group_id,
             registry.transactional_id,
         ];
-        let builtin = builtin_fields().filter(|builtin| self.packet.needs_builtin_fields != 0 || builtin.is_printed());
+        let builtin = if self.packet.needs_builtin_fields != 0 {
+            builtin_fields()
+        } else {
+            None
+        };
         if builtin.is_none() && !self.is_visible && !common_fields.iter().any(|hf| hf.is_referenced()) {
             return;
         }
@@ -77,7 +81,7 @@ impl Painter<'_> {
 
             let is_first = seen_subjects.insert(subject, value);
             let common = self.needed_common_field(subject, field, value, is_first);
-            let alias = builtin.and_then(|builtin| builtin.if_requested(builtin_field_of(subject)?));
+            let alias = builtin.and_then(|builtin| builtin.if_referenced(builtin_field_of(subject)?));
             if common.is_some() || alias.is_some() {
                 // SAFETY: as the caller promises.
                 unsafe { self.add_subject(subject, range, value, common, alias) };
@@ -99,7 +103,7 @@ impl Painter<'_> {
         for (subject, id) in analysis.implied_ids(summary) {
             let Some(hf) = self.common_field(subject) else { continue };
             let is_first = seen_subjects.insert(subject, FieldValue::Text { prefix: 0 });
-            if hf.is_requested() || (is_first && self.is_visible) {
+            if hf.is_referenced() || (is_first && self.is_visible) {
                 set_text(&analysis.state.names.bytes(id), self.text);
                 self.terminate_text();
                 // SAFETY: as the caller promises.
@@ -135,10 +139,10 @@ impl Painter<'_> {
         }
 
         let is_needed = if is_first {
-            self.is_visible || hf.is_requested()
+            self.needs(hf)
         } else {
             // Each error code is added only once, and success not at all.
-            subject != FieldSubject::Error && hf.is_requested()
+            subject != FieldSubject::Error && hf.is_referenced()
         };
         if is_needed { Some(hf) } else { None }
     }
@@ -232,7 +236,7 @@ impl Painter<'_> {
         };
 
         for name in names {
-            let alias = builtin.if_requested(*name);
+            let alias = builtin.if_referenced(*name);
             if alias.is_none() {
                 continue;
             }
@@ -267,12 +271,12 @@ impl Painter<'_> {
         let Some((key, version)) = summary.api else { return };
         // SAFETY: as the caller promises.
         unsafe {
-            self.add_builtin_number(builtin.if_requested(BuiltinField::ApiKey), key.into());
-            self.add_builtin_number(builtin.if_requested(BuiltinField::ResponseKey), key.into());
-            self.add_builtin_number(builtin.if_requested(BuiltinField::ResponseVersion), version.into());
+            self.add_builtin_number(builtin.if_referenced(BuiltinField::ApiKey), key.into());
+            self.add_builtin_number(builtin.if_referenced(BuiltinField::ResponseKey), key.into());
+            self.add_builtin_number(builtin.if_referenced(BuiltinField::ResponseVersion), version.into());
             let request = summary.counterpart;
             if let Some(number) = request.and_then(|request| self.packet.link_to(request.frame, self.frames)) {
-                self.add_builtin_number(builtin.if_requested(BuiltinField::RequestFrame), number.into());
+                self.add_builtin_number(builtin.if_referenced(BuiltinField::RequestFrame), number.into());
             }
         }
     }

@@ -28,6 +28,9 @@ const MAX_LEADERS: usize = 200;
 /// All latency measurements of a capture.
 #[derive(Debug, Default)]
 pub(crate) struct LatencyState {
+    /// Whether nobody reads the measurements, so that they need not be taken. Only reports, statistics and the fields
+    /// for queue time and service time read them.
+    pub(crate) is_skipped: bool,
     /// The latency breakdown for each client, broker and connection role.
     pub(crate) breakdowns: BoundedMap<BreakdownKey, LatencyBreakdown, MAX_BREAKDOWNS>,
     /// The request patterns of each client.

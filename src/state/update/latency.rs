@@ -52,6 +52,9 @@ pub(crate) fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &m
     let is_sending = connection.flows[sender].is_inside_message()
         || (connection.is_one_way && connection.latency.wire.is_released_by_ack(segment));
     connection.latency.wire.on_segment(segment, is_sending);
+    if latency.is_skipped {
+        return;
+    }
     let Some(sample) = segment.analysis.ack.rtt_sample else {
         return;
     };
@@ -86,6 +89,9 @@ pub(crate) fn on_request(api: i16, times: MessageTimes, connection: &mut Connect
 ///
 /// The connection must still have the fetch offsets of the previous request.
 pub(crate) fn on_follower_fetch(request: &StructView, id: ConnectionId, now: Timestamp, state: &mut State) {
+    if state.latency.is_skipped {
+        return;
+    }
     let (connection, latency) = state.connection_and_latency_mut(id);
     let Some(follower) = connection.fetch_config.replica_id else {
         return;
@@ -110,6 +116,9 @@ pub(crate) fn on_follower_fetch(request: &StructView, id: ConnectionId, now: Tim
 
 /// Stores the totals of a Fetch response in its outcome, if a follower gets it. So a follower that is behind is not idle.
 pub(crate) fn on_follower_response(response: &StructView, id: ConnectionId, state: &mut State) {
+    if state.latency.is_skipped {
+        return;
+    }
     let connection = state.connection_mut(id);
     if connection.fetch_config.replica_id.is_none() {
         return;
@@ -176,6 +185,9 @@ pub(crate) fn on_exchange_end(
     last_pdu: PduRef,
     state: &mut State,
 ) {
+    if state.latency.is_skipped {
+        return;
+    }
     let (connection, latency) = state.connection_and_latency_mut(id);
     let (api, _) = exchange.api;
     let key = BreakdownKey {

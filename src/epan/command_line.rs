@@ -1,0 +1,126 @@
+//! Reads from tshark's command line what epan does not tell a dissector: whether a second pass follows, and, before
+//! Wireshark 4.4, which fields are printed.
+//!
+//! The result only saves work, so an option that is not known here counts as one that needs everything. The options are
+//! those of tshark(1).
+
+/// The short options that take a value.
+const WITH_VALUE: &str = "aAbBcCdeEfFHijJkKMNoOrRsStTuUwWXyYz";
+/// The short options that read at most the columns and the fields that they name, apart from `-2`, `-e` and `-T`.
+const PLAIN_SHORT_OPTIONS: &str = "aBcCdEfFilMnNopqQrRstuwyY";
+/// The long options that read nothing of a packet.
+const PLAIN_LONG_OPTIONS: [&str; 4] = [
+    "disable-heuristic",
+    "disable-protocol",
+    "enable-heuristic",
+    "enable-protocol",
+];
+
+/// The options of tshark that determine how much of a dissection is used.
+#[derive(Debug, Default)]
+pub(super) struct TsharkOptions {
+    /// The names after `-e`.
+    pub(super) printed_fields: Vec<String>,
+    /// Whether `-2` is given.
+    pub(super) has_two_passes: bool,
+    /// Whether an option may read more than columns and the values of named fields, as `-V`, `-z` and `-X` do.
+    pub(super) may_read_everything: bool,
+}
+
+impl TsharkOptions {
+    /// Parses the arguments, of which the first is the name of the program, as getopt(3) does.
+    pub(super) fn parse(mut arguments: impl Iterator<Item = String>) -> TsharkOptions {
+        let mut options = TsharkOptions {
+            // Some C libraries, such as musl, do not pass the arguments to a plugin.
+            may_read_everything: arguments.next().is_none(),
+            ..TsharkOptions::default()
+        };
+        while let Some(argument) = arguments.next() {
+            if let Some(name) = argument.strip_prefix("--") {
+                options.may_read_everything |= !PLAIN_LONG_OPTIONS.contains(&name);
+            } else if let Some(letters) = argument.strip_prefix('-') {
+                options.add_short_options(letters, &mut arguments);
+            }
+        }
+        options
+    }
+
+    /// Adds the options of an argument such as `-2nr`. A value is the rest of that argument, or else the next one.
+    fn add_short_options(&mut self, letters: &str, later_arguments: &mut impl Iterator<Item = String>) {
+        let mut letters = letters.chars();
+        while let Some(letter) = letters.next() {
+            let mut value = String::new();
+            if WITH_VALUE.contains(letter) {
+                value.extend(&mut letters);
+                if value.is_empty() {
+                    value = later_arguments.next().unwrap_or_default();
+                }
+            }
+            self.add_short_option(letter, value);
+        }
+    }
+
+    fn add_short_option(&mut self, letter: char, value: String) {
+        match letter {
+            '2' => self.has_two_passes = true,
+            'T' => self.may_read_everything |= value != "fields",
+            'e' => {
+                self.may_read_everything |= !is_value_or_column(&value);
+                self.printed_fields.push(value);
+            }
+            _ => self.may_read_everything |= !PLAIN_SHORT_OPTIONS.contains(letter),
+        }
+    }
+}
+
+/// Whether `-e` prints a column or the values of one field. For a protocol and for `text`, it prints labels, and
+/// Wireshark's own fields, such as `_ws.expert.message`, come from any item.
+fn is_value_or_column(name: &str) -> bool {
+    match name.strip_prefix("_ws.") {
+        Some(rest) => rest.starts_with("col."),
+        None => name.contains('.'),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str) -> TsharkOptions {
+        TsharkOptions::parse(line.split_whitespace().map(String::from))
+    }
+
+    #[test]
+    fn options_may_be_joined_with_each_other_and_with_their_values() {
+        let options = parse("tshark -n2r file -Tfields -ekraft.rack -le _ws.col.Info -Y kraft.error");
+        assert_eq!(options.printed_fields, ["kraft.rack", "_ws.col.Info"]);
+        assert!(options.has_two_passes);
+        assert!(!options.may_read_everything);
+    }
+
+    #[test]
+    fn a_value_is_not_taken_for_an_option() {
+        let options = parse("tshark -r -2V -ofile2:V");
+        assert!(!options.has_two_passes);
+        assert!(!options.may_read_everything);
+    }
+
+    #[test]
+    fn trees_labels_taps_scripts_and_unknown_options_may_read_everything() {
+        let cases = [
+            "-nV",
+            "-O kraft",
+            "-T json",
+            "-z expert",
+            "-X a:b",
+            "-e kraft",
+            "-e _ws.expert",
+            "-Z",
+            "--new",
+        ];
+        for arguments in cases {
+            assert!(parse(&format!("tshark {arguments}")).may_read_everything, "{arguments}");
+        }
+        assert!(parse("").may_read_everything);
+    }
+}

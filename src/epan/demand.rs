@@ -1,0 +1,81 @@
+//! Turns off the work whose results nobody can ask for.
+//!
+//! Wireshark can show anything at any time, but the output of tshark is fixed when it starts. `determine_needs` in
+//! `shim.c` decides what is painted of each PDU, with the help of this file.
+
+use std::env;
+use std::ffi::{CString, c_int};
+use std::sync::LazyLock;
+
+use super::command_line::TsharkOptions;
+use super::panics::catch_panic;
+use super::plugin::with_plugin;
+use super::registry::registry;
+use super::sys;
+
+/// The options of this process; `None` unless it is tshark.
+static TSHARK: LazyLock<Option<TsharkOptions>> = LazyLock::new(|| {
+    // SAFETY: the function only reads the name of the program.
+    if unsafe { sys::kraft_is_tshark() } == 0 {
+        return None;
+    }
+    let arguments = env::args_os().map(|argument| argument.to_string_lossy().into_owned());
+    Some(TsharkOptions::parse(arguments))
+});
+
+/// epan's ids of the fields that tshark prints with `-e`, and that this plugin may add.
+static PRINTED_FIELDS: LazyLock<Vec<c_int>> = LazyLock::new(|| {
+    TSHARK
+        .iter()
+        .flat_map(|options| &options.printed_fields)
+        .filter(|name| name.starts_with("kraft.") || name.starts_with("kafka."))
+        .filter_map(|name| field_id_of(name))
+        .collect()
+});
+
+fn field_id_of(name: &str) -> Option<c_int> {
+    let name = CString::new(name).ok()?;
+    // SAFETY: all dissectors are registered before a packet is dissected. Registered fields are never freed.
+    let info = unsafe { sys::proto_registrar_get_byname(name.as_ptr()).as_ref() }?;
+    Some(info.id)
+}
+
+/// Marks the fields that tshark prints with `-e` as referenced, which it does itself from version 4.4 on. Returns
+/// whether its options read nothing else of the tree than referenced fields.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_reference_printed_fields() -> c_int {
+    let prints_only_fields = catch_panic(|| {
+        let Some(options) = &*TSHARK else { return false };
+        for id in PRINTED_FIELDS.iter() {
+            // SAFETY: the id is that of a registered field.
+            unsafe { sys::kraft_reference_field(*id) };
+        }
+        !options.printed_fields.is_empty() && !options.may_read_everything
+    });
+    prints_only_fields.unwrap_or(false).into()
+}
+
+/// Says whether anybody may ask for a report of the open file. If not, the health of components is not recorded.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_record_health(is_needed: c_int) {
+    with_plugin(|plugin| plugin.analysis.health.is_skipped = is_needed == 0);
+}
+
+/// Skips the latency breakdown and the rules for the rest of the file, as far as no referenced field needs them.
+///
+/// The shim calls this before the first PDU, unless a tap is open or the tree is visible. `shows_findings` says whether
+/// something other than a field of this plugin depends on the rules, as the Info column does.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_skip_unused_analysis(shows_findings: c_int) {
+    with_plugin(|plugin| {
+        let Some(options) = &*TSHARK else { return };
+        let Some(registry) = registry() else { return };
+        // The first pass does not know the filter and the columns of the second.
+        if options.has_two_passes || options.may_read_everything {
+            return;
+        }
+        let analysis = &mut plugin.analysis;
+        analysis.state.latency.is_skipped = !registry.is_latency_referenced();
+        analysis.journal.is_skipped = shows_findings == 0 && !registry.is_finding_referenced();
+    });
+}
