@@ -326,7 +326,6 @@ mod tests {
     use std::fmt::Write;
 
     use clap::{Command, CommandFactory};
-    use clap_complete::Shell;
     use clap_mangen::Man;
 
     use super::*;
@@ -407,21 +406,5 @@ mod tests {
             SEE_ALSO.to_owned(),
         ];
         expect_test::expect_file!["../../../packaging/share/man/man1/kraftshark.1"].assert_eq(&page.concat());
-    }
-
-    #[test]
-    fn the_shell_completions_match_the_help() {
-        let files = [
-            (Shell::Bash, "share/bash-completion/completions/kraftshark"),
-            (Shell::Fish, "share/fish/vendor_completions.d/kraftshark.fish"),
-            (Shell::Zsh, "share/zsh/site-functions/_kraftshark"),
-            (Shell::PowerShell, "windows/_kraftshark.ps1"),
-        ];
-        for (shell, file) in files {
-            let mut script = Vec::new();
-            clap_complete::generate(shell, &mut CommandLine::command(), "kraftshark", &mut script);
-            let script = String::from_utf8(script).expect("the script is UTF-8");
-            expect_test::expect_file![format!("../../../packaging/{file}")].assert_eq(&script);
-        }
     }
 }

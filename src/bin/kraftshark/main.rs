@@ -6,6 +6,8 @@
 mod arguments;
 #[cfg(target_os = "linux")]
 mod capture;
+#[cfg(test)]
+mod completions;
 mod decode;
 mod files;
 mod hex;

@@ -24,7 +24,7 @@ function __fish_kraftshark_using_subcommand
     contains -- $cmd[1] $argv
 end
 
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -l table -d 'Print a table with all its rows and columns instead of the report; repeatable, or all' -r -f -a "clients\t''
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l table -d 'Print a table with all its rows and columns instead of the report; repeatable, or all' -r -f -a "clients\t''
 errors\t''
 producers\t''
 consumers\t''
@@ -40,25 +40,25 @@ servers\t''
 latency\t''
 events\t''
 all\t''"
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
 strict\t'Warnings fail it, too'"
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -l port -d 'A broker port, in addition to 9092' -r
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -l controller-port -d 'A controller port, in addition to 9093' -r
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -l json -d 'Print the whole report as one JSON object'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -l html -d 'Print the report as one HTML page with charts'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -s q -l quiet -d 'Print only the verdict and its entries, without the overview'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -l verify -d 'Decompress and check the records of every batch'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -l follow -d 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -s V -l version -d 'Print version'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -a "report" -d 'Print the report of capture files (the default)'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
-complete -c kraftshark -n "__fish_kraftshark_needs_command" -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l port -d 'A broker port, in addition to 9092' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l controller-port -d 'A controller port, in addition to 9093' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l json -d 'Print the whole report as one JSON object'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l html -d 'Print the report as one HTML page with charts'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -s q -l quiet -d 'Print only the verdict and its entries, without the overview'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l verify -d 'Decompress and check the records of every batch'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l follow -d 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -s V -l version -d 'Print version'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -a "report" -d 'Print the report of capture files (the default)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l table -d 'Print a table with all its rows and columns instead of the report; repeatable, or all' -r -f -a "clients\t''
 errors\t''
 producers\t''
