@@ -213,6 +213,14 @@ fn a_single_field_turns_on_the_analysis_that_it_needs() {
     }
 }
 
+#[test]
+fn bytes_outside_of_messages_keep_their_protocol_in_the_list_of_layers() {
+    assert_same_as_with_report(
+        &bundled("tcp-lost-segment.pcap"),
+        &["-T", "fields", "-e", "frame.protocols"],
+    );
+}
+
 /// Asserts that tshark prints the same for each packet as with a report, which turns on the whole analysis.
 fn assert_same_as_with_report(capture: &Path, options: &[&str]) {
     let file = tshark().readable_copy(capture);

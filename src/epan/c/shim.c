@@ -12,6 +12,7 @@
 
 #include <epan/column-info.h>
 #include <epan/conversation.h>
+#include <epan/epan_dissect.h>
 #include <epan/exceptions.h>
 #include <epan/expert.h>
 #include <epan/prefs-int.h>
@@ -166,9 +167,30 @@ kraft_reference_field(int hf)
     }
 }
 
+#if KRAFT_WIRESHARK < 404
+/*
+ * Whether another plugin has called epan_set_always_visible(), as a Lua postdissector does to read all fields. There is
+ * no getter, but a new tree is then visible even if it was not asked to be.
+ */
+static gboolean
+is_always_visible(packet_info *pinfo)
+{
+    static gboolean is_known, is_visible;
+
+    if (!is_known) {
+        epan_dissect_t *probe = epan_dissect_new(pinfo->epan, TRUE, FALSE);
+
+        is_visible = PTREE_DATA(probe->tree)->visible;
+        is_known = TRUE;
+        epan_dissect_free(probe);
+    }
+    return is_visible;
+}
+#endif
+
 /*
  * Sets whether all items are needed with their labels. Before 4.4, tshark makes the whole tree visible for -T fields,
- * instead of marking the fields that it prints. A tap may rely on that.
+ * instead of marking the fields that it prints. A tap or a script may rely on that.
  */
 static void
 determine_visibility(kraft_pdu *pdu)
@@ -176,7 +198,7 @@ determine_visibility(kraft_pdu *pdu)
     pdu->is_visible = pdu->tree && PTREE_DATA(pdu->tree)->visible;
 #if KRAFT_WIRESHARK < 404
     if (pdu->is_visible && kraft_reference_printed_fields())
-        pdu->is_visible = tap_listeners_require_dissection();
+        pdu->is_visible = tap_listeners_require_dissection() || is_always_visible(pdu->pinfo);
 #endif
 }
 
@@ -417,6 +439,8 @@ dissect_stray_bytes(kraft_pdu pdu, tvbuff_t *tvb, guint32 length)
 {
     load_next_pdu(&pdu, length < tvb_reported_length(tvb) ? tvb_new_subset_length(tvb, 0, length) : tvb);
     pdu.stray = TRUE;
+    /* epan removes a protocol from frame.protocols if it adds no item. For messages, tcp_dissect_pdus() adds one. */
+    pdu.needs_protocol_item = pdu.tree != NULL;
     dissect_loaded_pdu(&pdu);
 }
 
