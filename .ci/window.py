@@ -44,6 +44,7 @@ class Window(unittest.TestCase):
         server = self.start(["Xvfb", "-displayfd", "1", "-screen", "0", "1440x800x24"], stdout=subprocess.PIPE, text=True)
         self.env = {"PATH": os.environ["PATH"], "DISPLAY": f":{server.stdout.readline().strip()}", "QT_QPA_PLATFORM": "xcb"}
         self.env |= {"HOME": str(self.home), "XDG_RUNTIME_DIR": str(self.home), "LANG": "C.UTF-8"}
+        self.env["WIRESHARK_PLUGIN_DIR"] = str(self.home / "none")  # hides a copy that is installed for all users
 
     def tearDown(self):
         if folder := os.environ.get("KRAFT_SCREENS"):
