@@ -130,7 +130,8 @@ class WithSpark(InFolder):
         fleet = self.folder / "fleet"
         (fleet / "deep").mkdir(parents=True)
         good = {shutil.copy(DUPLICATE, str(fleet / name)): DUPLICATE for name in ODD_NAMES}
-        good |= {str(capture): capture for capture in (CAPTURES / "v4-kafka-3.9.pcap", *CAPTURES.glob("clients-wrong-*.pcap"))}
+        healthy, with_warning = CAPTURES / "v4-kafka-3.9.pcap", CAPTURES / "clients-producer-per-record.pcap"
+        good |= {str(capture): capture for capture in (healthy, with_warning, *CAPTURES.glob("clients-wrong-*.pcap"))}
         (fleet / "deep/packed.gz").write_bytes(gzip.compress(DUPLICATE.read_bytes()))
         (fleet / "cut.pcap").write_bytes((CAPTURES / "v4-kafka-3.9.pcap").read_bytes()[:-1])
         shutil.copy(DUPLICATE, self.folder / "a [1].pcap")
