@@ -451,9 +451,7 @@ impl<'a> MessageContext<'a> {
                 .map(|message| (message, raft::cluster_of_message(message, pdu.connection, state))),
         };
 
-        if !journal.is_skipped {
-            run_rules(&facts, pdu.frame, state, journal);
-        }
+        run_rules(&facts, pdu.frame, state, journal);
         if !health.is_skipped {
             health.on_facts(&RuleContext::new(&facts, state), identify_requester(&facts, state));
         }
@@ -593,6 +591,9 @@ fn read_error_code(kind: &'static MessageSpec, message: &StructView) -> Option<(
 
 /// Applies all rules to a message. Unless one of them reports a rejection, the request counts as successful.
 fn run_rules(facts: &Facts, at: FrameRef, state: &State, journal: &mut Journal) {
+    if journal.is_skipped {
+        return;
+    }
     let context = RuleContext::new(facts, state);
     let mut rule_sets = rules::rules_for(facts.kind.id)
         .iter()
