@@ -17,7 +17,7 @@
 //! its input before the limits of this crate apply: libFuzzer's default of 2 GB would not.
 //!
 //! Debug assertions and overflow checks are always active. The
-//! corpora are not in the repository, but inputs that revealed bugs are: as captures `captures/bad/fuzz-*` or as cases
+//! corpora are not in the repository, but inputs that revealed bugs are: as files in `fuzz/regressions` or as cases
 //! in `tests/decoder/hostile.rs`.
 
 pub mod avro;

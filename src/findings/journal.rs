@@ -156,8 +156,8 @@ impl Journal {
             .retain(|finding| matches!(finding.site, Site::Pdu(pdu) if needed.contains(&pdu)));
         self.in_frames
             .retain(|finding| self.pools.iter().any(|pool| pool.get(&finding.problem).is_some()));
-        self.repeats.clear();
-        self.endings.clear();
+        self.repeats.retain(|(pdu, _)| needed.contains(pdu));
+        self.endings.retain(|(pdu, _)| needed.contains(pdu));
     }
 
     /// The numbers of evicted problems and notes.

@@ -3,7 +3,8 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
-use kraft::{NotReadReason, Reader, Report, Verdict, report_from};
+use kraft::internals::report::taps::Tap;
+use kraft::{NotReadReason, ReadStep, Reader, Report, Verdict, report_from};
 
 use crate::support::accidents::{addresses, latency_shares, later, substance, through_nat, translated, twice};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
@@ -303,4 +304,20 @@ fn a_supposed_proxy_loses_its_proof_if_the_responses_differ() {
 fn a_node_that_is_both_server_and_client_is_no_proxy() {
     let report = kraft::report("captures/ok/cluster-scram-restart.pcap").expect("the capture should be readable");
     assert_eq!(report.capture.messages, 314);
+}
+
+/// A tap holds a message back while it may be the copy of a proxy, so its problems must survive until it is counted.
+#[test]
+fn an_eviction_does_not_remove_the_event_of_a_suspected_copy() {
+    let capture = &include_bytes!("../../fuzz/regressions/suspected-malformed-response.pcap")[..];
+    let reader = Reader::new().stream("", capture);
+    let mut run = reader.observe(Tap::unfiltered()).expect("the file is a capture");
+    while run.step() != ReadStep::End {
+        run.processor.evict_old_state();
+    }
+
+    let sink = &mut run.processor.sink;
+    let events = sink.observer.report(&sink.analysis).events;
+    assert_eq!(events.len(), 1);
+    assert_eq!(events, report_from(capture).expect("the file is a capture").events);
 }
