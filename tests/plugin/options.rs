@@ -28,7 +28,12 @@ const LINKS: [&str; 6] = [
 ];
 
 /// The fields that only a second pass can add, because they come from later frames.
-const FROM_LATER_FRAMES: [&str; 3] = ["kraft.response_in", "kraft.occurrences", "kraft.last_occurrence"];
+const FROM_LATER_FRAMES: [&str; 4] = [
+    "kraft.copy",
+    "kraft.response_in",
+    "kraft.occurrences",
+    "kraft.last_occurrence",
+];
 
 /// The fields that need the latency breakdown or the rules, apart from expert items.
 const FROM_ANALYSIS: [&str; 7] = [
@@ -132,7 +137,19 @@ fn bytes_that_the_first_pass_has_not_seen_are_not_decoded() {
 
 #[test]
 fn a_second_pass_only_adds_what_comes_from_later_frames() {
-    in_parallel(&sample(sample(every_capture(), 2), 0), |capture| {
+    // The name of a topic id comes from a later frame here, and changes labels all over the tree.
+    const LATE_TOPIC_NAMES: [&str; 4] = [
+        "docker-dnat-far.pcap",
+        "docker-hairpin.pcap",
+        "haproxy-both-legs.pcap",
+        "lookalike-offsets-partition-offline.pcap",
+    ];
+    // In a second pass, Wireshark's TCP dissector keeps a segment that came before the retransmitted start of its message.
+    const REORDERED: &str = "slow-packet-loss.pcap";
+
+    let mut captures = sample(sample(every_capture(), 2), 0);
+    captures.retain(|capture| name(capture) != REORDERED && !LATE_TOPIC_NAMES.contains(&name(capture)));
+    in_parallel(&captures, |capture| {
         let file = tshark().readable_copy(capture);
         for (one, mut two) in std::iter::zip(trees(&file, &[]), trees(&file, &["-2"])) {
             let mut items = one.items;
