@@ -60,6 +60,14 @@ impl Analysis {
     pub fn attach_connection(&mut self, connection: ConnectionId) {
         let Some(segment) = &mut self.segment else { return };
         let state = &mut self.state;
+        // Wireshark 4.4 starts another conversation at a SYN that is captured late. The missing places belong to the
+        // stream, so only its newest connection counts them, and a late segment can still fill them.
+        let stream = state.streams.get(segment.tracked.stream);
+        if let Some(previous) = stream.and_then(|stream| stream.connection) {
+            if let Some(gaps) = &mut state.connection_mut(previous).gaps.stream {
+                gaps.missing_places = 0;
+            }
+        }
         state
             .streams
             .attach(&segment.header, &mut segment.tracked, connection, &state.ports);
