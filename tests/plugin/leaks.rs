@@ -113,7 +113,9 @@ fn is_plugin_allocation(record: &str) -> bool {
 
 /// Returns whether a block was allocated at registration or on first use of a static. Such blocks are never freed.
 fn is_one_time_allocation(record: &str) -> bool {
-    stack_contains(record, "kraft_register") || stack_contains(record, "call_once_force")
+    // The function that initializes a `LazyLock` depends on the version of Rust.
+    let functions = ["kraft_register", "call_once_force", "::Once::call_once"];
+    functions.iter().any(|name| stack_contains(record, name))
 }
 
 /// A request and its response, as they were sent.
