@@ -100,7 +100,5 @@ fn value_signature(key: &[u8]) -> Option<&'static [u8]> {
 }
 
 fn contains(bytes: &[u8], needle: &[u8]) -> bool {
-    bytes
-        .windows(needle.len())
-        .any(|window| window[0] == needle[0] && window == needle)
+    memchr::memmem::find(bytes, needle).is_some()
 }
