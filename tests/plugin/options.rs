@@ -217,8 +217,9 @@ fn a_single_field_turns_on_the_analysis_that_it_needs() {
             .iter()
             .find(|capture| frames_by_name(capture).contains_key(name));
         let capture = capture.unwrap_or_else(|| panic!("no capture has {name}"));
-        assert_same_as_with_report(capture, &["-T", "fields", "-e", name]);
-        assert_same_as_with_report(capture, &["-Y", name, "-T", "fields", "-e", "frame.number"]);
+        let passes = if FROM_LATER_FRAMES.contains(&name) { "-2n" } else { "-n" };
+        assert_same_as_with_report(capture, &[passes, "-T", "fields", "-e", name]);
+        assert_same_as_with_report(capture, &[passes, "-Y", name, "-T", "fields", "-e", "frame.number"]);
     }
     for name in [
         "kraft.expert.duplicate_registration",
@@ -245,6 +246,7 @@ fn assert_same_as_with_report(capture: &Path, options: &[&str]) {
     let with_report = tshark().run(&[&["-n", "-r", &file, "-z", "kraft,json"], options].concat());
 
     let expected: Vec<&str> = with_report.lines().take_while(|line| *line != "{").collect();
+    assert!(!alone.trim().is_empty(), "nothing to compare: {file} {options:?}");
     assert_eq!(alone.lines().count(), expected.len(), "{file} {options:?}");
     for (actual, expected) in alone.lines().zip(expected) {
         assert_eq!(actual, expected, "{file} {options:?}");
