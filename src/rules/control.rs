@@ -154,7 +154,7 @@ fn wrong_cluster(context: &RuleContext, report: &mut Reporter) {
                 server,
                 cluster
             ),
-            "Was its storage reformatted?",
+            "Was the controller reformatted?",
         ),
         (Some(cluster), Some((known, _))) => (
             say!(

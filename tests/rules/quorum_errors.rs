@@ -138,8 +138,8 @@ const CLUSTERS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: Some(2),
-        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Was its storage \
-               reformatted?",
+        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Was the \
+               controller reformatted?",
     },
     Pair {
         // A broker's listener does not look at the cluster id.

@@ -435,8 +435,8 @@ const WRONG_CLUSTER: &[Pair] = &[
         does_not_trigger: |scenario| register_after_broker_of(scenario, CLUSTER, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Was its \
-               storage reformatted?",
+        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Was the \
+               controller reformatted?",
     },
     Pair {
         rule: "wrong_cluster",
