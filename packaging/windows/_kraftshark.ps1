@@ -12,7 +12,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             $element = $commandElements[$i]
             if ($element -isnot [StringConstantExpressionAst] -or
                 $element.StringConstantType -ne [StringConstantType]::BareWord -or
-                $element.Value.StartsWith('-') -or
+                $element.Value -notin @('report', 'records', 'capture', 'decode', 'help') -or
                 $element.Value -eq $wordToComplete) {
                 break
         }

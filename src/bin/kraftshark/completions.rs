@@ -1,6 +1,6 @@
 //! Generates the shell completions in `packaging`, and tests that they are up to date.
 //!
-//! clap_complete does not know that `report` is the default subcommand, so the scripts for zsh and fish are amended.
+//! clap_complete does not know that `report` is the default subcommand, so all scripts except that for bash are amended.
 
 use clap::{Command, CommandFactory};
 use clap_complete::Shell;
@@ -35,7 +35,12 @@ fn the_script_for_bash_matches_the_help() {
 
 #[test]
 fn the_script_for_powershell_matches_the_help() {
-    let script = generate(Shell::PowerShell, CommandLine::command());
+    // The generated script takes a file for a subcommand, and then completes no options.
+    let script = amend(
+        &generate(Shell::PowerShell, CommandLine::command()),
+        "$element.Value.StartsWith('-')",
+        &format!("$element.Value -notin @('{}')", subcommand_names("', '")),
+    );
     expect_file!["../../../packaging/windows/_kraftshark.ps1"].assert_eq(&script);
 }
 
