@@ -125,6 +125,13 @@ install_debootstrap() {
     DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends debootstrap
 }
 
+# Without Ubuntu's keyring, debootstrap cannot verify its packages, and looks for them on Debian's mirror instead.
+check_keyring() {
+    local suite=$1 keyring=/usr/share/keyrings/ubuntu-archive-keyring.gpg
+    [[ $suite != noble || -f $keyring ]] ||
+        fail_with "$keyring is missing: install the package ubuntu-keyring, from Debian 13 or Ubuntu"
+}
+
 bootstrap() {
     local root=$1 suite=$2 from options=(--variant=minbase --include=ca-certificates)
     from=$(mirror)
@@ -171,7 +178,10 @@ make_root() {
     local suite=$1 cargo=$2
     ((EUID == 0)) || fail_with "root is needed to create the chroot" || return
     type -P debootstrap >/dev/null || attempt "installing debootstrap" install_debootstrap || return
-    is_bootstrapped "$root" || attempt "creating a chroot with $suite" bootstrap "$root" "$suite" || return
+    if ! is_bootstrapped "$root"; then
+        check_keyring "$suite" || return
+        attempt "creating a chroot with $suite" bootstrap "$root" "$suite" || return
+    fi
     attempt "copying network settings" lend_network "$root" || return
     provide_there "Wireshark and build tools" "${PACKAGES[@]}" "$cargo"
 }
