@@ -26,7 +26,7 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
         let file = tshark().write("hostile-memory.pcap", &capture);
 
         // Without any statistic, tshark would not dissect at all.
-        let baseline = without_plugin.peak_memory(&["-n", "-q", "-z", "io,stat,0", "-r", &file]);
+        let baseline = baseline_memory(&without_plugin, &["-n", "-q", "-z", "io,stat,0", "-r", &file]);
         for passes in ["-n", "-2n"] {
             let peak = with_all_tables(passes, &file, |arguments| tshark().peak_memory(arguments));
             let added = peak.saturating_sub(baseline);
@@ -46,7 +46,7 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
 fn no_printed_tree_exceeds_the_memory_bound() {
     for worst in TREES {
         let file = tshark().write("hostile-tree-memory.pcap", &TrafficWriter::capture(worst.write));
-        let baseline = tshark().peak_memory(&["-n", "-r", &file, "-c", "1"]);
+        let baseline = baseline_memory(tshark(), &["-n", "-r", &file, "-c", "1"]);
         let added = tshark()
             .peak_memory(&["-n", "-V", "-r", &file])
             .saturating_sub(baseline);
@@ -109,6 +109,16 @@ fn no_printed_tree_exceeds_the_instruction_bound() {
             worst.description
         );
     }
+}
+
+/// The peak memory to subtract from that of another run, in KiB: the larger of two measurements.
+///
+/// Half of tshark's resident set is mapped files, which the kernel may page out at any time. So a measurement is
+/// occasionally about 20 MB too low, and the difference would count against the plugin.
+fn baseline_memory(tshark: &Tshark, arguments: &[&str]) -> u64 {
+    let first = tshark.peak_memory(arguments);
+    let second = tshark.peak_memory(arguments);
+    first.max(second)
 }
 
 /// Calls `run` with the arguments for which tshark reads `file` and prints all statistics of the plugin.
