@@ -32,9 +32,9 @@ fn generate_tables() {
 
 #[cfg(feature = "plugin")]
 mod plugin {
-    use std::env;
     use std::panic::{self, AssertUnwindSafe};
     use std::path::PathBuf;
+    use std::{env, fs};
 
     const NO_WIRESHARK: &str = "Wireshark's development files were not found. Install them and build again:
     Debian, Ubuntu   apt install wireshark-dev libwireshark-dev pkg-config
@@ -48,20 +48,8 @@ or run ./install.sh. (The decoder alone does not need them: cargo build --no-def
     Arch             pacman -S clang
 or run ./install.sh. (The decoder alone does not need it: cargo build --no-default-features.)";
 
-    /// The C files of the interface to epan.
-    const C_SOURCES: [&str; 11] = [
-        "src/epan/c/shim.c",
-        "src/epan/c/connections.c",
-        "src/epan/c/dns.c",
-        "src/epan/c/guard.c",
-        "src/epan/c/menu.c",
-        "src/epan/c/ports.c",
-        "src/epan/c/protocol.c",
-        "src/epan/c/tables.c",
-        "src/epan/c/tls.c",
-        "src/epan/c/topics.c",
-        "src/epan/c/window.c",
-    ];
+    /// The folder with the C files of the interface to epan.
+    const C_FOLDER: &str = "src/epan/c";
 
     /// The parts of epan's API that need bindings. Their dependencies are included. A function that may throw an
     /// exception needs a wrapper in `guard.c` instead.
@@ -78,12 +66,8 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
         |epan_dissect|_srt_stat_table";
 
     pub fn build() {
-        for file in ["wrapper.h", "src/epan/c/ffi.h", "src/epan/c/parts.h"]
-            .iter()
-            .chain(&C_SOURCES)
-        {
-            println!("cargo:rerun-if-changed={file}");
-        }
+        println!("cargo:rerun-if-changed=wrapper.h");
+        println!("cargo:rerun-if-changed={C_FOLDER}");
         let include_paths = find_include_paths();
         generate_bindings(&include_paths);
         compile_shim(&include_paths);
@@ -153,9 +137,20 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
         bindings.write_to_file(out).expect("OUT_DIR can be written");
     }
 
+    /// The C files, sorted so that builds are reproducible.
+    fn c_sources() -> Vec<PathBuf> {
+        let mut sources: Vec<PathBuf> = fs::read_dir(C_FOLDER)
+            .expect("the folder with the C files exists")
+            .map(|entry| entry.expect("the folder can be listed").path())
+            .filter(|path| path.extension().is_some_and(|extension| extension == "c"))
+            .collect();
+        sources.sort();
+        sources
+    }
+
     fn compile_shim(include_paths: &[PathBuf]) {
         cc::Build::new()
-            .files(C_SOURCES)
+            .files(c_sources())
             .includes(include_paths)
             .warnings(true)
             .extra_warnings(true)

@@ -1,10 +1,7 @@
 //! The interface to Wireshark's dissection library, epan: registration, the functions that the C shim calls, and
 //! painting (showing a tape in Wireshark).
 //!
-//! The C part consists of `shim.c` (passes PDUs to Rust), `guard.c` (catches epan's exceptions), `ports.c` (finds Kafka
-//! connections), `connections.c` (TCP headers), `tls.c` (failed TLS handshakes), `dns.c` (failed lookups), `topics.c`
-//! (passes keys and values to subdissectors), `tables.c` (statistics tables), `menu.c` (the menu *Kafka*), and
-//! `window.c` (the Diagnosis window).
+//! The C part is in the folder `c`. It starts in `register.c`, and `parts.h` says what the other files do.
 //!
 //! Errors never cross the boundary between the languages. Each function that C calls catches panics, with
 //! `with_plugin` or `catch_panic`. Each function that Rust calls catches epan's exceptions, unless it has none.

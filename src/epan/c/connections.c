@@ -14,45 +14,6 @@
 #include <epan/ipproto.h>
 #include <epan/proto_data.h>
 
-/* The controller ports from the preference. */
-static range_t *controller_ports;
-
-/* Called once per file. Preferences are loaded before, and Wireshark reloads the file when they change. */
-void
-kraft_read_controller_ports(void)
-{
-    controller_ports = range_copy(wmem_file_scope(), prefs_get_range_value("kraft", "tcp.port"));
-    if (controller_ports)
-        kraft_file_opened(controller_ports->ranges, controller_ports->nranges);
-    else
-        kraft_file_opened(NULL, 0);
-    kraft_record_health(kraft_may_ask_for_report());
-}
-
-/* Whether the preference contains a port. Wireshark itself keeps calling the dissector for ports that were removed. */
-gboolean
-kraft_is_controller_port(guint32 port)
-{
-    return value_is_in_range(controller_ports, port);
-}
-
-/* Whether the preference contains this port only. */
-gboolean
-kraft_is_only_controller_port(guint32 port)
-{
-    return controller_ports && controller_ports->nranges == 1 && controller_ports->ranges[0].low == port &&
-        controller_ports->ranges[0].high == port;
-}
-
-/* Whether the sender of a packet is side B. The sides are ordered by port, and then by address. */
-gboolean
-kraft_source_is_b(packet_info *pinfo)
-{
-    if (pinfo->srcport != pinfo->destport)
-        return pinfo->srcport > pinfo->destport;
-    return cmp_address(&pinfo->src, &pinfo->dst) > 0;
-}
-
 /*
  * A postdissector is called for every frame, which costs time. Therefore, it is only registered when it is needed: at
  * the first SYN to a port of Kafka, or at the first Kafka message. It then stays
@@ -68,30 +29,6 @@ kraft_enable_postdissector(void)
         return;
     is_postdissector_enabled = TRUE;
     register_postdissector(postdissector_handle);
-}
-
-static gint64
-nanoseconds(const nstime_t *time)
-{
-    return (gint64)time->secs * 1000000000 + time->nsecs;
-}
-
-/* The frame and endpoints of a packet. */
-kraft_packet
-kraft_packet_of(packet_info *pinfo)
-{
-    gboolean is_b = kraft_source_is_b(pinfo);
-    kraft_packet packet = { .sender_is_b = is_b };
-
-    packet.frame = kraft_frame_of(pinfo);
-    packet.time_ns = nanoseconds(&pinfo->abs_ts);
-    packet.addresses[is_b] = (const guint8 *)pinfo->src.data;
-    packet.address_lengths[is_b] = pinfo->src.len;
-    packet.ports[is_b] = pinfo->srcport;
-    packet.addresses[!is_b] = (const guint8 *)pinfo->dst.data;
-    packet.address_lengths[!is_b] = pinfo->dst.len;
-    packet.ports[!is_b] = pinfo->destport;
-    return packet;
 }
 
 /* A copy of one endpoint of a connection, which stays valid after the packet. */
@@ -261,7 +198,7 @@ kraft_clear_connection_cache(void)
 void
 kraft_report_frame(packet_info *pinfo)
 {
-    kraft_on_frame(kraft_frame_of(pinfo), nanoseconds(&pinfo->abs_ts), nanoseconds(&pinfo->rel_ts));
+    kraft_on_frame(kraft_frame_of(pinfo), kraft_nanoseconds(&pinfo->abs_ts), kraft_nanoseconds(&pinfo->rel_ts));
 }
 
 /* Passes a segment to Rust. `ip` is what the IP dissector passes to the protocol above it, or NULL. */
@@ -271,7 +208,7 @@ report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, void *ip)
     const ws_ip4 *ipv4 = WS_IP4_PTR(ip);
     const kraft_ip_packet packet = {
         .frame = kraft_frame_of(pinfo),
-        .time_ns = nanoseconds(&pinfo->abs_ts),
+        .time_ns = kraft_nanoseconds(&pinfo->abs_ts),
         .source = (const guint8 *)pinfo->src.data,
         .destination = (const guint8 *)pinfo->dst.data,
         .address_length = pinfo->src.len == pinfo->dst.len ? pinfo->src.len : 0,
@@ -292,18 +229,18 @@ dissect_tcp_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data
     /* An ICMP error quotes the start of a segment, and so does a fragment that is not reassembled. */
     const gboolean is_whole_segment = !pinfo->flags.in_error_pkt && !pinfo->fragmented;
 
-    if (!PINFO_FD_VISITED(pinfo) && is_whole_segment && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
+    if (!PINFO_FD_VISITED(pinfo) && is_whole_segment && kraft_is_enabled())
         report_tcp_segment(tvb, pinfo, data);
     return call_dissector_only(tcp_handle, tvb, pinfo, tree, data);
 }
 
 /* Called in the handoff, after TCP has registered itself. */
 void
-kraft_register_tcp(dissector_t postdissector, int protocol)
+kraft_register_tcp(dissector_t postdissector)
 {
     dissector_table_t protocols = find_dissector_table("ip.proto");
 
-    postdissector_handle = create_dissector_handle(postdissector, protocol);
+    postdissector_handle = create_dissector_handle(postdissector, proto_kraft_gate);
     tcp_handle = protocols ? dissector_get_uint_handle(protocols, IP_PROTO_TCP) : NULL;
     if (tcp_handle)
         dissector_add_uint("ip.proto", IP_PROTO_TCP, kraft_create_gate(dissect_tcp_gate, tcp_handle, ", seen by KRaft"));

@@ -1,4 +1,7 @@
-/* The interface between the C files in this folder. The interface to Rust is in ffi.h. */
+/*
+ * The interface between the C files in this folder. Each file only calls those that are listed before it, and
+ * register.c comes last. The interface to Rust is in ffi.h.
+ */
 #ifndef KRAFT_PARTS_H
 #define KRAFT_PARTS_H
 
@@ -41,38 +44,50 @@ typedef struct {
     const char *message;
 } kraft_exception;
 
+/* The tap of the tables, the reports and the Diagnosis window. */
+#define KRAFT_TAP "kraft_tables"
+
+/* protocol.c: the ids of the protocol and its gates */
+extern int proto_kraft_gate;
+gboolean kraft_is_enabled(void);
+dissector_handle_t kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix);
+
 /* guard.c: catches exceptions before they reach Rust */
 kraft_exception kraft_take_exception(void);
 void kraft_rethrow(void);
 tvbuff_t *kraft_new_subset(tvbuff_t *tvb, guint32 start, guint32 length);
 
-/* shim.c: dissects the messages in a segment, and shows the findings about the connection of a frame */
-void kraft_register_protocol(void);
-void kraft_register_handoff(void);
-int kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data);
-kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
-int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp);
+/* preferences.c: the settings of the user */
+typedef struct {
+    kraft_bool desegment;
+    guint max_message_size;     /* in bytes, without the size prefix */
+    guint session_timeout_ms;
+    kraft_bool verifies_all_records;
+    const char *schema_folder;
+    gboolean has_schema_folder; /* when the file was opened */
+    gboolean tcp_desegments;    /* the preference of TCP when the file was opened */
+} kraft_preferences;
 
-/* ports.c: finds Kafka connections */
-void kraft_register_gate(void);
-void kraft_register_dissectors(void);
-
-/* connections.c: finds the connection of a packet, and passes each TCP header to Rust */
-void kraft_read_controller_ports(void);
+extern kraft_preferences kraft_prefs;
+void kraft_register_preferences(void);
+void kraft_start_analysis(void);
 gboolean kraft_is_controller_port(guint32 port);
 gboolean kraft_is_only_controller_port(guint32 port);
+
+/* packets.c: describes the current packet for Rust */
 gboolean kraft_source_is_b(packet_info *pinfo);
+gint64 kraft_nanoseconds(const nstime_t *time);
+kraft_packet kraft_packet_of(packet_info *pinfo);
+kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
+
+/* connections.c: finds the connection of a packet, and passes each TCP header to Rust */
 guint32 kraft_connection_of(packet_info *pinfo);
 guint32 kraft_connection_of_payload(packet_info *pinfo);
 void kraft_fill_connection(kraft_pdu *pdu);
-kraft_packet kraft_packet_of(packet_info *pinfo);
 void kraft_enable_postdissector(void);
 void kraft_clear_connection_cache(void);
 void kraft_report_frame(packet_info *pinfo);
-void kraft_register_tcp(dissector_t postdissector, int protocol);
-
-/* protocol.c: registers gates */
-dissector_handle_t kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix);
+void kraft_register_tcp(dissector_t postdissector);
 
 /* tls.c: finds out why TLS handshakes fail */
 void kraft_register_tls(void);
@@ -82,13 +97,6 @@ int kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tre
 /* dns.c: finds failed DNS lookups */
 void kraft_register_dns(void);
 
-/* tables.c: feeds the statistics tables, and refreshes their windows */
-#define KRAFT_TAP "kraft_tables"
-gboolean kraft_has_listeners(void);
-gboolean kraft_may_ask_for_report(void);
-void kraft_tap_frame(packet_info *pinfo);
-void kraft_refresh_windows(guint32 frame);
-
 /* topics.c: passes keys and values to subdissectors */
 gboolean kraft_has_subdissectors(void);
 void kraft_call_subdissectors(kraft_pdu *pdu);
@@ -96,11 +104,26 @@ void kraft_register_topics(void);
 void kraft_register_formats(void);
 void kraft_check_subdissectors(void);
 
-/* menu.c: the menu Kafka */
-void kraft_register_menu(const kraft_table *tables, guint32 count);
-
 /* window.c: the Diagnosis window */
 void kraft_open_window(void);
 void kraft_register_window(void);
+
+/* menu.c: the menu Kafka */
+void kraft_register_menu(const kraft_table *tables, guint32 count);
+
+/* tables.c: feeds the statistics tables, and refreshes their windows */
+gboolean kraft_has_listeners(void);
+gboolean kraft_may_ask_for_report(void);
+void kraft_tap_frame(packet_info *pinfo);
+void kraft_refresh_windows(guint32 frame);
+
+/* shim.c: dissects the messages in a segment, and shows the findings about the connection of a frame */
+int kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data);
+int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp);
+void kraft_reset_first_pass(void);
+void kraft_register_statistics_tap(void);
+
+/* ports.c: finds Kafka connections */
+void kraft_register_dissectors(void);
 
 #endif

@@ -213,22 +213,6 @@ heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 
 static GHashTable *port_owners;
 
-/* Key for conversation data: the owner of the port has already dissected this connection. */
-static int proto_gate = -1;
-
-void
-kraft_register_gate(void)
-{
-    proto_gate = proto_register_protocol_in_name_only("KRaft, by content", "KRaft by content", "kraft.by_content",
-        proto_kraft, FT_PROTOCOL);
-}
-
-static gboolean
-is_enabled(void)
-{
-    return proto_is_protocol_enabled(find_protocol_by_id(proto_kraft));
-}
-
 /*
  * A gate does the same as the heuristic, only earlier. If the user disables the heuristic, the gates must not claim
  * connections, either.
@@ -240,7 +224,7 @@ heuristic_is_on(void)
 
     if (!heuristic)
         heuristic = find_heur_dissector_by_unique_short_name("kraft_tcp");
-    return heuristic && heuristic->enabled && is_enabled();
+    return heuristic && heuristic->enabled && kraft_is_enabled();
 }
 
 /* Whether a connection on a port of another dissector uses Kafka from this segment on. */
@@ -249,7 +233,7 @@ passes_gate(tvbuff_t *tvb, packet_info *pinfo)
 {
     if (!may_start_kafka(tvb, pinfo) || !heuristic_is_on())
         return FALSE;
-    if (conversation_get_proto_data(find_or_create_conversation(pinfo), proto_gate))
+    if (conversation_get_proto_data(find_or_create_conversation(pinfo), proto_kraft_gate))
         return FALSE;
     return starts_kafka(tvb, pinfo);
 }
@@ -261,7 +245,7 @@ call_port_owner(dissector_handle_t owner, tvbuff_t *tvb, packet_info *pinfo, pro
     int consumed = owner ? call_dissector_only(owner, tvb, pinfo, tree, data) : 0;
 
     if (consumed != 0 && !PINFO_FD_VISITED(pinfo))
-        conversation_add_proto_data(find_or_create_conversation(pinfo), proto_gate, GUINT_TO_POINTER(1));
+        conversation_add_proto_data(find_or_create_conversation(pinfo), proto_kraft_gate, GUINT_TO_POINTER(1));
     return consumed;
 }
 
@@ -316,7 +300,7 @@ static int
 dissect_broker_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     pinfo->can_desegment = pinfo->saved_can_desegment;
-    if (is_enabled())
+    if (kraft_is_enabled())
         return dissect_by_port(tvb, pinfo, tree, data);
     return kafka_handle ? call_dissector_only(kafka_handle, tvb, pinfo, tree, data) : 0;
 }
@@ -370,13 +354,6 @@ register_gates(void)
     claim_broker_port();
 }
 
-static void
-read_port_preferences(void)
-{
-    kraft_read_controller_ports();
-    kraft_claim_tls_ports();
-}
-
 void
 kraft_register_dissectors(void)
 {
@@ -392,10 +369,4 @@ kraft_register_dissectors(void)
     heur_dissector_add("tcp", heuristic_tcp, "KRaft over TCP", "kraft_tcp", proto_kraft, HEURISTIC_ENABLE);
     heur_dissector_add("tls", heuristic_tls, "KRaft over TLS", "kraft_tls", proto_kraft, HEURISTIC_ENABLE);
     register_gates();
-    kraft_register_tls();
-    kraft_register_dns();
-    kraft_register_tcp(kraft_postdissect_frame, proto_gate);
-    register_init_routine(read_port_preferences);
-    kraft_register_formats();
-    register_init_routine(kraft_check_subdissectors);
 }

@@ -3,6 +3,23 @@
 
 int proto_kraft = -1;
 
+/* A part of the protocol that adds no layer to a frame. It is also the key for the conversation data of ports.c. */
+int proto_kraft_gate = -1;
+
+/* Whether the user has left the protocol enabled. epan does not check that for the gates of other protocols. */
+gboolean
+kraft_is_enabled(void)
+{
+    return proto_is_protocol_enabled(find_protocol_by_id(proto_kraft));
+}
+
+/* Each program has a fixed name, whatever its file is called. */
+gboolean
+kraft_is_tshark(void)
+{
+    return g_strcmp0(g_get_prgname(), "tshark") == 0;
+}
+
 /* Creates a gate as a part of its owner's protocol. It needs a unique name, because Decode As reports duplicates. */
 dissector_handle_t
 kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix)

@@ -1,6 +1,5 @@
 /*
- * Passes PDUs between epan and Rust. Also contains what Wireshark's headers define as macros or inline functions. There
- * is no protocol logic here.
+ * Passes PDUs between epan and Rust. There is no protocol logic here.
  *
  * epan reports errors with longjmp, which must never cross Rust. Therefore, each entry point works in steps: it
  * collects what Rust needs; Rust decodes without calling epan; Rust paints through the wrappers of guard.c; after Rust
@@ -11,11 +10,9 @@
 #include <string.h>
 
 #include <epan/column-info.h>
-#include <epan/conversation.h>
 #include <epan/epan_dissect.h>
 #include <epan/exceptions.h>
 #include <epan/expert.h>
-#include <epan/prefs-int.h>
 #include <epan/proto_data.h>
 #include <epan/show_exception.h>
 #include <epan/tap.h>
@@ -24,36 +21,6 @@
 #define SIZE_PREFIX 4
 
 static int kraft_tap;
-
-/* Preferences. They are in C, because their type depends on the Wireshark version. */
-static kraft_bool desegment = TRUE;
-static guint max_message_size = 100 * 1024 * 1024;
-static guint session_timeout_ms = 9000;
-static kraft_bool verifies_all_records = FALSE;
-static const char *schema_folder = "";
-
-/* Whether the open file has a folder with Avro schemas. */
-static gboolean has_schema_folder;
-
-/* Called once per file, so a reload also finds schemas that were added to the folder. */
-static void
-read_schema_folder(void)
-{
-    has_schema_folder = schema_folder && schema_folder[0] != '\0';
-    kraft_set_schema_folder(has_schema_folder ? schema_folder : NULL);
-}
-
-/* The TCP preference for reassembly. Read once per file, because Wireshark reloads the file when preferences change. */
-static gboolean tcp_desegments;
-
-static void
-read_tcp_preferences(void)
-{
-    module_t *tcp = prefs_find_module("tcp");
-    pref_t *preference = tcp ? prefs_find_preference(tcp, "desegment_tcp_streams") : NULL;
-
-    tcp_desegments = !preference || prefs_get_bool_value(preference, pref_current);
-}
 
 static hf_ref_type
 ref_type_of(int protocol)
@@ -136,8 +103,8 @@ frame_state_of(packet_info *pinfo, guint32 frame)
 }
 
 /* Frame numbers start again with each file. */
-static void
-reset_first_pass(void)
+void
+kraft_reset_first_pass(void)
 {
     first_pass_frame = 0;
 }
@@ -217,7 +184,8 @@ determine_needs(kraft_pdu *pdu)
     determine_visibility(pdu);
     pdu->needs_experts = pdu->is_visible || needs_expert_fields || are_experts_tapped();
     pdu->needs_payloads = pdu->has_subdissectors
-        || (has_schema_folder && (pdu->needs_experts || has_expert_column || (tree && kraft_is_avro_referenced())));
+        || (kraft_prefs.has_schema_folder
+            && (pdu->needs_experts || has_expert_column || (tree && kraft_is_avro_referenced())));
     pdu->needs_builtin_fields = tree && are_builtin_fields_needed();
     pdu->needs_fields = pdu->is_visible || pdu->needs_payloads || pdu->needs_builtin_fields
         || (tree && (is_protocol_referenced(proto_kraft) || !PTREE_DATA(tree)->fake_protocols));
@@ -251,10 +219,10 @@ pdu_of_segment(packet_info *pinfo, proto_tree *tree)
     if (first_pass_frame == 0)
         limit_analysis(&pdu);
     kraft_fill_connection(&pdu);
-    pdu.time_ns = (gint64)pinfo->abs_ts.secs * 1000000000 + pinfo->abs_ts.nsecs;
-    pdu.session_timeout_ms = session_timeout_ms;
-    pdu.verifies_all_records = verifies_all_records;
-    pdu.is_reassembly_off = !desegment || !tcp_desegments;
+    pdu.time_ns = kraft_nanoseconds(&pinfo->abs_ts);
+    pdu.session_timeout_ms = kraft_prefs.session_timeout_ms;
+    pdu.verifies_all_records = kraft_prefs.verifies_all_records;
+    pdu.is_reassembly_off = !kraft_prefs.desegment || !kraft_prefs.tcp_desegments;
     pdu.first_pass = !PINFO_FD_VISITED(pinfo);
     return pdu;
 }
@@ -385,25 +353,9 @@ pdu_length(packet_info *pinfo _U_, tvbuff_t *tvb, int offset, void *data _U_)
 {
     guint32 size = tvb_get_ntohl(tvb, offset);
 
-    if (size > max_message_size)
+    if (size > kraft_prefs.max_message_size)
         return (guint)tvb_reported_length_remaining(tvb, offset);
     return SIZE_PREFIX + size;
-}
-
-kraft_segment
-kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp)
-{
-    kraft_segment segment = { .max_size = max_message_size };
-
-    segment.captured_length = tvb_captured_length(tvb);
-    segment.captured = segment.captured_length ? tvb_get_ptr(tvb, 0, segment.captured_length) : NULL;
-    segment.length = tvb_reported_length(tvb);
-    if (tcp) {
-        segment.has_sequence = TRUE;
-        segment.sequence = tcp->seq;
-        segment.next_sequence = tcp->nxtseq;
-    }
-    return segment;
 }
 
 /* Whether a segment is exactly one PDU, and was captured completely. Most are. */
@@ -452,7 +404,7 @@ static void
 dissect_pdus(kraft_pdu *pdu, tvbuff_t *tvb, kraft_split split)
 {
     packet_info *pinfo = pdu->pinfo;
-    const gboolean reassembles = desegment && !split.will_be_cut;
+    const gboolean reassembles = kraft_prefs.desegment && !split.will_be_cut;
 
     if (split.stray > 0 || !reassembles)
         tvb = tvb_new_subset_remaining(tvb, split.stray);
@@ -484,144 +436,9 @@ kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const
     return segment.captured_length;
 }
 
-static void
-register_preferences(module_t *module)
-{
-    prefs_register_bool_preference(module, "desegment", "Reassemble KRaft messages spanning multiple TCP segments",
-        "Whether the KRaft dissector should reassemble messages spanning multiple TCP segments. To use this option, you must "
-        "also enable \"Allow subdissectors to reassemble TCP streams\" in the TCP protocol settings.",
-        &desegment);
-    prefs_register_uint_preference(module, "max_message_size", "Maximum message size (bytes)",
-        "A message with a larger size prefix is reported as an error and is not reassembled. The default is Kafka's default "
-        "for socket.request.max.bytes (104857600).",
-        10, &max_message_size);
-    /* Old preference files may still contain it. */
-    prefs_register_obsolete_preference(module, "hand_over");
-    prefs_register_uint_preference(module, "session_timeout", "Broker session timeout (ms)",
-        "Set this to broker.session.timeout.ms of your controllers (Kafka's default is 9000). A controller fences a broker that "
-        "sends no heartbeat for that long. If the metadata log in the capture shows another timeout, that one is used.",
-        10, &session_timeout_ms);
-    prefs_register_bool_preference(module, "verify", "Check the records of every batch for the report",
-        "By default, a report checks the header and the checksum of every batch, but the records only in the first 256 KiB of "
-        "each connection, and again after a producer gets an error. The protocol tree always checks the batches that it shows.",
-        &verifies_all_records);
-    prefs_register_directory_preference(module, "schemas", "Folder with Avro schemas",
-        "Keys and values with the prefix of a Schema Registry are decoded with the file ID.avsc in this folder, where ID is "
-        "their schema id.",
-        &schema_folder);
-}
-
-/* Registers the protocol. This is the first of two calls from Wireshark. */
+/* Registers the tap of the statistics tree and the service response times. */
 void
-kraft_register_protocol(void)
+kraft_register_statistics_tap(void)
 {
-    proto_kraft = proto_register_protocol("Apache Kafka (KRaft)", "KRaft", "kraft");
-    kraft_register_items();
-    kraft_rethrow();
-    kraft_register_gate();
-    kraft_register_topics();
-    register_preferences(prefs_register_protocol(proto_kraft, NULL));
     kraft_tap = register_tap("kraft");
-    register_srt_table(proto_kraft, NULL, 1, kraft_srt_packet, kraft_srt_init, NULL);
-    kraft_register_window();
-    kraft_register_reports();
-}
-
-/* Registers the ports and heuristics that lead to the dissector. This is the second call from Wireshark. */
-void
-kraft_register_handoff(void)
-{
-    kraft_register_dissectors();
-    stats_tree_register_plugin("kraft", "kraft", "Kafka KRaft", TL_REQUIRES_NOTHING, kraft_tree_packet, kraft_tree_init,
-        kraft_tree_cleanup);
-    kraft_find_builtin_fields();
-}
-
-void
-kraft_register_plugin(void)
-{
-    static const proto_plugin plugin = { kraft_register_protocol, kraft_register_handoff };
-
-    register_init_routine(reset_first_pass);
-    register_init_routine(read_tcp_preferences);
-    register_init_routine(read_schema_folder);
-    register_init_routine(kraft_clear_connection_cache);
-    register_cleanup_routine(kraft_file_closed);
-    proto_register_plugin(&plugin);
-}
-
-void
-kraft_set_generated(proto_item *item)
-{
-    proto_item_set_generated(item);
-}
-
-void
-kraft_set_hidden(proto_item *item)
-{
-    proto_item_set_hidden(item);
-}
-
-/*
- * Sets the text of an item. The label must be UTF-8 without control characters. Then the result is the same as that of
- * proto_item_set_text(), which formats and checks it byte by byte and costs ten times as much. If the label contains
- * the value of the field, that starts at value_at and goes to the end; otherwise, value_at is 0. Columns with details
- * show this part.
- */
-void
-kraft_set_label(proto_item *item, const char *label, guint32 length, guint32 value_at _U_)
-{
-    field_info *info = item ? PITEM_FINFO(item) : NULL;
-
-    if (!info || proto_item_is_hidden(item) || length >= ITEM_LABEL_LENGTH) {
-        proto_item_set_text(item, "%s", label);
-        return;
-    }
-    if (!info->rep)
-        info->rep = wmem_new(PNODE_POOL(item), item_label_t);
-#if KRAFT_WIRESHARK >= 406
-    info->rep->value_pos = value_at;
-    info->rep->value_len = value_at ? length - value_at : 0;
-#endif
-    memcpy(info->rep->representation, label, length + 1);
-}
-
-/*
- * Sets the Info column, which must be writable. As for kraft_set_label(), the text must be UTF-8 without control
- * characters. Then the result is the same as that of col_add_str().
- */
-void
-kraft_set_info(column_info *columns, const char *info, guint32 length)
-{
-    int i;
-
-    for (i = columns->col_first[COL_INFO]; i >= 0 && i <= columns->col_last[COL_INFO]; i++) {
-        col_item_t *column = &columns->columns[i];
-
-        if (column->col_fence != 0 || length >= COL_MAX_INFO_LEN) {
-            col_add_str(columns, COL_INFO, info);
-            return;
-        }
-        if (column->fmt_matx[COL_INFO]) {
-            memcpy(column->col_buf, info, length + 1);
-            column->col_data = column->col_buf;
-        }
-    }
-}
-
-/*
- * Finds or adds a row in a statistics tree, and updates its value as mode says. Returns the id of the row. All rows are
- * created as possible parents: epan would search for other rows by name in the whole tree.
- */
-int
-kraft_tree_row(stats_tree *tree, const char *name, int parent, manip_node_mode mode, gint value)
-{
-    return stats_tree_manip_node_int(mode, tree, name, parent, TRUE, value);
-}
-
-/* Keeps rows that have counted something above the others, however the user sorts them. */
-void
-kraft_tree_set_sort_top(stats_tree *tree, const char *name, int parent, gboolean has_counted)
-{
-    stats_tree_manip_node_int(has_counted ? MN_SET_FLAGS : MN_CLEAR_FLAGS, tree, name, parent, TRUE, ST_FLG_SORT_TOP);
 }

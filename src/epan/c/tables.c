@@ -445,13 +445,6 @@ kraft_report_unread_records(const char *text)
     report_failure("-z kraft,records: %s", text);
 }
 
-/* Each program has a fixed name, whatever its file is called. */
-gboolean
-kraft_is_tshark(void)
-{
-    return g_strcmp0(g_get_prgname(), "tshark") == 0;
-}
-
 /* tshark has only its command line. Other programs can ask for a report after they have read the file. */
 gboolean
 kraft_may_ask_for_report(void)

@@ -65,8 +65,7 @@ dissect_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
     dissector_handle_t owner =
         (dissector_handle_t)g_hash_table_lookup(port_owners, GUINT_TO_POINTER(pinfo->match_uint));
 
-    if (kraft_is_tls_port((guint16)pinfo->match_uint) && kraft_begins_tls_record(&segment)
-        && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
+    if (kraft_is_tls_port((guint16)pinfo->match_uint) && kraft_begins_tls_record(&segment) && kraft_is_enabled())
         return kraft_dissect_tls_records(tvb, pinfo, tree, data, pinfo->num);
     pinfo->can_desegment = pinfo->saved_can_desegment;
     return owner ? call_dissector_only(owner, tvb, pinfo, tree, data) : 0;

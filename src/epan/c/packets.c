@@ -1,0 +1,52 @@
+/* Describes the current packet for Rust: its time, its endpoints and its bytes. */
+#include "parts.h"
+
+/* Whether the sender of a packet is side B. The sides are ordered by port, and then by address. */
+gboolean
+kraft_source_is_b(packet_info *pinfo)
+{
+    if (pinfo->srcport != pinfo->destport)
+        return pinfo->srcport > pinfo->destport;
+    return cmp_address(&pinfo->src, &pinfo->dst) > 0;
+}
+
+gint64
+kraft_nanoseconds(const nstime_t *time)
+{
+    return (gint64)time->secs * 1000000000 + time->nsecs;
+}
+
+/* The frame and endpoints of a packet. */
+kraft_packet
+kraft_packet_of(packet_info *pinfo)
+{
+    gboolean is_b = kraft_source_is_b(pinfo);
+    kraft_packet packet = { .sender_is_b = is_b };
+
+    packet.frame = kraft_frame_of(pinfo);
+    packet.time_ns = kraft_nanoseconds(&pinfo->abs_ts);
+    packet.addresses[is_b] = (const guint8 *)pinfo->src.data;
+    packet.address_lengths[is_b] = pinfo->src.len;
+    packet.ports[is_b] = pinfo->srcport;
+    packet.addresses[!is_b] = (const guint8 *)pinfo->dst.data;
+    packet.address_lengths[!is_b] = pinfo->dst.len;
+    packet.ports[!is_b] = pinfo->destport;
+    return packet;
+}
+
+/* The bytes of a buffer. `tcp` is NULL if they have no sequence numbers. */
+kraft_segment
+kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp)
+{
+    kraft_segment segment = { .max_size = kraft_prefs.max_message_size };
+
+    segment.captured_length = tvb_captured_length(tvb);
+    segment.captured = segment.captured_length ? tvb_get_ptr(tvb, 0, segment.captured_length) : NULL;
+    segment.length = tvb_reported_length(tvb);
+    if (tcp) {
+        segment.has_sequence = TRUE;
+        segment.sequence = tcp->seq;
+        segment.next_sequence = tcp->nxtseq;
+    }
+    return segment;
+}

@@ -1,0 +1,84 @@
+/* The preferences. They are in C, because their types depend on the Wireshark version. */
+#include "parts.h"
+
+#include <epan/prefs-int.h>
+
+kraft_preferences kraft_prefs = {
+    .desegment = TRUE,
+    .max_message_size = 100 * 1024 * 1024,
+    .session_timeout_ms = 9000,
+    .schema_folder = "",
+};
+
+void
+kraft_register_preferences(void)
+{
+    module_t *module = prefs_register_protocol(proto_kraft, NULL);
+
+    prefs_register_bool_preference(module, "desegment", "Reassemble KRaft messages spanning multiple TCP segments",
+        "Whether the KRaft dissector should reassemble messages spanning multiple TCP segments. To use this option, you must "
+        "also enable \"Allow subdissectors to reassemble TCP streams\" in the TCP protocol settings.",
+        &kraft_prefs.desegment);
+    prefs_register_uint_preference(module, "max_message_size", "Maximum message size (bytes)",
+        "A message with a larger size prefix is reported as an error and is not reassembled. The default is Kafka's default "
+        "for socket.request.max.bytes (104857600).",
+        10, &kraft_prefs.max_message_size);
+    /* Old preference files may still contain it. */
+    prefs_register_obsolete_preference(module, "hand_over");
+    prefs_register_uint_preference(module, "session_timeout", "Broker session timeout (ms)",
+        "Set this to broker.session.timeout.ms of your controllers (Kafka's default is 9000). A controller fences a broker that "
+        "sends no heartbeat for that long. If the metadata log in the capture shows another timeout, that one is used.",
+        10, &kraft_prefs.session_timeout_ms);
+    prefs_register_bool_preference(module, "verify", "Check the records of every batch for the report",
+        "By default, a report checks the header and the checksum of every batch, but the records only in the first 256 KiB of "
+        "each connection, and again after a producer gets an error. The protocol tree always checks the batches that it shows.",
+        &kraft_prefs.verifies_all_records);
+    prefs_register_directory_preference(module, "schemas", "Folder with Avro schemas",
+        "Keys and values with the prefix of a Schema Registry are decoded with the file ID.avsc in this folder, where ID is "
+        "their schema id.",
+        &kraft_prefs.schema_folder);
+}
+
+/* The controller ports from the preference. */
+static range_t *controller_ports;
+
+static gboolean
+does_tcp_desegment(void)
+{
+    module_t *tcp = prefs_find_module("tcp");
+    pref_t *preference = tcp ? prefs_find_preference(tcp, "desegment_tcp_streams") : NULL;
+
+    return !preference || prefs_get_bool_value(preference, pref_current);
+}
+
+/*
+ * Starts the analysis of a file with the current preferences. Wireshark reloads the file when they change. A reload
+ * also finds schemas that were added to the folder.
+ */
+void
+kraft_start_analysis(void)
+{
+    controller_ports = range_copy(wmem_file_scope(), prefs_get_range_value("kraft", "tcp.port"));
+    if (controller_ports)
+        kraft_file_opened(controller_ports->ranges, controller_ports->nranges);
+    else
+        kraft_file_opened(NULL, 0);
+    kraft_prefs.tcp_desegments = does_tcp_desegment();
+    kraft_prefs.has_schema_folder = kraft_prefs.schema_folder && kraft_prefs.schema_folder[0] != '\0';
+    kraft_set_schema_folder(kraft_prefs.has_schema_folder ? kraft_prefs.schema_folder : NULL);
+}
+
+/* Whether the preference contains a port. Wireshark itself keeps calling the dissector for ports that were removed. */
+gboolean
+kraft_is_controller_port(guint32 port)
+{
+    return value_is_in_range(controller_ports, port);
+}
+
+/* Whether the preference contains this port only. */
+gboolean
+kraft_is_only_controller_port(guint32 port)
+{
+    return controller_ports && controller_ports->nranges == 1 && controller_ports->ranges[0].low == port &&
+        controller_ports->ranges[0].high == port;
+}

@@ -1,0 +1,55 @@
+/* Registers the plugin with Wireshark. This file calls the others, and none of them calls it. */
+#include "parts.h"
+
+/* Registers the protocol. This is the first of two calls from Wireshark. */
+static void
+kraft_register_protocol(void)
+{
+    proto_kraft = proto_register_protocol("Apache Kafka (KRaft)", "KRaft", "kraft");
+    kraft_register_items();
+    kraft_rethrow();
+    proto_kraft_gate = proto_register_protocol_in_name_only("KRaft, by content", "KRaft by content",
+        "kraft.by_content", proto_kraft, FT_PROTOCOL);
+    kraft_register_topics();
+    kraft_register_preferences();
+    kraft_register_statistics_tap();
+    register_srt_table(proto_kraft, NULL, 1, kraft_srt_packet, kraft_srt_init, NULL);
+    kraft_register_window();
+    kraft_register_reports();
+}
+
+/* Wireshark calls this before it reads a file, and before it redissects one. */
+static void
+on_file_open(void)
+{
+    kraft_start_analysis();
+    kraft_record_health(kraft_may_ask_for_report());
+    kraft_claim_tls_ports();
+    kraft_check_subdissectors();
+    kraft_clear_connection_cache();
+    kraft_reset_first_pass();
+}
+
+/* Registers the ports and heuristics that lead to the dissector. This is the second call from Wireshark. */
+static void
+kraft_register_handoff(void)
+{
+    kraft_register_dissectors();
+    kraft_register_tls();
+    kraft_register_dns();
+    kraft_register_tcp(kraft_postdissect_frame);
+    kraft_register_formats();
+    register_init_routine(on_file_open);
+    stats_tree_register_plugin("kraft", "kraft", "Kafka KRaft", TL_REQUIRES_NOTHING, kraft_tree_packet, kraft_tree_init,
+        kraft_tree_cleanup);
+    kraft_find_builtin_fields();
+}
+
+void
+kraft_register_plugin(void)
+{
+    static const proto_plugin plugin = { kraft_register_protocol, kraft_register_handoff };
+
+    register_cleanup_routine(kraft_file_closed);
+    proto_register_plugin(&plugin);
+}
