@@ -186,6 +186,9 @@ impl Capture {
             ..template
         };
         let state = self.analysis.state.connection_mut(connection_id);
+        if segment.sequence.is_none() {
+            state.on_decrypted_data(sender);
+        }
         let Some(first) = state.first_pdu(sender, &segment) else {
             self.dissect_pdu(&captured, stray_pdu(length));
             return;

@@ -2,13 +2,17 @@
 //! accordingly.
 
 use super::Analysis;
+use super::conversation::is_expected_response;
 use crate::bytes::name::Endpoint;
 use crate::bytes::pdu::ConnectionId;
 use crate::bytes::tape::Tape;
-use crate::net::framing::{ForeignProtocol, Framer, Segment, detect_foreign_protocol, may_start_request};
+use crate::net::framing::{ForeignProtocol, Framer, MAX_SIZE, Segment, detect_foreign_protocol, may_start_request};
 use crate::net::proxy;
-use crate::net::recognize::{SenderRole, Side, find_produce, is_kafka_connection};
+use crate::net::recognize::{
+    RequestLikelihood, SenderRole, Side, find_produce, is_kafka_connection, request_likelihood,
+};
 use crate::net::route::Route;
+use crate::schema::Direction;
 
 /// The protocol of the data in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,6 +120,27 @@ impl Analysis {
     /// Records which side is the client, after it has [started](Analysis::starts_kafka) a connection with a request.
     pub(crate) fn set_client(&mut self, connection: ConnectionId, sender: Side) {
         self.state.connection_mut(connection).client = Some(sender);
+    }
+
+    /// Tells requests from responses by their content, on a connection without addresses. `captured` starts with the
+    /// size prefix, and `tape` is scratch space. Side A becomes the client. Call this only in the first pass.
+    pub(crate) fn infer_direction(&mut self, connection: ConnectionId, captured: &[u8], tape: &mut Tape) -> Direction {
+        let connection = self.state.connection_mut(connection);
+        connection.expected_client = Some(Side::A);
+
+        let length = captured.len() as u32;
+        if request_likelihood(captured, length) == RequestLikelihood::Strong {
+            return Direction::Request;
+        }
+        if is_expected_response(captured, connection) {
+            return Direction::Response;
+        }
+        let continues_request = !connection.flows[Side::A as usize].is_between_messages();
+        if continues_request || is_kafka_connection(captured, length, MAX_SIZE, SenderRole::Client, tape) {
+            Direction::Request
+        } else {
+            Direction::Response
+        }
     }
 
     /// Whether requests were read on a connection without TLS. From then on, it is Kafka whatever its port is.

@@ -233,15 +233,18 @@ fn detect_kind(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduK
     // While raw SASL tokens are exchanged, only unmistakable requests and expected responses are messages.
     let is_message = match direction {
         Direction::Request => request_likelihood(pdu.captured, pdu.length) == RequestLikelihood::Strong,
-        Direction::Response => {
-            i32_at(pdu.captured, RESPONSE_CORRELATION_ID_AT).is_some_and(|id| connection.exchanges.contains(id))
-        }
+        Direction::Response => is_expected_response(pdu.captured, connection),
     };
     if is_message {
         PduKind::Message
     } else {
         PduKind::SaslToken
     }
+}
+
+/// Whether a PDU, if it is read as a response, has the correlation id of a request in flight.
+pub(super) fn is_expected_response(captured: &[u8], connection: &Connection) -> bool {
+    i32_at(captured, RESPONSE_CORRELATION_ID_AT).is_some_and(|id| connection.exchanges.contains(id))
 }
 
 /// Whether a client sends something other than a request where SaslAuthenticate is due. That is its token, which must

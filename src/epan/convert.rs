@@ -156,7 +156,7 @@ impl sys::kraft_packet {
     /// The address pointers must be valid for the given lengths.
     pub(super) unsafe fn route(&self) -> Route {
         // SAFETY: as the caller promises.
-        let address = |side: usize| unsafe { byte_slice(self.addresses[side], self.address_lengths[side]) };
+        let address = |side: usize| unsafe { byte_slice(self.addresses[side], self.address_length) };
         let hosts = match (ip_address(address(0)), ip_address(address(1))) {
             (Some(a), Some(b)) => Some([a, b]),
             _ => None,

@@ -3,6 +3,7 @@
 use std::ffi::{CStr, c_char, c_int};
 use std::path::Path;
 
+use super::convert::byte_slice;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::panics::{catch_panic, panic_for_test};
 use super::plugin::{Plugin, with_plugin};
@@ -17,6 +18,7 @@ use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::avro::AvroDecoder;
 use crate::net::framing::Segment;
 use crate::report::taps::Taps;
+use crate::schema::Direction;
 
 /// Resets the state when a capture file is opened. The `count` ranges are the controller ports from the preference.
 #[unsafe(no_mangle)]
@@ -131,16 +133,31 @@ extern "C" fn kraft_frame_has_pdus(frame: u32) -> c_int {
 
 /// Determines how a segment is split into PDUs. Later passes use what the first pass has recorded.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_split_segment(next: *const sys::kraft_pdu, segment: *const sys::kraft_segment) -> sys::kraft_split {
+extern "C" fn kraft_split_segment(next: *mut sys::kraft_pdu, segment: *const sys::kraft_segment) -> sys::kraft_split {
     // SAFETY: the shim passes its own structs, with the bytes of this packet.
-    let split = with_plugin(|plugin| unsafe { split_segment(&mut plugin.analysis, &*next, &(*segment).as_segment()) });
+    let split = with_plugin(|plugin| unsafe { split_segment(plugin, &mut *next, &(*segment).as_segment()) });
     split.unwrap_or(sys::kraft_split {
         stray: 0,
         will_be_cut: 0,
     })
 }
 
-fn split_segment(analysis: &mut Analysis, next: &sys::kraft_pdu, segment: &Segment) -> sys::kraft_split {
+/// Sets the sender of a PDU whose frame has no addresses, as with a user DLT. Side A is the client.
+#[cold]
+fn infer_sender(plugin: &mut Plugin, pdu: &mut sys::kraft_pdu, captured: &[u8]) {
+    let analysis = &mut plugin.analysis;
+    let direction = match pdu.pass() {
+        Pass::First => Some(analysis.infer_direction(pdu.connection(), captured, &mut plugin.tape)),
+        Pass::Again(id) => id.and_then(|id| analysis.state.pdus.direction(id)),
+    };
+    pdu.sender_is_b = (direction == Some(Direction::Response)).into();
+}
+
+fn split_segment(plugin: &mut Plugin, next: &mut sys::kraft_pdu, segment: &Segment) -> sys::kraft_split {
+    if next.lacks_direction != 0 {
+        infer_sender(plugin, next, segment.captured);
+    }
+    let analysis = &mut plugin.analysis;
     let stray = match next.pass() {
         Pass::First => record_segment(analysis, next, segment),
         Pass::Again(Some(id)) => analysis.state.pdus.stray_bytes(id, next.frame, segment.length),
@@ -158,6 +175,12 @@ fn split_segment(analysis: &mut Analysis, next: &sys::kraft_pdu, segment: &Segme
 /// Records a segment in the first pass. Returns the number of bytes before the first PDU that starts in it.
 fn record_segment(analysis: &mut Analysis, next: &sys::kraft_pdu, segment: &Segment) -> u32 {
     analysis.on_segment(next.connection(), segment);
+    if next.is_decrypted != 0 {
+        analysis
+            .state
+            .connection_mut(next.connection())
+            .on_decrypted_data(next.sender());
+    }
     let stray = analysis.stray_bytes(next.connection(), next.sender(), segment);
     if 0 < stray && stray < segment.length {
         analysis.state.pdus.set_next_stray_bytes(stray);
@@ -188,6 +211,12 @@ extern "C" fn kraft_decode(packet: *mut sys::kraft_pdu) {
 /// As for [`sys::kraft_pdu::as_pdu`].
 unsafe fn decode(packet: &mut sys::kraft_pdu, plugin: &mut Plugin) {
     plugin.summary = None;
+    // One frame may have both a request and its response.
+    if packet.lacks_direction != 0 {
+        // SAFETY: as the caller promises.
+        let captured = unsafe { byte_slice(packet.captured, packet.captured_length) };
+        infer_sender(plugin, packet, captured);
+    }
     // SAFETY: as the caller promises.
     let pdu = unsafe { packet.as_pdu() };
     let analysis = &mut plugin.analysis;

@@ -39,7 +39,7 @@ pub struct Segment<'a> {
     pub captured: &'a [u8],
     /// The length on the wire, in bytes.
     pub length: u32,
-    /// The TCP sequence numbers. `None` for data that was decrypted from TLS.
+    /// The TCP sequence numbers. `None` unless the data comes directly from TCP, for example inside TLS.
     pub sequence: Option<SeqRange>,
     /// The largest plausible size prefix.
     pub max_size: u32,
@@ -96,6 +96,14 @@ impl<'a> Segment<'a> {
             offset += u64::from(SIZE_PREFIX_LENGTH) + u64::from(size);
         }
         offset == u64::from(self.length)
+    }
+
+    /// The size prefix of the [trailing PDU](Segment::trailing_pdu). Returns `None` if there is no such PDU, or if its
+    /// size prefix is incomplete.
+    fn trailing_size(&self, pdu_offset: u32) -> Option<u32> {
+        // With 0 as the first sequence number, `start` is an offset in the segment.
+        let pdu = self.trailing_pdu(0, pdu_offset)?;
+        self.size_prefix_at(pdu.start as usize)
     }
 
     /// Follows the size prefixes from the PDU at `pdu_offset` on, and returns the PDU that continues after the segment,
@@ -246,6 +254,8 @@ pub(crate) struct Framer {
     next_seq: Option<u32>,
     /// The PDU that continues after the last segment.
     partial_pdu: Option<TrailingPdu>,
+    /// Without sequence numbers: the size prefix of the PDU that continues after the last segment.
+    partial_size: Option<u32>,
     /// Whether any segment has started after the expected sequence number.
     pub(crate) has_skipped: bool,
 }
@@ -284,7 +294,7 @@ impl Framer {
 
     /// Whether the last PDU is complete, and the start of the next one is known.
     pub(crate) fn is_between_messages(&self) -> bool {
-        self.partial_pdu.is_none() && self.state != FramingState::Lost
+        self.partial_pdu.is_none() && self.partial_size.is_none() && self.state != FramingState::Lost
     }
 
     /// Whether the last PDU is incomplete.
@@ -320,6 +330,10 @@ impl Framer {
                 remaining = pdu.end.map(|end| end.wrapping_sub(range.start));
             }
         }
+        // Without sequence numbers, only the size prefix shows whether the lower layer has reassembled the PDU.
+        if let Some(size) = self.partial_size.take() {
+            continues_pdu = segment.size_prefix_at(0) != Some(size);
+        }
 
         let pdu_offset = if self.starts_pdu(segment, continues_pdu, from_client, is_pending) {
             Some(0)
@@ -338,11 +352,10 @@ impl Framer {
         }
         self.state = FramingState::InSync;
         match (pdu_offset, remaining) {
-            (Some(offset), _) => {
-                self.partial_pdu = segment
-                    .sequence
-                    .and_then(|range| segment.trailing_pdu(range.start, offset));
-            }
+            (Some(offset), _) => match segment.sequence {
+                Some(range) => self.partial_pdu = segment.trailing_pdu(range.start, offset),
+                None => self.partial_size = segment.trailing_size(offset),
+            },
             (None, Some(remaining)) if remaining > segment.length => {}
             (None, Some(remaining)) if remaining == segment.length => self.partial_pdu = None,
             (None, _) => self.state = FramingState::Lost,

@@ -360,17 +360,18 @@ impl Connection {
         Some(self.endpoints[client.other() as usize])
     }
 
+    /// Records that data from `sender` was decrypted from TLS.
+    pub fn on_decrypted_data(&mut self, sender: Side) {
+        self.inside_tls = true;
+        self.decryption[sender as usize] = DecryptionStatus::Working;
+    }
+
     /// Advances the framing over `segment`. Returns the offset of the first PDU that starts in it, or `None` if none
     /// does.
     ///
     /// Call this only in the first pass; later passes use the recorded PDUs.
     pub fn first_pdu(&mut self, sender: Side, segment: &Segment) -> Option<u32> {
         let from_client = self.client.or(self.expected_client).map(|client| client == sender);
-        // Decrypted data has no TCP sequence number.
-        if segment.sequence.is_none() {
-            self.inside_tls = true;
-            self.decryption[sender as usize] = DecryptionStatus::Working;
-        }
         if self.flows[sender as usize].follows_gap(segment) {
             self.gaps.count_hole();
         }

@@ -1,6 +1,7 @@
 //! Tests of the plugin in a real tshark.
 
 mod avro;
+mod callers;
 mod connect;
 mod coordinators;
 mod copies;

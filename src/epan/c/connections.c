@@ -175,6 +175,17 @@ kraft_connection_of_payload(packet_info *pinfo)
     return PINFO_FD_VISITED(pinfo) ? connection : kraft_route_payload(connection);
 }
 
+/*
+ * Makes TCP call a dissector for the connection from first_frame on. Earlier frames must look the same in a second
+ * pass. Any other caller keeps its conversation.
+ */
+void
+kraft_hand_over(packet_info *pinfo, const kraft_caller *caller, guint32 first_frame, dissector_handle_t handle)
+{
+    if (caller->layer == KRAFT_FROM_TCP && !PINFO_FD_VISITED(pinfo))
+        conversation_set_dissector_from_frame_number(find_or_create_conversation(pinfo), first_frame, handle);
+}
+
 /* Sets the connection of a PDU, and its sides. */
 void
 kraft_fill_connection(kraft_pdu *pdu)
@@ -184,6 +195,7 @@ kraft_fill_connection(kraft_pdu *pdu)
 
     pdu->connection = kraft_connection_of_payload(pinfo);
     pdu->sender_is_b = is_b;
+    pdu->lacks_direction = pinfo->srcport == pinfo->destport && addresses_equal(&pinfo->src, &pinfo->dst);
     pdu->server = server_by_port(pinfo, is_b);
 }
 
@@ -211,7 +223,7 @@ report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, void *ip)
         .time_ns = kraft_nanoseconds(&pinfo->abs_ts),
         .source = (const guint8 *)pinfo->src.data,
         .destination = (const guint8 *)pinfo->dst.data,
-        .address_length = pinfo->src.len == pinfo->dst.len ? pinfo->src.len : 0,
+        .address_length = kraft_ip_length(pinfo),
         .id = ipv4 ? ipv4->ip_id : 0,
         .payload = kraft_segment_of(tvb, NULL),
     };

@@ -44,6 +44,8 @@ typedef struct {
     gint64 time_ns;                        /* of the frame, since the epoch */
     guint32 connection;                    /* from kraft_add_connection() */
     gboolean sender_is_b;                  /* sides are ordered by port, then by address: A is the lower one */
+    gboolean lacks_direction;              /* source and destination are the same, so Rust sets sender_is_b */
+    gboolean is_decrypted;                 /* the bytes come from TLS */
     gint server;                           /* the server according to its port: 0 is A, 1 is B, -1 unknown */
     guint32 session_timeout_ms;            /* from the preference */
     gboolean verifies_all_records;         /* from the preference */
@@ -62,7 +64,7 @@ typedef struct {
     const guint8 *captured;
     guint32 captured_length;
     guint32 length;
-    gboolean has_sequence; /* whether the next two fields are known (not inside TLS) */
+    gboolean has_sequence; /* whether the next two fields are known (only from TCP) */
     guint32 sequence;
     guint32 next_sequence;
     guint32 max_size;      /* the maximum plausible size prefix */
@@ -80,9 +82,9 @@ typedef struct {
     gint64 time_ns;
     gboolean sender_is_b;
     const guint8 *addresses[2];
-    guint32 address_lengths[2];
+    guint32 address_length; /* of both addresses; 0 if they are no IP addresses */
     guint16 ports[2];
-    guint32 connection;  /* from kraft_add_connection(); 0 if nothing was dissected on it */
+    guint32 connection;     /* from kraft_add_connection(); 0 if nothing was dissected on it */
 } kraft_packet;
 
 /* An IP packet with a TCP segment, as it was captured. */
@@ -178,7 +180,7 @@ gboolean kraft_starts_kafka(const kraft_packet *packet, const kraft_segment *seg
 void kraft_set_client(guint32 connection, gboolean sender_is_b);
 kraft_classification kraft_classify_segment(const kraft_incoming_segment *incoming);
 gboolean kraft_is_plaintext_kafka(guint32 connection);
-kraft_split kraft_split_segment(const kraft_pdu *next, const kraft_segment *segment);
+kraft_split kraft_split_segment(kraft_pdu *next, const kraft_segment *segment);
 void kraft_decode(kraft_pdu *pdu);
 void kraft_paint(kraft_pdu *pdu);
 void kraft_register_items(void);

@@ -16,20 +16,27 @@ kraft_nanoseconds(const nstime_t *time)
     return (gint64)time->secs * 1000000000 + time->nsecs;
 }
 
+/* The length in bytes of each address of a packet; 0 unless both are IPv4 or both are IPv6. */
+guint32
+kraft_ip_length(const packet_info *pinfo)
+{
+    const int type = pinfo->src.type;
+
+    return type == pinfo->dst.type && (type == AT_IPv4 || type == AT_IPv6) ? pinfo->src.len : 0;
+}
+
 /* The frame and endpoints of a packet. */
 kraft_packet
 kraft_packet_of(packet_info *pinfo)
 {
     gboolean is_b = kraft_source_is_b(pinfo);
-    kraft_packet packet = { .sender_is_b = is_b };
+    kraft_packet packet = { .sender_is_b = is_b, .address_length = kraft_ip_length(pinfo) };
 
     packet.frame = kraft_frame_of(pinfo);
     packet.time_ns = kraft_nanoseconds(&pinfo->abs_ts);
     packet.addresses[is_b] = (const guint8 *)pinfo->src.data;
-    packet.address_lengths[is_b] = pinfo->src.len;
     packet.ports[is_b] = pinfo->srcport;
     packet.addresses[!is_b] = (const guint8 *)pinfo->dst.data;
-    packet.address_lengths[!is_b] = pinfo->dst.len;
     packet.ports[!is_b] = pinfo->destport;
     return packet;
 }

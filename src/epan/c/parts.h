@@ -74,15 +74,35 @@ void kraft_start_analysis(void);
 gboolean kraft_is_controller_port(guint32 port);
 gboolean kraft_is_only_controller_port(guint32 port);
 
+/* callers.c: finds out who has called an entry point, and what its argument `data` is */
+typedef enum {
+    KRAFT_FROM_TCP,
+    KRAFT_FROM_TLS,
+    KRAFT_FROM_EXPORT, /* a file of exported PDUs */
+    KRAFT_FROM_OTHER,  /* a user DLT, a Lua script or another protocol */
+} kraft_layer;
+
+typedef struct {
+    kraft_layer layer;
+    struct tcpinfo *tcp;   /* NULL if there are no sequence numbers */
+    gboolean is_decrypted; /* the bytes come from TLS, now or before they were exported */
+} kraft_caller;
+
+void kraft_find_lower_protocols(void);
+kraft_caller kraft_caller_of(const packet_info *pinfo, void *data);
+dissector_handle_t *kraft_tls_app_handle(const kraft_caller *caller, void *data);
+
 /* packets.c: describes the current packet for Rust */
 gboolean kraft_source_is_b(packet_info *pinfo);
 gint64 kraft_nanoseconds(const nstime_t *time);
+guint32 kraft_ip_length(const packet_info *pinfo);
 kraft_packet kraft_packet_of(packet_info *pinfo);
 kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
 
 /* connections.c: finds the connection of a packet, and passes each TCP header to Rust */
 guint32 kraft_connection_of(packet_info *pinfo);
 guint32 kraft_connection_of_payload(packet_info *pinfo);
+void kraft_hand_over(packet_info *pinfo, const kraft_caller *caller, guint32 first_frame, dissector_handle_t handle);
 void kraft_fill_connection(kraft_pdu *pdu);
 void kraft_enable_postdissector(void);
 void kraft_clear_connection_cache(void);
@@ -92,7 +112,8 @@ void kraft_register_tcp(dissector_t postdissector);
 /* tls.c: finds out why TLS handshakes fail */
 void kraft_register_tls(void);
 void kraft_claim_tls_ports(void);
-int kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data, guint32 from);
+int kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const kraft_caller *caller,
+    guint32 first_frame);
 
 /* dns.c: finds failed DNS lookups */
 void kraft_register_dns(void);
@@ -119,7 +140,7 @@ void kraft_refresh_windows(guint32 frame);
 
 /* shim.c: dissects the messages in a segment, and shows the findings about the connection of a frame */
 int kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data);
-int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp);
+int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const kraft_caller *caller);
 void kraft_reset_first_pass(void);
 void kraft_register_statistics_tap(void);
 

@@ -7,7 +7,6 @@
 
 #include <epan/conversation.h>
 #include <epan/proto_data.h>
-#include <epan/dissectors/packet-tls.h>
 
 static dissector_handle_t kraft_handle;
 
@@ -65,19 +64,12 @@ cancel_reassembly(packet_info *pinfo)
         last->nxtpdu = last->seq;
 }
 
-/* Assigns the connection to Kafka from this frame on. Earlier frames must look the same in a second pass. */
-static void
-claim_conversation(packet_info *pinfo)
-{
-    conversation_set_dissector_from_frame_number(find_or_create_conversation(pinfo), pinfo->num, kraft_handle);
-}
-
 /* After the first request, the conversation stores the dissector, which is faster than checking each segment. */
 static void
-claim_if_plaintext_kafka(packet_info *pinfo)
+claim_if_plaintext_kafka(packet_info *pinfo, const kraft_caller *caller)
 {
     if (!PINFO_FD_VISITED(pinfo) && kraft_is_plaintext_kafka(kraft_connection_of(pinfo)))
-        claim_conversation(pinfo);
+        kraft_hand_over(pinfo, caller, pinfo->num, kraft_handle);
 }
 
 /*
@@ -85,19 +77,22 @@ claim_if_plaintext_kafka(packet_info *pinfo)
  * This makes sure that a second pass shows the same as the first.
  */
 static int
-dissect_proxied(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp,
-    kraft_classification result)
+dissect_proxied(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, kraft_caller caller, kraft_classification result)
 {
-    struct tcpinfo rest = *tcp;
     tvbuff_t *payload = tvb_new_subset_remaining(tvb, result.proxy_header);
+    struct tcpinfo rest;
 
-    show_proxy_header(tvb, pinfo, tree, &rest, result.proxy_header);
-    rest.seq += result.proxy_header;
+    if (caller.tcp) {
+        rest = *caller.tcp;
+        show_proxy_header(tvb, pinfo, tree, &rest, result.proxy_header);
+        rest.seq += result.proxy_header;
+        caller.tcp = &rest;
+    }
     if (result.protocol == KRAFT_TLS)
-        kraft_dissect_tls_records(payload, pinfo, tree, &rest, pinfo->num + 1);
+        kraft_dissect_tls_records(payload, pinfo, tree, &caller, pinfo->num + 1);
     else
-        kraft_dissect_segment(payload, pinfo, tree, &rest);
-    claim_if_plaintext_kafka(pinfo);
+        kraft_dissect_segment(payload, pinfo, tree, &caller);
+    claim_if_plaintext_kafka(pinfo, &caller);
     return tvb_captured_length(tvb);
 }
 
@@ -118,24 +113,27 @@ is_called_by_preference(guint32 port)
 static int
 dissect_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    const struct tcpinfo *tcp = (const struct tcpinfo *)data;
+    const kraft_caller caller = kraft_caller_of(pinfo, data);
     const guint32 port = is_called_by_preference(pinfo->match_uint) ? pinfo->match_uint : 0;
-    const kraft_classification result = classify_segment(tvb, pinfo, tcp, port);
+    const kraft_classification result = classify_segment(tvb, pinfo, caller.tcp, port);
 
     if (result.protocol == KRAFT_OTHER)
         return 0;
-    if (result.proxy_header > 0 && tcp)
-        return dissect_proxied(tvb, pinfo, tree, tcp, result);
+    if (result.proxy_header > 0)
+        return dissect_proxied(tvb, pinfo, tree, caller, result);
     /* TLS gets the connection, and returns the decrypted data. */
     if (result.protocol == KRAFT_TLS)
-        return kraft_dissect_tls_records(tvb, pinfo, tree, data, pinfo->num);
-    return kraft_dissect_segment(tvb, pinfo, tree, tcp);
+        return kraft_dissect_tls_records(tvb, pinfo, tree, &caller, pinfo->num);
+    return kraft_dissect_segment(tvb, pinfo, tree, &caller);
 }
 
 static int
 dissect_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
 {
-    return kraft_dissect_segment(tvb, pinfo, tree, NULL);
+    kraft_caller caller = kraft_caller_of(pinfo, NULL);
+
+    caller.is_decrypted = TRUE;
+    return kraft_dissect_segment(tvb, pinfo, tree, &caller);
 }
 
 /*
@@ -152,9 +150,28 @@ may_start_kafka(tvbuff_t *tvb, packet_info *pinfo)
     return kraft_frame_of(pinfo) == declined_frame || kraft_may_start_kafka(tvb_get_ptr(tvb, 0, length), length);
 }
 
-/* Whether a connection uses Kafka from this segment on. */
+/* What the heuristics and the gates have found out about a conversation. */
+typedef struct {
+    guint32 first_kafka_frame; /* 0 if no request was recognized */
+    gboolean has_other_owner;  /* the owner of its port has accepted a segment */
+} conversation_state;
+
+static conversation_state *
+conversation_state_of(packet_info *pinfo)
+{
+    conversation_t *conversation = find_or_create_conversation(pinfo);
+    conversation_state *state = (conversation_state *)conversation_get_proto_data(conversation, proto_kraft_gate);
+
+    if (!state) {
+        state = wmem_new0(wmem_file_scope(), conversation_state);
+        conversation_add_proto_data(conversation, proto_kraft_gate, state);
+    }
+    return state;
+}
+
+/* Whether a connection uses Kafka from this segment on. If so, it is claimed. */
 static gboolean
-starts_kafka(tvbuff_t *tvb, packet_info *pinfo)
+claim_if_kafka_starts(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller)
 {
     const kraft_segment segment = kraft_segment_of(tvb, NULL);
     const kraft_packet packet = kraft_packet_of(pinfo);
@@ -162,22 +179,53 @@ starts_kafka(tvbuff_t *tvb, packet_info *pinfo)
     if (!kraft_starts_kafka(&packet, &segment))
         return FALSE;
     kraft_set_client(kraft_connection_of(pinfo), packet.sender_is_b);
+    conversation_state_of(pinfo)->first_kafka_frame = kraft_frame_of(pinfo);
+    kraft_hand_over(pinfo, caller, pinfo->num, kraft_handle);
+    if (caller->layer == KRAFT_FROM_TCP)
+        cancel_reassembly(pinfo);
     return TRUE;
+}
+
+/* Whether the connection was claimed before. TCP remembers that itself, but other callers ask for each segment. */
+static gboolean
+is_claimed(packet_info *pinfo, const kraft_caller *caller)
+{
+    guint32 first_frame;
+
+    if (caller->layer == KRAFT_FROM_TCP)
+        return FALSE;
+    first_frame = conversation_state_of(pinfo)->first_kafka_frame;
+    return first_frame != 0 && first_frame <= kraft_frame_of(pinfo);
+}
+
+/* Whether a heuristic accepts a segment. */
+static gboolean
+is_recognized(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller)
+{
+    if (is_claimed(pinfo, caller))
+        return TRUE;
+    if (may_start_kafka(tvb, pinfo) && claim_if_kafka_starts(tvb, pinfo, caller))
+        return TRUE;
+    /*
+     * An exported PDU names a heuristic, instead of a port, if that has accepted it. It may have relied on the TCP
+     * handshake, which the export lacks.
+     */
+    return caller->layer == KRAFT_FROM_EXPORT && pinfo->match_uint == 0;
 }
 
 static kraft_bool
 heuristic_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
+    const kraft_caller caller = kraft_caller_of(pinfo, data);
+
     /*
      * The dissector of the conversation would be called first. It did not accept this frame, and the first pass
      * dissected it as Kafka.
      */
     if (PINFO_FD_VISITED(pinfo) && kraft_frame_has_pdus(kraft_frame_of(pinfo)))
         return dissect_tcp(tvb, pinfo, tree, data) != 0;
-    if (!may_start_kafka(tvb, pinfo) || !starts_kafka(tvb, pinfo))
+    if (!is_recognized(tvb, pinfo, &caller))
         return FALSE;
-    claim_conversation(pinfo);
-    cancel_reassembly(pinfo);
     dissect_tcp(tvb, pinfo, tree, data);
     return TRUE;
 }
@@ -188,13 +236,13 @@ static dissector_handle_t kraft_tls_handle;
 static kraft_bool
 heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    if (!may_start_kafka(tvb, pinfo) || !starts_kafka(tvb, pinfo))
+    const kraft_caller caller = kraft_caller_of(pinfo, data);
+    dissector_handle_t *app_handle = kraft_tls_app_handle(&caller, data);
+
+    if (!is_recognized(tvb, pinfo, &caller))
         return FALSE;
-#if KRAFT_WIRESHARK >= 402
-    *((struct tlsinfo *)data)->app_handle = kraft_tls_handle;
-#else
-    *(dissector_handle_t *)data = kraft_tls_handle;
-#endif
+    if (app_handle)
+        *app_handle = kraft_tls_handle;
     dissect_tls(tvb, pinfo, tree, data);
     return TRUE;
 }
@@ -229,13 +277,13 @@ heuristic_is_on(void)
 
 /* Whether a connection on a port of another dissector uses Kafka from this segment on. */
 static gboolean
-passes_gate(tvbuff_t *tvb, packet_info *pinfo)
+passes_gate(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller)
 {
-    if (!may_start_kafka(tvb, pinfo) || !heuristic_is_on())
+    if (is_claimed(pinfo, caller))
+        return TRUE;
+    if (!may_start_kafka(tvb, pinfo) || !heuristic_is_on() || conversation_state_of(pinfo)->has_other_owner)
         return FALSE;
-    if (conversation_get_proto_data(find_or_create_conversation(pinfo), proto_kraft_gate))
-        return FALSE;
-    return starts_kafka(tvb, pinfo);
+    return claim_if_kafka_starts(tvb, pinfo, caller);
 }
 
 /* Passes a segment to the owner of the port, and records that the owner has accepted it. */
@@ -245,7 +293,7 @@ call_port_owner(dissector_handle_t owner, tvbuff_t *tvb, packet_info *pinfo, pro
     int consumed = owner ? call_dissector_only(owner, tvb, pinfo, tree, data) : 0;
 
     if (consumed != 0 && !PINFO_FD_VISITED(pinfo))
-        conversation_add_proto_data(find_or_create_conversation(pinfo), proto_kraft_gate, GUINT_TO_POINTER(1));
+        conversation_state_of(pinfo)->has_other_owner = TRUE;
     return consumed;
 }
 
@@ -253,19 +301,21 @@ call_port_owner(dissector_handle_t owner, tvbuff_t *tvb, packet_info *pinfo, pro
 static int
 dissect_by_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    const kraft_classification result = classify_segment(tvb, pinfo, (const struct tcpinfo *)data, pinfo->match_uint);
+    const kraft_caller caller = kraft_caller_of(pinfo, data);
+    const kraft_classification result = classify_segment(tvb, pinfo, caller.tcp, pinfo->match_uint);
 
     if (result.protocol == KRAFT_OTHER)
         return 0;
     if (result.protocol == KRAFT_TLS && result.proxy_header == 0)
-        return kraft_dissect_tls_records(tvb, pinfo, tree, data, pinfo->num);
-    claim_if_plaintext_kafka(pinfo);
+        return kraft_dissect_tls_records(tvb, pinfo, tree, &caller, pinfo->num);
+    claim_if_plaintext_kafka(pinfo, &caller);
     return call_dissector_only(kraft_handle, tvb, pinfo, tree, data);
 }
 
 static int
 dissect_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
+    const kraft_caller caller = kraft_caller_of(pinfo, data);
     dissector_handle_t owner =
         (dissector_handle_t)g_hash_table_lookup(port_owners, GUINT_TO_POINTER(pinfo->match_uint));
 
@@ -274,10 +324,8 @@ dissect_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
      * dissector, not the gate.
      */
     pinfo->can_desegment = pinfo->saved_can_desegment;
-    if (!passes_gate(tvb, pinfo))
+    if (!passes_gate(tvb, pinfo, &caller))
         return call_port_owner(owner, tvb, pinfo, tree, data);
-    claim_conversation(pinfo);
-    cancel_reassembly(pinfo);
     return call_dissector_only(kraft_handle, tvb, pinfo, tree, data);
 }
 

@@ -20,7 +20,10 @@ kraft_is_tshark(void)
     return g_strcmp0(g_get_prgname(), "tshark") == 0;
 }
 
-/* Creates a gate as a part of its owner's protocol. It needs a unique name, because Decode As reports duplicates. */
+/*
+ * Creates a gate as a part of its owner's protocol. It needs a unique name, because Decode As reports duplicates. The
+ * handle needs a name, too: TCP exports the PDUs of a conversation under that of its dissector.
+ */
 dissector_handle_t
 kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix)
 {
@@ -28,6 +31,6 @@ kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix
     char *name = g_strdup_printf("%s%s", dissector_handle_get_protocol_short_name(owner), suffix);
     char *filter = g_strdup_printf("kraft.gate.%s", proto_get_protocol_filter_name(protocol));
 
-    return create_dissector_handle(gate,
+    return register_dissector(filter, gate,
         proto_register_protocol_in_name_only(name, name, filter, protocol, FT_PROTOCOL));
 }

@@ -34,6 +34,7 @@ on_file_open(void)
 static void
 kraft_register_handoff(void)
 {
+    kraft_find_lower_protocols();
     kraft_register_dissectors();
     kraft_register_tls();
     kraft_register_dns();

@@ -415,23 +415,47 @@ dissect_pdus(kraft_pdu *pdu, tvbuff_t *tvb, kraft_split split)
         pinfo->desegment_offset += split.stray;
 }
 
-/* Dissects a segment. tcp is NULL inside TLS. */
+/*
+ * Shows the PDUs in a frame of exported PDUs. Wireshark exports the bytes of each call of a dissector, so a long message
+ * is in the file twice: its first segment, and later all of it. Only the whole message may count.
+ */
+static void
+dissect_exported_pdus(kraft_pdu *pdu, tvbuff_t *tvb, kraft_split split)
+{
+    packet_info *pinfo = pdu->pinfo;
+
+    /* tcp_dissect_pdus() then skips an incomplete PDU. One that the snap length has cut is never repeated. */
+    pinfo->can_desegment = tvb_captured_length(tvb) == tvb_reported_length(tvb);
+    dissect_pdus(pdu, tvb, split);
+    if (pinfo->desegment_len > 0) {
+        col_set_str(pinfo->cinfo, COL_PROTOCOL, "KRaft");
+        col_append_sep_str(pinfo->cinfo, COL_INFO, " ", "[First segment of a longer message]");
+    }
+}
+
+/* Dissects a segment, and returns its captured length. */
 int
-kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp)
+kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const kraft_caller *caller)
 {
     kraft_pdu pdu = pdu_of_segment(pinfo, tree);
-    kraft_segment segment = kraft_segment_of(tvb, tcp);
+    kraft_segment segment = kraft_segment_of(tvb, caller->tcp);
     kraft_split split;
 
+    pdu.is_decrypted = caller->is_decrypted;
     pdu.frame_state = frame_state_of(pinfo, pdu.frame);
     pdu.first_id = pdu.frame_state->first_id;
     pdu.ordinal = pdu.frame_state->next_ordinal;
     split = kraft_split_segment(&pdu, &segment);
     if (split.stray > 0)
         dissect_stray_bytes(pdu, tvb, split.stray);
+    if (split.stray == segment.length)
+        return segment.captured_length;
+
     if (split.stray == 0 && !tree && is_one_pdu(&segment))
         dissect_single_pdu(&pdu, tvb);
-    else if (split.stray < segment.length)
+    else if (caller->layer == KRAFT_FROM_EXPORT)
+        dissect_exported_pdus(&pdu, tvb, split);
+    else
         dissect_pdus(&pdu, tvb, split);
     return segment.captured_length;
 }

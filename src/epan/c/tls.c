@@ -5,35 +5,29 @@
  */
 #include "parts.h"
 
-#include <epan/conversation.h>
 #include <epan/prefs.h>
 
 static dissector_handle_t tls_handle;
 static dissector_handle_t records_handle;
 
-/* Assigns the connection to a dissector from this frame on. Earlier ones must look the same in a second pass. */
-static void
-hand_over(packet_info *pinfo, guint32 frame, dissector_handle_t handle)
-{
-    conversation_set_dissector_from_frame_number(find_or_create_conversation(pinfo), frame, handle);
-}
-
 /* A record that continues in the next segment comes again, after TCP has reassembled it. */
 static int
 dissect_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    if (!PINFO_FD_VISITED(pinfo)) {
+    const kraft_caller caller = kraft_caller_of(pinfo, data);
+
+    if (!PINFO_FD_VISITED(pinfo) && kraft_is_enabled()) {
         kraft_packet packet = kraft_packet_of(pinfo);
         const kraft_segment segment = kraft_segment_of(tvb, NULL);
 
         packet.connection = kraft_connection_of_payload(pinfo);
         /* From then on, the connection costs nothing. */
         if (!kraft_on_tls_segment(&packet, &segment))
-            hand_over(pinfo, pinfo->num + 1, tls_handle);
+            kraft_hand_over(pinfo, &caller, pinfo->num + 1, tls_handle);
     }
     /* epan accepts requests for more data only from the dissector directly above TCP. */
     pinfo->can_desegment = pinfo->saved_can_desegment;
-    return call_dissector_only(tls_handle, tvb, pinfo, tree, data);
+    return call_dissector_only(tls_handle, tvb, pinfo, tree, caller.tcp);
 }
 
 /*
@@ -41,14 +35,14 @@ dissect_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
  * connection is TLS.
  */
 int
-kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data, guint32 first_frame)
+kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const kraft_caller *caller,
+    guint32 first_frame)
 {
     if (!tls_handle)
         return 0;
-    if (!PINFO_FD_VISITED(pinfo))
-        hand_over(pinfo, first_frame, records_handle);
+    kraft_hand_over(pinfo, caller, first_frame, records_handle);
     pinfo->can_desegment = pinfo->saved_can_desegment;
-    return call_dissector_only(records_handle, tvb, pinfo, tree, data);
+    return call_dissector_only(records_handle, tvb, pinfo, tree, caller->tcp);
 }
 
 /*
@@ -61,12 +55,13 @@ static GHashTable *port_owners;
 static int
 dissect_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
+    const kraft_caller caller = kraft_caller_of(pinfo, data);
     const kraft_segment segment = kraft_segment_of(tvb, NULL);
     dissector_handle_t owner =
         (dissector_handle_t)g_hash_table_lookup(port_owners, GUINT_TO_POINTER(pinfo->match_uint));
 
     if (kraft_is_tls_port((guint16)pinfo->match_uint) && kraft_begins_tls_record(&segment) && kraft_is_enabled())
-        return kraft_dissect_tls_records(tvb, pinfo, tree, data, pinfo->num);
+        return kraft_dissect_tls_records(tvb, pinfo, tree, &caller, pinfo->num);
     pinfo->can_desegment = pinfo->saved_can_desegment;
     return owner ? call_dissector_only(owner, tvb, pinfo, tree, data) : 0;
 }
