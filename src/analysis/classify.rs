@@ -57,6 +57,7 @@ impl Analysis {
         let expected_client = route.client(&self.state.ports);
         let connection = self.state.connection_mut(id);
         connection.expected_client = expected_client;
+        connection.gaps.lacks_tcp = self.segment.is_none();
         // Without the TCP handshake, the capture may begin in the middle of a message.
         if route.server_port.is_none() {
             connection.flows = [Framer::mid_stream(); 2];

@@ -16,7 +16,7 @@ pub struct StreamGaps {
 /// The gaps in the capture of one connection, and whether they matter for its last requests.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CaptureGaps {
-    /// The gaps after the last segment. `None` if the capture has no TCP headers, like a file of exported PDUs.
+    /// The gaps after the last segment. `None` if no TCP header was seen.
     pub(crate) stream: Option<StreamGaps>,
     /// Whether there was a hole since the last response.
     pub(crate) has_recent_gap: bool,
@@ -24,6 +24,8 @@ pub(crate) struct CaptureGaps {
     pub(crate) is_truncated: bool,
     /// Whether the first bytes of the connection were not read.
     pub(crate) lacks_start: bool,
+    /// Whether the capture has only the payload, like a file of exported PDUs. It does not show a FIN or a RST then.
+    pub(crate) lacks_tcp: bool,
     /// The number of signs so far that bytes were missing or out of order, even if they have arrived later.
     pub(crate) holes: u16,
     /// The value of `holes` during the last complete exchange. `None` if there was none.
@@ -66,8 +68,8 @@ impl CaptureGaps {
         self.is_one_sided() && self.stream.is_some_and(|stream| stream.peer_responds)
     }
 
-    /// Whether a response to the last requests may have been sent without appearing in the capture.
+    /// Whether a response to the last requests, or a close, may have been sent without appearing in the capture.
     pub(crate) fn may_hide_response(&self) -> bool {
-        self.has_recent_gap || self.is_truncated || self.lacks_direction()
+        self.has_recent_gap || self.is_truncated || self.lacks_tcp || self.lacks_direction()
     }
 }

@@ -10,6 +10,7 @@ use crate::state::State;
 /// The entries of [`Report::not_read`](super::Report::not_read).
 pub(super) fn collect(analysis: &Analysis) -> Vec<NotRead> {
     let mut list = NotReadList::of_traffic(&analysis.state);
+    list.add_missing_tcp();
     list.add_clock_faults();
     for (what, count) in analysis.state.evictions() {
         list.add_evictions(what, count);
@@ -203,6 +204,18 @@ impl NotReadList<'_> {
             let remedy = "Capture with a larger buffer and a narrower filter: tcpdump -B 262144 -w kraft.pcap port 9092. \
                           If it has several files, is one missing?";
             self.push(NotReadReason::PacketsMissing, defects.gaps, text, remedy);
+        }
+    }
+
+    /// Adds the connections of which the capture has only the payload.
+    fn add_missing_tcp(&mut self) {
+        let count = self.state.capture_defects().without_tcp;
+        if count > 0 {
+            let text = say!(
+                "The capture has messages without TCP headers, so it does not show whether connections fail, close or stall"
+            );
+            let remedy = "If these are exported PDUs, also run the report on the original capture";
+            self.push(NotReadReason::PacketsMissing, count, text, remedy);
         }
     }
 

@@ -43,6 +43,8 @@ pub(crate) struct CaptureDefects {
     pub(crate) gaps: u64,
     /// The number of connections with truncated packets.
     pub(crate) truncated: u64,
+    /// The number of connections without TCP headers.
+    pub(crate) without_tcp: u64,
     /// The number of connections of which only one direction was captured.
     pub(crate) one_way: u64,
     /// The number of connections of which both directions were captured.
@@ -68,6 +70,9 @@ impl CaptureDefects {
             self.connections += 1;
             if gaps.is_truncated {
                 self.truncated += 1;
+            }
+            if gaps.lacks_tcp {
+                self.without_tcp += 1;
             }
             if gaps.lacks_direction() {
                 self.one_way += 1;

@@ -34,8 +34,30 @@ fn each_export_of_decrypted_traffic_has_the_messages_of_the_original() {
             assert_eq!(messages(&[passes, "-r", &file]), expected, "{export_passes} {passes}");
         }
         let report = read(&["-r", &file, "-z", "kraft,json"]);
-        assert_eq!(report.verdict, Verdict::Ok, "{report}");
+        assert_eq!(report.verdict, Verdict::Incomplete, "{report}");
         assert!(mentions_tls(&report));
+    }
+}
+
+#[test]
+fn the_report_of_an_export_draws_no_conclusion_from_missing_tcp_headers() {
+    let captures = [
+        // A client closes a connection with a request in flight.
+        "captures/cases/healthy-first-use.pcap",
+        // A member closes its connection without leaving its group.
+        "captures/cases/healthy-streams-restore.pcap",
+        // A client's connections are refused.
+        "captures/ok/clients-wrong-address.pcap",
+        // The heuristic only recognizes the first request because of the handshake.
+        "captures/ok/clients-old-consumer.pcap",
+    ];
+    for capture in captures {
+        let original = kraft::report(capture).expect("the bundled capture should be readable");
+        let file = export(&tshark().readable_copy(Path::new(capture)), "OSI layer 4", &[]);
+        let report = read(&["-r", &file, "-z", "kraft,json"]);
+        assert_eq!(report.capture.messages, original.capture.messages, "{capture}");
+        assert_eq!(report.verdict, Verdict::Incomplete, "{capture}: {report}");
+        assert!(report.not_read[0].text.contains("without TCP headers"), "{report}");
     }
 }
 

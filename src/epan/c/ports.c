@@ -210,7 +210,8 @@ is_recognized(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller)
      * An exported PDU names a heuristic, instead of a port, if that has accepted it. It may have relied on the TCP
      * handshake, which the export lacks.
      */
-    return caller->layer == KRAFT_FROM_EXPORT && pinfo->match_uint == 0;
+    return caller->layer == KRAFT_FROM_EXPORT && pinfo->match_uint != pinfo->srcport
+        && pinfo->match_uint != pinfo->destport;
 }
 
 static kraft_bool

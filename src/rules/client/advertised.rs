@@ -82,6 +82,10 @@ pub(crate) fn unused_address(context: &RuleContext) -> Option<UnusedAddress> {
     if !context.errors.is_empty() || context.state.advertised.has_failed_connection {
         return None;
     }
+    // Without TCP headers, the capture would not show an attempt to connect.
+    if context.state.connection(context.connection).gaps.lacks_tcp {
+        return None;
+    }
     let client = context.known_client()?;
     let search = client.bootstrap?;
     let needs_broker = client.topic.is_some() || client.has_producer_id_or_coordinator;

@@ -114,7 +114,7 @@ pub(crate) fn timed_out_members(context: &RuleContext) -> SmallVec<[(Name, Clien
         if has_session_expired(context) || is_commit_after_leave(context) {
             members.push((asked.group, context.client));
         }
-        let silent = dropped(context).filter(|member| !has_ended(member, context));
+        let silent = dropped(context).filter(|member| is_silent(member, context));
         members.extend(silent.map(|member| (asked.group, member.client)));
     }
     members
@@ -220,7 +220,7 @@ fn member_silent(context: &RuleContext, report: &mut Reporter) {
         );
     }
 
-    for member in dropped(context).filter(|member| !has_ended(member, context)) {
+    for member in dropped(context).filter(|member| is_silent(member, context)) {
         removed(member.client, ByteRange::WHOLE_PDU, member.timeouts);
     }
 }
@@ -264,6 +264,11 @@ fn dropped<'a>(context: &RuleContext<'a>) -> impl Iterator<Item = &'a GroupMembe
 /// Whether a member has closed its connection to the coordinator. One that hangs does not.
 fn has_ended(member: &GroupMember, context: &RuleContext) -> bool {
     context.state.connection(member.connection).closed_by() == Some(Direction::Request)
+}
+
+/// Whether a member is known to have left its connection to the coordinator open.
+fn is_silent(member: &GroupMember, context: &RuleContext) -> bool {
+    !has_ended(member, context) && !context.state.connection(member.connection).gaps.lacks_tcp
 }
 
 /// Kafka Streams and static members end like this on purpose, and so does each program that is killed.
