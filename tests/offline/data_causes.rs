@@ -14,11 +14,11 @@ fn report_of(frames: &[Frame]) -> Report {
     report_from(&pcap(frames)[..]).expect("the capture should be valid")
 }
 
-/// The only problem or warning of a recording.
-fn only_entry(name: &str) -> Entry {
+/// The only problem or warning of a recording. `verdict` says which of the two it must be.
+fn only_entry(name: &str, verdict: Verdict) -> Entry {
     let report = report_of(&case(name));
     let entries: Vec<&Entry> = report.problems.iter().chain(&report.warnings).collect();
-    assert_eq!(entries.len(), 1, "{report}");
+    assert_eq!((report.verdict, entries.len()), (verdict, 1), "{report}");
     entries[0].clone()
 }
 
@@ -31,32 +31,32 @@ fn assert_explains(entry: &Entry, rule: &str, certainty: Certainty, fact: &str) 
 
 #[test]
 fn duplicates_are_explained_by_retries_without_idempotence() {
-    let entry = only_entry("symptom-retry-duplicates");
+    let entry = only_entry("symptom-retry-duplicates", Verdict::Warnings);
     assert_explains(&entry, "retry_without_idempotence", Certainty::Proven, "18 records");
 }
 
 #[test]
 fn aborted_records_are_explained_by_the_isolation_level() {
-    let entry = only_entry("symptom-reads-aborted");
+    let entry = only_entry("symptom-reads-aborted", Verdict::Warnings);
     assert_explains(&entry, "reads_uncommitted", Certainty::Proven, "6 records");
 }
 
 #[test]
 fn records_that_are_read_again_are_explained_by_missing_commits() {
-    let entry = only_entry("symptom-never-commits");
+    let entry = only_entry("symptom-never-commits", Verdict::Warnings);
     assert_explains(&entry, "never_commits", Certainty::Likely, "15 records");
     assert!(entry.remedy.contains("Consumer.Offsets.AutoCommit.Enable"));
 }
 
 #[test]
 fn a_last_record_that_is_read_again_is_explained_by_short_commits() {
-    let entry = only_entry("symptom-commit-off-by-one");
+    let entry = only_entry("symptom-commit-off-by-one", Verdict::Warnings);
     assert_explains(&entry, "commits_one_short", Certainty::Likely, "offset 9 of sales-0");
 }
 
 #[test]
 fn the_records_that_an_unclean_election_has_lost_are_named() {
-    let entry = only_entry("symptom-unclean-election");
+    let entry = only_entry("symptom-unclean-election", Verdict::Problems);
     let offsets = "reached offset 53, and then ended at 16";
     assert_explains(&entry, "lost_in_unclean_election", Certainty::Likely, offsets);
 }

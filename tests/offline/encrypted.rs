@@ -7,6 +7,8 @@ use kraft::{Certainty, NotReadReason, Report, Verdict, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::encrypted::{client_hello, exchange, failed_authentication, handshake, record};
+use crate::support::sections::ReportSection::{Problems, Warnings};
+use crate::support::sections::{listed_entries, listed_rules};
 
 fn recorded_report(name: &str) -> Report {
     kraft::report(format!("captures/cases/tls-{name}.pcap")).expect("the bundled capture should be readable")
@@ -41,63 +43,63 @@ const NONE: [&str; 0] = [];
 
 #[test]
 fn problems_detected_without_secrets_are_not_proven_and_name_the_server() {
-    for (name, expected_text) in [
+    for (name, expected, expected_text) in [
         (
             "wrong-password",
+            (Problems, "sasl_failed", Certainty::Likely),
             "boot.kafka.lab.test:9096 likely rejects the SASL authentication",
         ),
         (
             "wrong-password-1.2",
+            (Problems, "sasl_failed", Certainty::Likely),
             "kafka.lab.test:9098 likely rejects the SASL authentication",
         ),
-        ("no-sasl", "kafka.lab.test:9096 likely requires SASL"),
+        (
+            "no-sasl",
+            (Problems, "sasl_required", Certainty::Likely),
+            "kafka.lab.test:9096 likely requires SASL",
+        ),
         (
             "broker-hangs",
+            (Problems, "broker_hangs", Certainty::Symptom),
             "boot.kafka.lab.test:9092 receives encrypted requests but does not respond",
         ),
         (
             "idle-dropped",
+            (Warnings, "idle_connection_dropped", Certainty::Likely),
             "Idle connections to kafka.lab.test:9098 are likely dropped",
         ),
         (
             "request-lost",
+            (Problems, "request_lost", Certainty::Symptom),
             "An idle connection to kafka.lab.test:9098 was dropped, or",
         ),
         (
             "advertised-localhost",
+            (Problems, "advertised_address", Certainty::Likely),
             "127.0.0.1:9092 refuses connections from clients, but boot-b.kafka.lab.test:9096 likely advertises",
         ),
         (
             "advertised-name",
+            (Problems, "advertised_name", Certainty::Likely),
             "kafka.lab.test:9094 likely advertises kafka-0.kafka.svc.internal",
         ),
     ] {
         let report = recorded_report(name);
-        let entries: Vec<_> = report.problems.iter().chain(&report.warnings).collect();
-        let [problem] = entries[..] else {
+        let entries: Vec<_> = listed_entries(&report).collect();
+        let [(section, entry)] = entries[..] else {
             panic!("{name}: {report}")
         };
-        assert!(problem.headline().contains(expected_text), "{name}: {report}");
-        let certainty = if expected_text.contains("likely") {
-            Certainty::Likely
-        } else {
-            Certainty::Symptom
-        };
-        assert_eq!(problem.certainty, certainty, "{name}: {report}");
+        assert_eq!((section, &*entry.rule, entry.certainty), expected, "{name}: {report}");
+        assert!(entry.headline().contains(expected_text), "{name}: {report}");
     }
 }
 
 #[test]
 fn a_long_hang_is_only_a_warning_if_the_broker_responds_again() {
     for report in ["hangs-kafkajs", "hangs-sarama"].map(recorded_report) {
-        assert!(report.problems.is_empty(), "{report}");
-        assert!(
-            report
-                .warnings
-                .iter()
-                .any(|entry| entry.rule == "broker_hangs" && !entry.ongoing),
-            "{report}"
-        );
+        assert_eq!(listed_rules(&report), [(Warnings, "broker_hangs")], "{report}");
+        assert!(!report.warnings[0].ongoing, "{report}");
     }
 }
 
@@ -226,15 +228,18 @@ fn a_broker_restart_is_not_a_problem() {
         problem_rules(|writer| {
             let connection = healthy_connection(writer, 40_000, 8);
             writer.close(&connection, End::Server);
-            for attempt in 0..seconds {
+            for attempt in 0..=seconds {
                 writer.refuse(40_001 + attempt, 9096);
                 writer.pause(Duration::from_secs(1));
             }
         })
     };
     assert_eq!(down_for(4), NONE);
-    assert_eq!(down_for(15), ["[broker_unreachable]"]);
-    assert_eq!(down_for(25), ["broker_unreachable"]);
+    assert_eq!(down_for(5), ["[cannot_connect]"]);
+    assert_eq!(down_for(10), ["[cannot_connect]"], "a restart may take this long");
+    assert_eq!(down_for(11), ["[broker_unreachable]"]);
+    assert_eq!(down_for(19), ["[broker_unreachable]"]);
+    assert_eq!(down_for(20), ["broker_unreachable"]);
 }
 
 #[test]

@@ -5,13 +5,15 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
 
-use kraft::{ComponentKind, Entry, Report, Status, Verdict, report_from};
+use kraft::{Certainty, ComponentKind, Entry, Report, Status, Verdict, report_from};
 
 use super::updates::follow;
 use crate::support::accidents::addresses;
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::frames::{ETHERNET_HEADER_LEN, Frame, frames, frames_in, pcap};
 use crate::support::produce_v3::{request, response};
+use crate::support::sections::ReportSection::{self, Notes, Problems, Warnings};
+use crate::support::sections::{listed_entries, listed_rules};
 
 const NOT_LEADER: u8 = 6;
 
@@ -36,52 +38,77 @@ fn rules(report: &Report) -> BTreeSet<&str> {
     entries(report).map(|entry| entry.rule.as_str()).collect()
 }
 
-/// Real recordings of faults that no rule knows: the capture, the kind of the component, the symptom, and a number that
-/// the applications' own logs confirm.
-const FAULTS: [(&str, ComponentKind, &str, &str); 8] = [
+/// Real recordings of faults that no rule knows: the capture, the section, the kind of the component, the symptom, and a
+/// number that the applications' own logs confirm.
+const FAULTS: [(&str, ReportSection, ComponentKind, &str, &str); 8] = [
     (
         "added-partitions",
+        Problems,
         ComponentKind::Group,
         "partition_unassigned",
         "tasks-2",
     ),
     (
         "empty-assignment",
+        Warnings,
         ComponentKind::Group,
         "member_without_partition",
         "group workers",
     ),
     (
         "hang-in-the-middle",
+        Problems,
         ComponentKind::Group,
         "commits_stopped",
         "offset 56 of letters-0",
     ),
     (
         "partition-left-paused",
+        Warnings,
         ComponentKind::Group,
         "partition_not_fetched",
         "shipments-1",
     ),
-    ("restart-waits", ComponentKind::Group, "rebalance_stuck", "for 26 s"),
+    (
+        "restart-waits",
+        Warnings,
+        ComponentKind::Group,
+        "rebalance_stuck",
+        "for 26 s",
+    ),
     (
         "sarama-rejoin-loop",
+        Warnings,
         ComponentKind::Group,
         "unprompted_rejoin",
         "4 times",
     ),
-    ("share-released", ComponentKind::Reader, "redelivered", "5 offsets"),
-    ("spring-skips", ComponentKind::Reader, "redelivered", "3 offsets"),
+    (
+        "share-released",
+        Warnings,
+        ComponentKind::Reader,
+        "redelivered",
+        "5 offsets",
+    ),
+    (
+        "spring-skips",
+        Warnings,
+        ComponentKind::Reader,
+        "redelivered",
+        "3 offsets",
+    ),
 ];
 
 #[test]
 fn faults_without_a_known_cause_are_flagged_by_their_symptoms() {
-    for (name, kind, rule, fact) in FAULTS {
+    for (name, section, kind, rule, fact) in FAULTS {
         let report = report_of_case(&format!("symptom-{name}"));
-        let first = entries(&report).next().unwrap_or_else(|| panic!("{name}: {report}"));
+        let (first_section, first) = listed_entries(&report)
+            .next()
+            .unwrap_or_else(|| panic!("{name}: {report}"));
         assert_eq!(
-            (first.component.kind, first.rule.as_str(), &first.cause),
-            (kind, rule, &None),
+            (first_section, first.component.kind, first.rule.as_str(), &first.cause),
+            (section, kind, rule, &None),
             "{name}"
         );
         assert!(first.text.contains(fact), "{name}: {report}");
@@ -216,17 +243,32 @@ fn producer(seconds: u32, error_at: impl Fn(u32) -> u8) -> Vec<Frame> {
 
 #[test]
 fn errors_at_the_end_are_a_note_then_a_warning_then_a_problem() {
-    let verdict = |failing: u32| {
+    // The seconds are those from the first error to the last one.
+    for (seconds, section, verdict) in [
+        (0, Notes, Verdict::Ok),
+        (4, Notes, Verdict::Ok),
+        (5, Warnings, Verdict::Warnings),
+        (19, Warnings, Verdict::Warnings),
+        (20, Problems, Verdict::Problems),
+    ] {
         let report = report_of(&producer(
             60,
-            |second| if second >= 60 - failing { NOT_LEADER } else { 0 },
+            |second| if second >= 59 - seconds { NOT_LEADER } else { 0 },
         ));
-        (report.verdict, report.notes.len())
+        assert_eq!(listed_rules(&report), [(section, "retriable_error")], "{seconds} s");
+        assert_eq!(report.verdict, verdict, "{seconds} s");
+    }
+}
+
+#[test]
+fn errors_between_successes_are_a_warning_from_the_tenth_in_five_minutes() {
+    let report_with = |errors: u32, period: u32| {
+        let error_at = |second| if second % period == 1 { NOT_LEADER } else { 0 };
+        report_of(&producer(errors * period, error_at))
     };
-    assert_eq!(
-        [verdict(1), verdict(9), verdict(25)],
-        [(Verdict::Ok, 1), (Verdict::Warnings, 0), (Verdict::Problems, 0)]
-    );
+    assert_eq!(listed_rules(&report_with(9, 33)), []);
+    assert_eq!(listed_rules(&report_with(10, 33)), [(Warnings, "retriable_error")]);
+    assert_eq!(listed_rules(&report_with(10, 34)), [], "they are spread over 306 s");
 }
 
 #[test]
@@ -295,22 +337,31 @@ fn an_inferred_topic_name_is_marked() {
     assert_ne!(report.tables["groups"][0]["lag"].to_string(), "0");
 }
 
-/// Real faults that look like a known one: the capture, and words of the cause that must not be claimed.
-const LOOKALIKES: [(&str, &str); 3] = [
-    ("frozen-function", "lets each linger"),
-    ("gives-up-before-join", "without a LeaveGroup"),
-    ("offsets-partition-offline", "cannot be created"),
-];
-
 #[test]
 fn a_fault_that_only_looks_like_a_known_one_is_not_blamed_on_its_cause() {
-    for (name, false_cause) in LOOKALIKES {
+    for (name, false_cause, expected) in [
+        ("frozen-function", "lets each linger", &[(Warnings, "linger_delay")][..]),
+        (
+            "gives-up-before-join",
+            "without a LeaveGroup",
+            &[(Problems, "rebalance_stuck")],
+        ),
+        (
+            "offsets-partition-offline",
+            "cannot be created",
+            &[
+                (Problems, "replica_out_of_sync"),
+                (Problems, "retriable_error"),
+                (Warnings, "retriable_error"),
+            ],
+        ),
+    ] {
         let report = report_of_case(&format!("lookalike-{name}"));
-        let is_blamed = report.to_string().contains(false_cause);
-        assert!(
-            matches!(report.verdict, Verdict::Problems | Verdict::Warnings) && !is_blamed,
-            "{name}: {report}"
-        );
+        assert_eq!(listed_rules(&report), expected, "{name}: {report}");
+        for (_, entry) in listed_entries(&report) {
+            assert_eq!((entry.certainty, &entry.cause), (Certainty::Symptom, &None), "{name}");
+        }
+        assert!(!report.to_string().contains(false_cause), "{name}: {report}");
     }
 }
 

@@ -6,52 +6,59 @@ use std::time::Duration;
 use kraft::{Certainty, Entry, Report, Verdict, report_from};
 
 use crate::support::frames::{Frame, frames, pcap};
+use crate::support::sections::ReportSection::{self, Notes, Problems, Resolved, Warnings};
+use crate::support::sections::{listed_entries, listed_rules};
 
-/// Recordings in which a problem is resolved, each with the rule of that problem.
-const RECOVERING: [(&str, &str); 5] = [
-    ("problem-controller-down.pcap", "controller_refuses_connections"),
-    ("problem-silent-controller.pcap", "controller_unresponsive"),
-    ("problem-controller-down-3.3.pcap", "controller_refuses_connections"),
-    ("problem-fast-restart.pcap", "duplicate_registration"),
-    ("problem-no-commit-3.3.pcap", "majority_not_fetching"),
+/// Recordings in which a problem is resolved: the file, the section just before the recovery, and the rule. The
+/// controllers are down for less than 20 s, which is only a warning.
+const RECOVERING: [(&str, ReportSection, &str); 5] = [
+    (
+        "problem-controller-down.pcap",
+        Warnings,
+        "controller_refuses_connections",
+    ),
+    ("problem-silent-controller.pcap", Warnings, "controller_unresponsive"),
+    (
+        "problem-controller-down-3.3.pcap",
+        Warnings,
+        "controller_refuses_connections",
+    ),
+    ("problem-fast-restart.pcap", Problems, "duplicate_registration"),
+    ("problem-no-commit-3.3.pcap", Problems, "majority_not_fetching"),
 ];
 /// The recordings of [`RECOVERING`] that are about the network path between two machines.
-const CONNECTIVITY: &[(&str, &str)] = RECOVERING.split_at(3).0;
+const CONNECTIVITY: &[(&str, ReportSection, &str)] = RECOVERING.split_at(3).0;
 
 #[test]
 fn a_problem_is_not_resolved_before_the_recovery() {
-    for (name, rule) in RECOVERING {
+    for (name, section, rule) in RECOVERING {
         let (whole, until) = frames_until_recovery(name, rule);
         let report = report_of(whole[..until].to_vec());
-        assert!(
-            open_entries(&report).any(|entry| entry.rule == rule),
-            "{name}: {report}"
-        );
+        assert_eq!(ongoing_in(&report, rule), [section], "{name}: {report}");
     }
 }
 
 #[test]
 fn a_problem_that_returns_is_not_resolved() {
-    for (name, rule) in CONNECTIVITY {
+    for &(name, section, rule) in CONNECTIVITY {
         let (whole, until) = frames_until_recovery(name, rule);
         let delay = whole[whole.len() - 1].0 - whole[0].0 + Duration::from_secs(1);
         let again = whole[..until].iter().map(|packet| shifted_copy(packet, delay, 0));
         let report = report_of(whole.iter().cloned().chain(again).collect());
-        assert!(
-            open_entries(&report).any(|entry| entry.rule == *rule),
-            "{name}: {report}"
-        );
+        assert_eq!(ongoing_in(&report, rule), [section], "{name}: {report}");
     }
 }
 
 #[test]
 fn a_recovery_on_other_hosts_resolves_no_problem() {
-    for (name, rule) in CONNECTIVITY {
+    for &(name, section, rule) in CONNECTIVITY {
         let (whole, until) = frames_until_recovery(name, rule);
         let other_hosts = whole.iter().map(|packet| shifted_copy(packet, Duration::ZERO, 1));
         let report = report_of(whole[..until].iter().cloned().chain(other_hosts).collect());
-        let open = open_entries(&report).filter(|entry| entry.rule == *rule);
-        let servers: Vec<String> = open.map(|entry| entry.values["server"].to_string()).collect();
+        assert_eq!(ongoing_in(&report, rule), [section], "{name}: {report}");
+        let servers: Vec<String> = ongoing_entries(&report, rule)
+            .map(|(_, entry)| entry.values["server"].to_string())
+            .collect();
         assert_eq!(servers, ["127.0.0.1:9093"], "{name}: {report}");
     }
 }
@@ -64,59 +71,88 @@ fn a_broker_that_hangs_until_the_end_is_a_problem() {
     assert_eq!(report.problems[0].certainty, Certainty::Symptom);
 }
 
-/// Captures in which a problem lasts although something else succeeds: file, rule, and part of the text.
-const UNRESOLVED: [(&str, &str, &str); 14] = [
-    ("down-twice.pcap", "broker_unreachable", "is broker 1 down?"),
+/// Unlike in [`RECOVERING`], the last frame of this problem is also its recovery, and only that frame shows the cause.
+#[test]
+fn a_broker_that_hangs_is_not_resolved_before_its_next_heartbeat() {
+    let (whole, until) = frames_until_recovery("problem-stopped-process.pcap", "heartbeat_gap");
+    assert_eq!(
+        listed_rules(&report_of(whole[..until - 1].to_vec())),
+        [(Problems, "heartbeats_stopped"), (Notes, "rack_missing")]
+    );
+    assert_eq!(
+        listed_rules(&report_of(whole[..until].to_vec())),
+        [(Resolved, "heartbeat_gap"), (Notes, "rack_missing")]
+    );
+}
+
+/// Captures in which a problem lasts although something else succeeds: file, section, rule, and part of the text.
+const UNRESOLVED: [(&str, ReportSection, &str, &str); 14] = [
+    ("down-twice.pcap", Problems, "broker_unreachable", "is broker 1 down?"),
     (
         "never-answered.pcap",
+        Problems,
         "no_response",
         "has not responded to a Produce request of client rdkafka for 119 s",
     ),
     (
         "one-cut-off.pcap",
+        Problems,
         "controller_unreachable",
         "10.9.0.12:9093 does not respond",
     ),
     (
         "same-client-id.pcap",
+        Problems,
         "access_denied",
         "User alice is not authorized for WRITE on topic orders",
     ),
-    ("seventeenth.pcap", "records_rejected", "is too large for topic orders"),
+    (
+        "seventeenth.pcap",
+        Problems,
+        "records_rejected",
+        "is too large for topic orders",
+    ),
     (
         "tls-on-9092.pcap",
+        Problems,
         "plaintext_to_tls_listener",
         "speaks TLS, but the client speaks plaintext",
     ),
-    ("voters-swapped.pcap", "quorum_voter_key", "is not voter 3000"),
+    ("voters-swapped.pcap", Problems, "quorum_voter_key", "is not voter 3000"),
     (
         "two-topic-ids.pcap",
+        Warnings,
         "not_enough_replicas",
         "cannot produce to AQIDBAUGBwgJCgsMDQ4PEA",
     ),
-    ("twin-logs-in.pcap", "sasl_required", "likely requires SASL"),
+    ("twin-logs-in.pcap", Warnings, "sasl_required", "likely requires SASL"),
     (
         "hangs-on-produce.pcap",
+        Problems,
         "broker_hangs",
         "receives Produce requests but does not respond",
     ),
     (
         "other-user-logs-in.pcap",
+        Problems,
         "sasl_failed",
         "SASL user alice failed to authenticate",
     ),
     (
         "other-group-joined.pcap",
+        Problems,
         "access_denied",
         "is not authorized for READ on group g",
     ),
     (
         "other-transaction.pcap",
+        Problems,
         "access_denied",
         "is not authorized for WRITE on transactional.id x",
     ),
     (
         "down-without-metadata.pcap",
+        Problems,
         "broker_unreachable",
         "refuses connections from clients: is a broker down?",
     ),
@@ -124,10 +160,13 @@ const UNRESOLVED: [(&str, &str, &str); 14] = [
 
 #[test]
 fn unrelated_successes_resolve_no_problem() {
-    for (name, rule, expected_text) in UNRESOLVED {
+    for (name, section, rule, expected_text) in UNRESOLVED {
         let report = report_of_file(&format!("cases/{name}"));
-        let is_expected = |entry: &Entry| entry.rule == rule && entry.headline().contains(expected_text);
-        assert!(open_entries(&report).any(is_expected), "{name}: {report}");
+        assert_eq!(ongoing_in(&report, rule), [section], "{name}: {report}");
+        assert!(
+            ongoing_entries(&report, rule).all(|(_, entry)| entry.headline().contains(expected_text)),
+            "{name}: {report}"
+        );
     }
 }
 
@@ -147,7 +186,7 @@ fn a_symptom_is_not_named_beside_its_cause() {
 fn frames_until_recovery(name: &str, rule: &str) -> (Vec<Frame>, usize) {
     let name = format!("ok/{name}");
     let report = report_of_file(&name);
-    assert!(open_entries(&report).all(|entry| entry.rule != rule), "{name}");
+    assert_eq!(ongoing_in(&report, rule), [], "{name}: {report}");
     let resolved = report
         .resolved
         .iter()
@@ -179,10 +218,14 @@ fn report_of_file(name: &str) -> Report {
     kraft::report(format!("captures/{name}")).expect("the bundled capture should be readable")
 }
 
-/// The problems and warnings that last until the end.
-fn open_entries(report: &Report) -> impl Iterator<Item = &Entry> {
-    let all = report.problems.iter().chain(&report.warnings);
-    all.filter(|entry| entry.ongoing)
+/// The entries of a rule that last until the end.
+fn ongoing_entries<'a>(report: &'a Report, rule: &str) -> impl Iterator<Item = (ReportSection, &'a Entry)> {
+    listed_entries(report).filter(move |(_, entry)| entry.rule == rule && entry.ongoing)
+}
+
+/// The section of each of the [`ongoing_entries`].
+fn ongoing_in(report: &Report, rule: &str) -> Vec<ReportSection> {
+    ongoing_entries(report, rule).map(|(section, _)| section).collect()
 }
 
 /// The rules of the unresolved problems.
@@ -190,76 +233,113 @@ fn problem_rules(report: &Report) -> Vec<&str> {
     report.problems.iter().map(|entry| &*entry.rule).collect()
 }
 
-/// Problems from public bug reports, recorded with real Kafka: the capture, the rule of the first problem or note, and
-/// part of its text.
-const REPORTED: [(&str, &str, &str); 22] = [
+/// Problems from public bug reports, recorded with real Kafka: the capture, the section and the rule of the first
+/// entry, and part of its text.
+const REPORTED: [(&str, ReportSection, &str, &str); 22] = [
     (
         "controller-port",
+        Problems,
         "client_at_controller",
         "is a controller, not a broker",
     ),
-    ("zookeeper-port", "closed_without_response", "likely ZooKeeper"),
-    ("localhost-ipv6", "no_broker_found", "use 127.0.0.1"),
+    (
+        "zookeeper-port",
+        Problems,
+        "closed_without_response",
+        "likely ZooKeeper",
+    ),
+    ("localhost-ipv6", Problems, "no_broker_found", "use 127.0.0.1"),
     (
         "one-address",
+        Problems,
         "wrong_broker",
         "Brokers 1, 2, 3 advertise the same address",
     ),
     (
         "two-clusters",
+        Notes,
         "two_clusters",
         "produces to topic split in two clusters",
     ),
-    ("connection-limit", "closed_without_response", "max.connections.per.ip"),
-    ("mtu-black-hole", "mtu_black_hole", "MTU"),
-    ("oauth-audience", "sasl_failed", "audience"),
+    (
+        "connection-limit",
+        Problems,
+        "closed_without_response",
+        "max.connections.per.ip",
+    ),
+    ("mtu-black-hole", Problems, "mtu_black_hole", "MTU"),
+    ("oauth-audience", Problems, "sasl_failed", "audience"),
     (
         "offsets-topic-replicas",
+        Problems,
         "too_few_brokers",
         "offsets.topic.replication.factor",
     ),
     (
         "old-broker-blocks-upgrade",
+        Problems,
         "request_failed",
         "Broker 2 does not support this feature",
     ),
     (
         "transaction-timeout-too-large",
+        Problems,
         "request_failed",
         "transaction.max.timeout.ms",
     ),
-    ("open-transaction", "transaction_open", "payments-0 at offset 20"),
+    (
+        "open-transaction",
+        Problems,
+        "transaction_open",
+        "payments-0 at offset 20",
+    ),
     (
         "poison-pill",
+        Problems,
         "group_stuck",
         "offset 3 of pill-0, while 64 records wait",
     ),
     (
         "unknown-magic-byte",
+        Problems,
         "stuck_at_unknown_magic_byte",
         "which legacy-import produced, lacks the Schema Registry prefix",
     ),
     (
         "extra-consumer",
+        Warnings,
         "member_without_partition",
         "more members than partitions",
     ),
-    ("starts-at-latest", "starts_at_latest", "skips 20 older records"),
-    ("late-poll-new-protocol", "commit_after_leave", "max.poll.interval.ms"),
+    ("starts-at-latest", Notes, "starts_at_latest", "skips 20 older records"),
+    (
+        "late-poll-new-protocol",
+        Problems,
+        "commit_after_leave",
+        "max.poll.interval.ms",
+    ),
     (
         "new-partitions-unread",
+        Problems,
         "partition_unassigned",
         "Partition shipments-2 is not assigned",
     ),
-    ("streams-changelog-partitions", "rebalance_stuck", "the leader fails"),
-    ("timestamps-in-seconds", "old_timestamps", "passes seconds"),
+    (
+        "streams-changelog-partitions",
+        Problems,
+        "rebalance_stuck",
+        "the leader fails",
+    ),
+    ("timestamps-in-seconds", Problems, "old_timestamps", "passes seconds"),
     (
         "codec-unknown-to-consumer",
+        Problems,
         "stuck_at_compressed_batch",
         "compressed with snappy",
     ),
     (
         "proxy-cuts-long-fetch",
+        Problems,
         "connections_closed_repeatedly",
         "below its timeout",
     ),
@@ -267,21 +347,17 @@ const REPORTED: [(&str, &str, &str); 22] = [
 
 #[test]
 fn problems_from_public_bug_reports_are_named_and_nothing_else() {
-    for (name, rule, expected_text) in REPORTED {
+    for (name, section, rule, expected_text) in REPORTED {
         let report = report_of_file(&format!("cases/report-{name}.pcap"));
-        let first = report
-            .problems
-            .iter()
-            .chain(&report.warnings)
-            .chain(&report.notes)
+        let (first_section, first) = listed_entries(&report)
             .next()
-            .filter(|entry| entry.rule == rule);
+            .unwrap_or_else(|| panic!("{name}: {report}"));
+        assert_eq!((first_section, &*first.rule), (section, rule), "{name}: {report}");
+        assert!(first.to_string().contains(expected_text), "{name}: {report}");
         assert!(
-            first.is_some_and(|entry| entry.to_string().contains(expected_text)),
-            "{name}: {report}"
-        );
-        assert!(
-            problem_rules(&report).iter().all(|other| *other == rule),
+            listed_entries(&report)
+                .skip(1)
+                .all(|(other, _)| matches!(other, Resolved | Notes)),
             "{name}: {report}"
         );
     }

@@ -34,6 +34,7 @@ pub mod random;
 pub mod registration;
 pub mod rows;
 pub mod scenario;
+pub mod sections;
 pub mod standalone;
 pub mod tiling;
 #[cfg(feature = "plugin")]
