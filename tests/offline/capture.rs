@@ -2,13 +2,12 @@
 //! editcap.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use super::command::{Outcome, wait_for};
+use super::command::{Outcome, read_line, send_signal, wait_for};
 
 const CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/captures/ok/problem-duplicate-id.pcap");
 const PROBLEM_TEXT: &str = "Two brokers have node.id 1";
@@ -96,13 +95,6 @@ impl Sandbox {
     fn has_the_whole_capture(&self) -> bool {
         self.read("out") == fs::read(CAPTURE).expect("the bundled capture should be readable")
     }
-}
-
-fn send_signal(child: &Child, signal: &str) {
-    let sent = Command::new("sh")
-        .args(["-c", &format!("kill -{signal} {}", child.id())])
-        .status();
-    assert!(sent.is_ok_and(|status| status.success()));
 }
 
 fn mode_of(path: &Path) -> u32 {
@@ -207,17 +199,17 @@ fn the_first_interrupt_goes_to_the_program_and_the_second_kills_it() {
     for signal in ["INT", "TERM"] {
         let sandbox = Sandbox::new(signal).with("dumpcap", DUMPCAP).with("app", app);
         let mut child = sandbox.start(&[]);
-        let mut lines = BufReader::new(child.stdout.take().expect("the stream should be piped"))
-            .lines()
-            .map_while(Result::ok);
         for expected in ["ready", signal] {
-            assert_eq!(lines.next().as_deref(), Some(expected));
+            assert_eq!(read_line(&mut child).trim_end(), expected);
             std::thread::sleep(Duration::from_millis(400));
-            send_signal(&child, signal);
+            assert!(send_signal(child.id(), signal));
         }
-        let rest: String = lines.collect();
-        assert!(rest.contains(PROBLEM_TEXT) && !rest.contains("survived"), "{rest}");
-        assert!(wait_for(child).status == 0 && sandbox.has_the_whole_capture());
+        let Outcome { status, stdout, .. } = wait_for(child);
+        assert!(
+            stdout.contains(PROBLEM_TEXT) && !stdout.contains("survived"),
+            "{stdout}"
+        );
+        assert!(status == 0 && sandbox.has_the_whole_capture());
     }
 }
 
@@ -227,14 +219,12 @@ fn a_hangup_stops_dumpcap_even_if_the_program_goes_on() {
     let app = r#"trap 'echo hung up' HUP; echo ready; for i in $(seq 100); do cmp -s out "$CAPTURE" && exit; sleep 0.1; done"#;
     let sandbox = Sandbox::new("hangup").with("dumpcap", DUMPCAP).with("app", app);
     let mut child = sandbox.start(&[]);
-    let stdout = child.stdout.take().expect("the stream should be piped");
-    let mut lines = BufReader::new(stdout).lines().map_while(Result::ok);
-    assert_eq!(lines.next().as_deref(), Some("ready"));
+    assert_eq!(read_line(&mut child), "ready\n");
 
-    send_signal(&child, "HUP");
-    let rest: String = lines.collect();
-    assert!(rest.contains("hung up") && rest.contains(PROBLEM_TEXT), "{rest}");
-    assert!(wait_for(child).status == 0 && sandbox.has_the_whole_capture());
+    assert!(send_signal(child.id(), "HUP"));
+    let Outcome { status, stdout, .. } = wait_for(child);
+    assert!(stdout.contains("hung up") && stdout.contains(PROBLEM_TEXT), "{stdout}");
+    assert!(status == 0 && sandbox.has_the_whole_capture());
 }
 
 #[test]

@@ -1,14 +1,18 @@
 //! Tests the command `kraftshark` on a machine without tshark.
 
-use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
+use std::sync::mpsc;
+use std::time::Duration;
+use std::{fs, thread};
 
 use kraft::{NotReadReason, Report, Verdict};
 
 const WITH_PROBLEM: &str = "captures/ok/problem-duplicate-id.pcap";
 const HEALTHY: &str = "captures/ok/v4-kafka-4.4.pcap";
 const WITH_SECRETS: &str = "captures/ok/tls13-kafka-4.4.pcapng";
+/// A command that keeps a test waiting for this long hangs.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn start(arguments: &[&str]) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kraftshark"));
@@ -40,9 +44,42 @@ impl Outcome {
     }
 }
 
+/// Sends a signal, such as `INT`, to a process. Returns whether that has succeeded.
+#[must_use]
+pub(super) fn send_signal(process_id: u32, signal: &str) -> bool {
+    let sent = Command::new("sh")
+        .args(["-c", &format!("kill -{signal} {process_id}")])
+        .status();
+    sent.is_ok_and(|status| status.success())
+}
+
+/// Runs a function that waits for a process. After [`TIMEOUT`], kills the process and fails the test.
+fn with_timeout<T: Send + 'static>(process_id: u32, wait: impl FnOnce() -> T + Send + 'static) -> T {
+    let (sender, receiver) = mpsc::channel();
+    thread::spawn(move || sender.send(wait()));
+    let Ok(result) = receiver.recv_timeout(TIMEOUT) else {
+        let _ = send_signal(process_id, "KILL");
+        panic!("the command should not hang for {TIMEOUT:?}");
+    };
+    result
+}
+
+/// Waits for the next line of the command's standard output, and returns it with its line feed.
+pub(super) fn read_line(child: &mut Child) -> String {
+    let mut stdout = child.stdout.take().expect("the stream should be piped");
+    let (stdout, line) = with_timeout(child.id(), move || {
+        let mut line = String::new();
+        // A larger buffer would take later lines out of the pipe.
+        let result = BufReader::with_capacity(1, &mut stdout).read_line(&mut line);
+        (stdout, result.map(|_| line))
+    });
+    child.stdout = Some(stdout);
+    line.expect("stdout should be UTF-8")
+}
+
 /// Waits for the command to exit, and collects its output.
 pub(super) fn wait_for(child: Child) -> Outcome {
-    let output = child.wait_with_output().expect("the command should be running");
+    let output = with_timeout(child.id(), || child.wait_with_output()).expect("the command should be running");
     Outcome {
         status: output
             .status
@@ -206,21 +243,17 @@ fn follow_prints_a_problem_during_the_capture_and_ctrl_c_prints_the_report() {
     // The capture has written half a packet, and stays open.
     let mut capture = child.stdin.take().expect("the stream should be piped");
     capture.write_all(&[0; 7]).expect("the command should read its input");
-    let mut stdout = BufReader::new(child.stdout.take().expect("the stream should be piped"));
-    let mut first_line = String::new();
-    stdout.read_line(&mut first_line).expect("the text should be UTF-8");
-    // The problem is printed once, with the words that it has when it begins.
+    // The number of attempts, in the middle of the line, depends on when the command polls for updates.
+    let line = read_line(&mut child);
     assert!(
-        first_line.starts_with("Problem since") && first_line.contains("node.id 1"),
-        "{first_line}"
+        line.starts_with("Problem since 21:04:34 UTC: Broker 1 got DUPLICATE_BROKER_REGISTRATION (101)")
+            && line.ends_with("have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094.\n"),
+        "{line}"
     );
-    let interrupted = Command::new("sh")
-        .args(["-c", &format!("kill -INT {}", child.id())])
-        .status();
-    assert!(interrupted.is_ok_and(|status| status.success()));
-    let rest = std::io::read_to_string(stdout).expect("the text should be UTF-8");
-    assert!(rest.ends_with(&report.to_string()), "{rest}");
-    assert_eq!(wait_for(child).status, 1);
+    assert!(send_signal(child.id(), "INT"));
+    let Outcome { status, stdout, .. } = wait_for(child);
+    assert!(stdout.ends_with(&report.to_string()), "{stdout}");
+    assert_eq!(status, 1);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests the export of records: `kraft::records` and `kraftshark records`.
 
 use std::fs;
-use std::io::{BufRead, BufReader, ErrorKind, Write};
+use std::io::{ErrorKind, Write};
 use std::panic::catch_unwind;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use kraft::{NotRead, Reader, Record, RecordDirection, RecordStatus, TimestampTyp
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
-use super::command::{start, wait_for};
+use super::command::{read_line, start, wait_for};
 use crate::support::batches::{METADATA_TOPIC, batch, batch_with_payload, fetch_response, keyed_record, record};
 use crate::support::bombs::zstd_zeros;
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
@@ -534,10 +534,7 @@ fn a_record_from_a_live_capture_is_printed_before_the_input_ends() {
     let mut child = start(&["records", "-"]);
     let mut input = child.stdin.take().expect("piped");
     input.write_all(&session.capture.finish()).expect("the command reads");
-    let mut line = String::new();
-    BufReader::new(child.stdout.as_mut().expect("piped"))
-        .read_line(&mut line)
-        .expect("readable");
+    let line = read_line(&mut child);
     assert_eq!(parse_lines(&line)[0]["status"], "unacknowledged");
     drop(input);
     assert_eq!(wait_for(child).status, 0);
