@@ -1,9 +1,8 @@
 //! Tests the problem updates that are emitted while a capture is read.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
-use kraft::{ProblemUpdate, ReadStep, Reader, Report};
+use kraft::{Entry, ProblemUpdate, ReadStep, Reader, Report};
 
 use crate::support::corpus::{captures, name};
 
@@ -32,17 +31,28 @@ pub fn follow(path: &Path, frames: usize) -> (Vec<ProblemUpdate>, Report) {
 #[test]
 fn a_problem_has_an_update_each_time_it_begins_or_is_resolved() {
     for frames in [1, 20] {
-        let (updates, report) = follow(Path::new("captures/cases/down-twice.pcap"), frames);
+        let (updates, _) = follow(Path::new("captures/cases/down-twice.pcap"), frames);
         let updated_rules: Vec<_> = updates
             .iter()
             .map(|update| (&*update.problem.rule, update.resolved_at.is_some()))
             .collect();
-        let rule = &*report.problems[0].rule;
+        let rule = "broker_unreachable";
         assert_eq!(
             updated_rules,
             [(rule, false), (rule, true), (rule, false)],
             "after {frames} frames"
         );
+    }
+}
+
+/// As in the report, the episode that goes on stands for a symptom, so the earlier one has no update.
+#[test]
+fn a_problem_that_has_returned_before_the_first_poll_has_one_update() {
+    let (updates, report) = follow(Path::new("captures/cases/down-twice.pcap"), usize::MAX);
+    let [update] = &updates[..] else { panic!("{updates:#?}") };
+    assert_eq!(update.resolved_at, None);
+    for entry in [&update.problem, &report.problems[0]] {
+        assert_eq!((&*entry.rule, entry.first_frame), ("broker_unreachable", 84));
     }
 }
 
@@ -54,56 +64,80 @@ fn a_long_episode_that_has_ended_between_two_polls_has_an_update() {
     assert_eq!(recoveries, [true]);
 }
 
+/// The problems whose cause only shows after their updates: the capture, the rule in the updates, and that in the report.
+const EXPLAINED_LATER: [(&str, &str, &str); 3] = [
+    (
+        "problem-dead-port-3.3.pcap",
+        "no_controller_found",
+        "controller_refuses_connections",
+    ),
+    (
+        "problem-no-majority.pcap",
+        "no_controller_found",
+        "controller_refuses_connections",
+    ),
+    (
+        "problem-stopped-process-3.3.pcap",
+        "heartbeats_stopped",
+        "heartbeat_gap",
+    ),
+];
+
+fn rule_and_component(entry: &Entry) -> (&str, &str) {
+    (&entry.rule, &entry.component.name.text)
+}
+
+/// Removes the first occurrence of `item`. Returns whether there was one.
+fn remove_one<T: PartialEq>(items: &mut Vec<T>, item: &T) -> bool {
+    let Some(index) = items.iter().position(|other| other == item) else {
+        return false;
+    };
+    items.remove(index);
+    true
+}
+
 #[test]
 fn updates_agree_with_the_report_however_rarely_they_are_polled() {
     for (path, frames) in captures().iter().flat_map(|path| [(path, 50), (path, usize::MAX)]) {
         let (updates, report) = follow(path, frames);
-        // The cause of a problem may only show after it has begun.
-        let updated_components = |is_resolved| -> BTreeSet<&str> {
-            updates
-                .iter()
-                .filter(|update| update.resolved_at.is_some() == is_resolved)
-                .map(|update| &*update.problem.component.name.text)
-                .collect()
-        };
-        let begun = updated_components(false);
-        let resolved = updated_components(true);
-        assert!(
-            report
-                .problems
-                .iter()
-                .all(|entry| begun.contains(&*entry.component.name.text)),
-            "{}",
-            name(path)
-        );
-        let has_all_resolutions = report
-            .resolved
-            .iter()
-            .all(|entry| resolved.contains(&*entry.component.name.text));
-        assert!(has_all_resolutions || frames < usize::MAX, "{}", name(path));
-        // An episode that was never seen as a problem only has an update for its end.
+        let context = format!("{}, polled every {frames} frames", name(path));
+
         let mut open = Vec::new();
-        for update in &updates {
-            let problem = &update.problem;
-            let is_same = |other: &&kraft::Entry| {
-                other.component == problem.component
-                    && (other.rule == problem.rule || other.first_frame == problem.first_frame)
-            };
+        let mut recovered = Vec::new();
+        for (index, update) in updates.iter().enumerate() {
+            assert!(!updates[..index].contains(update), "{context}: repeats {update:#?}");
+            let (mut rule, component) = rule_and_component(&update.problem);
+            for (file, early_rule, final_rule) in EXPLAINED_LATER {
+                if frames < usize::MAX && file == name(path) && rule == early_rule {
+                    rule = final_rule;
+                }
+            }
+            let problem = (rule, component);
             if update.resolved_at.is_none() {
                 open.push(problem);
-            } else if let Some(index) = open.iter().position(is_same) {
-                open.remove(index);
+                continue;
+            }
+            // An episode that was never seen as a problem only has an update for its recovery.
+            let has_begun = remove_one(&mut open, &problem);
+            assert!(has_begun || update.has_recovered, "{context}: {problem:?} has no start");
+            if update.has_recovered {
+                recovered.push(problem);
             }
         }
-        let failing: BTreeSet<&str> = report
-            .problems
-            .iter()
-            .map(|entry| &*entry.component.name.text)
-            .collect();
-        assert!(
-            open.len() >= failing.len() && open.is_empty() == report.problems.is_empty(),
-            "{}: {updates:#?}",
-            name(path)
-        );
+
+        for problem in report.resolved.iter().map(rule_and_component) {
+            assert!(
+                remove_one(&mut recovered, &problem),
+                "{context}: {problem:?} has no recovery"
+            );
+        }
+        for problem in report.problems.iter().map(rule_and_component) {
+            assert!(open.contains(&problem), "{context}: {problem:?} is not open");
+        }
+        // Each open problem needs an entry of its own, which may be folded under another one.
+        for entry in report.problems.iter().flat_map(Entry::with_related) {
+            remove_one(&mut open, &rule_and_component(entry));
+        }
+        assert_eq!(open, [], "{context}: the report lacks these problems");
     }
 }
