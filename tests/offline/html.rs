@@ -33,7 +33,7 @@ fn the_page_has_the_verdict_the_charts_and_the_tables_in_order() {
         page(&kraft::report("captures/cases/report-poison-pill.pcap").expect("the bundled capture should be readable"));
     let parts = [
         "<h1>1 problem found",
-        "Group pill is stuck at offset 3",
+        "Group pill is stuck at offset 3 of pill-0, while 64 records wait",
         "Fetch v18 response: 67 records of pill",
         "<h2>State over time",
         "<title>rebalancing",
@@ -93,6 +93,39 @@ fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
     let (_, rest) = text.split_once(start).unwrap_or_else(|| panic!("no {start}"));
     let (part, _) = rest.split_once(end).unwrap_or_else(|| panic!("no {end}"));
     part
+}
+
+/// The text in the first row of a table. Returns `None` if the table lacks the column.
+fn first_cell<'a>(page: &'a str, title: &str, column: &str) -> Option<&'a str> {
+    let table = between(page, &format!("<h2>{title}</h2>"), "</table>");
+    let index = table
+        .split("<th ")
+        .skip(1)
+        .position(|heading| between(heading, ">", "</th>") == column)?;
+    let cell = table.split("<td ").nth(index + 1)?;
+    Some(between(cell, ">", "</td>"))
+}
+
+#[test]
+fn the_tables_show_the_lag_of_a_partition_unless_its_log_end_is_out_of_date() {
+    const COLUMNS: [&str; 3] = ["Committed", "Log end", "Lag"];
+    let fetching = page(&report_of("cases/report-open-transaction"));
+    assert_eq!(
+        first_cell(&fetching, "Groups", "Lag by partition"),
+        Some("payments-0: 66")
+    );
+    assert_eq!(
+        COLUMNS.map(|column| first_cell(&fetching, "Group offsets", column)),
+        [Some("20"), Some("86"), Some("66")]
+    );
+
+    // The last Fetch request is almost a minute old.
+    let stuck = page(&report_of("cases/report-poison-pill"));
+    assert_eq!(first_cell(&stuck, "Groups", "Lag by partition"), None);
+    assert_eq!(
+        COLUMNS.map(|column| first_cell(&stuck, "Group offsets", column)),
+        [Some("3"), Some("67"), None]
+    );
 }
 
 #[test]

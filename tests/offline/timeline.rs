@@ -125,6 +125,30 @@ fn a_refused_address_is_shown_with_the_response_that_advertised_it() {
     .assert_eq(&proof(&report("ok/clients-wrong-address").problems[0]));
 }
 
+/// The groups whose lag in the table is not the last one in the chart: the capture, the group, the lag in the chart, and
+/// the lag in the table.
+const DIFFERENT_LAGS: [(&str, &str, i64, Option<i64>); 16] = [
+    // Only the table includes the records behind an open transaction.
+    ("healthy-first-use.pcap", "first", 0, Some(6)),
+    ("report-open-transaction.pcap", "billing", 0, Some(66)),
+    // The table has no lag if a partition was never fetched.
+    ("report-new-partitions-unread.pcap", "shipping", 1, None),
+    ("symptom-added-partitions.pcap", "runners", 0, None),
+    ("symptom-sarama-rejoin-loop.pcap", "scanners", 1, None),
+    // The table has no lag if the log end of a partition is out of date.
+    ("codecs-kafka-0.9.pcap", "readers-of-codec-none-1048576", 0, None),
+    ("codecs-kafka-0.10.pcap", "readers-of-codec-none-1048576", 0, None),
+    ("codecs-kafka-4.4.pcap", "readers-of-codec-none-1048576", 0, None),
+    ("codecs-kafka-4.4.pcap", "readers-of-codec-gzip-1048576", 0, None),
+    ("codecs-kafka-4.4.pcap", "readers-of-codec-snappy-1048576", 0, None),
+    ("codecs-kafka-4.4.pcap", "readers-of-codec-lz4-1048576", 0, None),
+    ("healthy-clients.pcap", "g-go", 0, None),
+    ("healthy-topic-retired.pcap", "sales-sink", 12, None),
+    ("report-poison-pill.pcap", "pill", 64, None),
+    ("stuck-and-throttled.pcap", "pill", 64, None),
+    ("symptom-partition-left-paused.pcap", "tracker", 7, None),
+];
+
 #[test]
 fn each_entry_has_a_proof_and_the_intervals_add_up() {
     in_parallel(&[all_captures(), regression_captures()].concat(), |path| {
@@ -154,14 +178,19 @@ fn each_entry_has_a_proof_and_the_intervals_add_up() {
                 .iter()
                 .find(|row| row["group"] == &*lags.group)
                 .expect("the group should have a row");
-            // The table has no lag that is out of date, and includes the records behind an open transaction.
-            let last = lags.lag.iter().flatten().next_back().expect("a chart has a value");
-            let is_read_committed = report.tables["consumers"]
+            let in_chart = *lags.lag.iter().flatten().next_back().expect("a chart has a value");
+            let in_table = match row["lag"] {
+                kraft::Cell::Number(lag) => Some(lag),
+                _ => None,
+            };
+            let exception = DIFFERENT_LAGS
                 .iter()
-                .any(|row| row["isolation"] == "read_committed");
-            if let kraft::Cell::Number(lag) = row["lag"] {
-                assert!(lag == *last || (is_read_committed && lag > *last), "{name}: {lags:?}");
-            }
+                .find(|(file, group, ..)| path.ends_with(file) && *group == &*lags.group);
+            let expected = match exception {
+                Some(&(_, _, chart, table)) => (chart, table),
+                None => (in_chart, Some(in_chart)),
+            };
+            assert_eq!((in_chart, in_table), expected, "{name}: {lags:?}");
         }
     });
 }
