@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::{Command, Output};
 
-use kraft::{Reader, Record};
+use kraft::{NotReadReason, Reader, Record};
 use serde_json::Value as Json;
 
 use crate::support::avro::prefixed;
@@ -54,6 +54,20 @@ fn each_cause_of_undecoded_avro_is_reported_once() {
 fn without_a_schema_folder_avro_is_not_reported_as_unread() {
     let without_option = kraftshark_records(&[]);
     assert!(without_option.status.success() && without_option.stderr.is_empty());
+}
+
+#[test]
+fn the_library_reports_a_missing_schema_folder_once_for_all_schemas() {
+    let reader = Reader::new().file(CAPTURE).schemas("no-such-folder");
+    let mut records = reader.allow_incomplete().records().expect("the capture is readable");
+    assert_eq!(records.by_ref().count(), 28);
+    let not_read = records.not_read();
+    let [entry] = &not_read[..] else { panic!("{not_read:?}") };
+    assert_eq!((entry.reason, entry.count), (NotReadReason::Undecoded, 32));
+    assert_eq!(
+        entry.remedy,
+        "The schema folder no-such-folder does not exist. Correct the preference kraft.schemas, or --schemas"
+    );
 }
 
 #[test]
