@@ -4,17 +4,22 @@
 use std::ops::Range;
 
 use kafka_protocol::messages::alter_partition_response::{PartitionData, TopicData};
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::fetch_response::EpochEndOffset;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::*;
+use kraft::Certainty;
 use kraft::internals::net::recognize::Side;
 use uuid::Uuid;
 
 use crate::report::tables::{first_cell, report};
-use crate::support::batches::{batch, batch_at_time, control_batch, record};
+use crate::support::batches::{
+    METADATA_TOPIC, batch, batch_at_time, control_batch, fetch_response, metadata_record, record,
+};
 use crate::support::consumer::{Consumer, offset_commit, orders};
 use crate::support::scenario::{Address, CONTROLLER, CONTROLLER_2, HOST_2, Scenario};
 
@@ -226,7 +231,12 @@ fn a_member_that_does_not_fetch_is_idle() {
     );
     assert_eq!(
         rules_after(|consumer| consumer.discover_brokers(1).heartbeat_after(9)),
-        [""; 0]
+        NOTHING
+    );
+    assert_eq!(
+        rules_after(|consumer| consumer.discover_brokers(1).heartbeat_after(10)),
+        ["[member_idle]"],
+        "it has no records to process"
     );
     assert_eq!(
         rules_after(|consumer| consumer.discover_brokers(3).heartbeat_after(30)),
@@ -402,6 +412,41 @@ fn rejected_records_do_not_count_as_produced() {
     );
 }
 
+#[test]
+fn rejected_records_stay_a_problem_if_the_producer_goes_on_without_them() {
+    const MESSAGE_TOO_LARGE: i16 = 10;
+    const NOT_ENOUGH_REPLICAS: i16 = 19;
+    // A record with the same timestamp is a retry.
+    let accepted_after = |error, newer_by_ms: i64| {
+        let mut scenario = Scenario::new();
+        let now = scenario.time_ms();
+        for (error, timestamp_ms) in [(error, now), (0, now + newer_by_ms)] {
+            produce(
+                &mut scenario,
+                Produce {
+                    timestamp_ms,
+                    error,
+                    ..Produce::default()
+                },
+            );
+            scenario.pause(1000);
+        }
+        scenario
+    };
+    let dropped = accepted_after(MESSAGE_TOO_LARGE, 1);
+    assert_eq!(reported_rules(&dropped), ["records_rejected"]);
+    assert_eq!(
+        report(&dropped).problems[0].text.text,
+        "Client shop had 1 record for orders-0 rejected with MESSAGE_TOO_LARGE (10), and went on without a retry"
+    );
+    assert_eq!(reported_rules(&accepted_after(MESSAGE_TOO_LARGE, 0)), NOTHING);
+    assert_eq!(
+        reported_rules(&accepted_after(NOT_ENOUGH_REPLICAS, 1)),
+        NOTHING,
+        "the producer may still retry"
+    );
+}
+
 const TOPIC_ID: Uuid = Uuid::from_u128(1 << 100);
 
 fn ids(ids: &[i32]) -> Vec<BrokerId> {
@@ -534,6 +579,92 @@ fn a_new_leader_that_reuses_an_offset_has_lost_records() {
         rules(false, &[(CONTROLLER, 100), (CONTROLLER_2, 30), (CONTROLLER, 101)]),
         NOTHING,
         "the first broker still has its records"
+    );
+}
+
+/// Broker 2 fetches partition 0 of the topic in `response`, from `offset`.
+fn fetch_as_follower(scenario: &mut Scenario, leader: Address, offset: i64, response: &FetchResponse) {
+    let connection = scenario.connect_to(HOST_2, leader);
+    let topic = FetchTopic::default()
+        .with_topic(response.responses[0].topic.clone())
+        .with_partitions(vec![FetchPartition::default().with_fetch_offset(offset)]);
+    let request = FetchRequest::default()
+        .with_replica_id(BrokerId(2))
+        .with_topics(vec![topic]);
+    scenario.request(connection, 12, &request);
+    scenario.respond(connection, response);
+}
+
+/// Lets broker 1 win an unclean election for orders-0. `last_in_sync` is the only member of the ISR
+/// before that, if the metadata log shows it.
+fn elect_uncleanly(scenario: &mut Scenario, last_in_sync: Option<u8>) {
+    // PartitionChangeRecord v0. Each tagged field has its tag, its size and its value.
+    let change = |broker: u8, is_unclean: bool| {
+        let isr = [0, 5, 2, 0, 0, 0, broker];
+        let leader = [1, 4, 0, 0, 0, broker];
+        let recovery_state = [5, 1, u8::from(is_unclean)];
+        metadata_record(
+            5,
+            0,
+            &[&[0; 4], TOPIC_ID.as_bytes(), &[3], &isr, &leader, &recovery_state],
+        )
+    };
+    let mut changes = Vec::from_iter(last_in_sync.map(|broker| change(broker, false)));
+    changes.push(change(1, true));
+
+    // This response ties the topic id to the name.
+    report_isr(scenario, 0, &[1, 2, 3]);
+    for (offset, change) in (0..).zip(changes) {
+        let mut response = fetch_response(METADATA_TOPIC, batch(offset, 0, &[record(0, &change)]));
+        response.responses[0].partitions[0].high_watermark = offset;
+        fetch_as_follower(scenario, CONTROLLER_2, offset, &response);
+    }
+}
+
+/// Asserts that a scenario has exactly one problem, with this rule and certainty.
+#[track_caller]
+fn assert_only_problem(scenario: &Scenario, rule: &str, certainty: Certainty) {
+    let report = report(scenario);
+    let problems: Vec<_> = report
+        .problems
+        .iter()
+        .map(|entry| (&*entry.rule, entry.certainty))
+        .collect();
+    assert_eq!(problems, [(rule, certainty)], "{report}");
+}
+
+#[test]
+fn a_follower_proves_a_loss_in_an_unclean_election_only_if_it_was_in_sync() {
+    let truncated = |last_in_sync| {
+        let mut scenario = Scenario::new();
+        elect_uncleanly(&mut scenario, last_in_sync);
+        let mut response = fetch_response("orders", Vec::new());
+        response.responses[0].partitions[0].diverging_epoch =
+            EpochEndOffset::default().with_epoch(0).with_end_offset(4);
+        fetch_as_follower(&mut scenario, CONTROLLER, 9, &response);
+        scenario
+    };
+    assert_only_problem(&truncated(Some(2)), "lost_in_unclean_election", Certainty::Proven);
+    assert_only_problem(&truncated(None), "lost_in_unclean_election", Certainty::Likely);
+    assert_only_problem(&truncated(Some(3)), "unclean_election", Certainty::Symptom);
+}
+
+#[test]
+fn a_consumer_proves_a_loss_in_an_unclean_election_without_the_previous_isr() {
+    let mut scenario = Scenario::new();
+    let mut consumer = Consumer::join(&mut scenario, 1);
+    consumer.fetch(0, records(0..9), 9);
+    elect_uncleanly(consumer.scenario, None);
+    consumer.fetch(4, Vec::new(), 4);
+    assert_only_problem(&scenario, "lost_in_unclean_election", Certainty::Proven);
+    let cause = report(&scenario)
+        .problems
+        .remove(0)
+        .cause
+        .expect("the loss should be explained");
+    assert_eq!(
+        cause.text.text,
+        "Broker 1 became the leader of orders-0 in an unclean election, and lacked the records from offset 4 on"
     );
 }
 
