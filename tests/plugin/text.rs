@@ -272,12 +272,8 @@ fn tables_from_json_have_the_cells_of_those_of_tshark() {
             let ours: Vec<&str> = pipe.split("\n\n").flat_map(|section| section.lines().skip(2)).collect();
             assert_eq!(ours.len(), rows.len(), "{}: {pipe}", name(capture));
             for (row, line) in rows.into_iter().zip(ours) {
-                // tshark must print a count even if the section does not have its column, and prints seconds only.
-                for cell in row
-                    .split('|')
-                    .map(str::trim)
-                    .filter(|cell| *cell != "0" && !is_below_a_second(cell))
-                {
+                // tshark must print a count even if the section does not have its column.
+                for cell in row.split('|').map(str::trim).filter(|cell| *cell != "0") {
                     assert!(
                         line.contains(cell) && screen.contains(&words(cell)),
                         "{cell} is not in {line}\n{screen}"
@@ -338,12 +334,6 @@ fn an_unknown_table_is_an_error_that_names_the_others() {
     let expected = "There is no table nodes, only clients, errors, producers, consumers, groups, members, offsets, \
                     rebalances, topics, brokers, quorum, replication, servers, latency, events and all";
     assert_eq!(error.expect_err("the table should not exist").to_string(), expected);
-}
-
-fn is_below_a_second(cell: &str) -> bool {
-    cell.strip_suffix(" s")
-        .and_then(|seconds| seconds.parse::<f64>().ok())
-        .is_some_and(|seconds| seconds.abs() < 1.0)
 }
 
 /// Returns a table of the report as plain text.
