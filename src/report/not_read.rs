@@ -96,6 +96,7 @@ impl NotReadList<'_> {
         list.add_encrypted();
         list.add_decryption_stopped();
         list.add_capture_defects();
+        list.add_not_reassembled();
         list.add_late_segments();
         list.add_unknown_apis();
         list.add_doubtful_messages();
@@ -204,6 +205,19 @@ impl NotReadList<'_> {
             let remedy = "Capture with a larger buffer and a narrower filter: tcpdump -B 262144 -w kraft.pcap port 9092. \
                           If it has several files, is one missing?";
             self.push(NotReadReason::PacketsMissing, defects.gaps, text, remedy);
+        }
+    }
+
+    /// Adds the connections without TCP headers that have parts of messages.
+    fn add_not_reassembled(&mut self) {
+        let count = self.state.capture_defects().not_reassembled;
+        if count > 0 {
+            let text = say!(
+                "Messages are incomplete in {count} of the connections, and cannot be reassembled without TCP headers",
+                count = count as i64
+            );
+            let remedy = "Use the original capture. An export of PDUs may end at the first message over 256 KiB";
+            self.push(NotReadReason::PacketsMissing, count, text, remedy);
         }
     }
 

@@ -45,6 +45,8 @@ pub(crate) struct CaptureDefects {
     pub(crate) truncated: u64,
     /// The number of connections without TCP headers.
     pub(crate) without_tcp: u64,
+    /// The number of connections without TCP headers that have only a part of a message. Nothing reassembles it.
+    pub(crate) not_reassembled: u64,
     /// The number of connections of which only one direction was captured.
     pub(crate) one_way: u64,
     /// The number of connections of which both directions were captured.
@@ -65,6 +67,10 @@ impl CaptureDefects {
         // The missing packet of a TLS handshake may be its alert.
         if has_messages || connection.tls.has_started() {
             self.gaps += u64::from(gaps.missing());
+        }
+        let ends_between_messages = connection.flows.iter().all(|flow| flow.is_between_messages());
+        if gaps.lacks_tcp && (gaps.holes > 0 || !ends_between_messages) {
+            self.not_reassembled += 1;
         }
         if has_messages {
             self.connections += 1;

@@ -57,7 +57,12 @@ fn the_report_of_an_export_draws_no_conclusion_from_missing_tcp_headers() {
         let report = read(&["-r", &file, "-z", "kraft,json"]);
         assert_eq!(report.capture.messages, original.capture.messages, "{capture}");
         assert_eq!(report.verdict, Verdict::Incomplete, "{capture}: {report}");
-        assert!(report.not_read[0].text.contains("without TCP headers"), "{report}");
+        assert!(
+            report.not_read[0]
+                .text
+                .starts_with("The capture has messages without TCP"),
+            "{report}"
+        );
     }
 }
 
@@ -119,6 +124,21 @@ fn a_message_that_is_exported_again_after_reassembly_counts_once() {
     }
     let list = tshark().run(&["-r", &file]);
     assert_eq!(list.matches("[First segment of a longer message]").count(), 4, "{list}");
+}
+
+#[test]
+fn a_first_segment_without_its_reassembled_message_is_listed_as_not_read() {
+    let tags = [tag(DISSECTOR_NAME, b"kraft_tls"), endpoints(End::Client, 40_000, 9094)].concat();
+    let is_listed = |payloads: &[&[u8]]| {
+        let frames = payloads.iter().map(|payload| exported_pdu(&[&tags], payload)).collect();
+        let file = write_frames("first-segment.pcap", DataLink::WIRESHARK_UPPER_PDU, frames);
+        run(&["-q", "-r", &file, "-z", "kraft,report"]).contains("Messages are incomplete in 1 of")
+    };
+    let whole = request();
+    let (first, rest) = whole.split_at(100);
+    assert!(is_listed(&[first]));
+    assert!(is_listed(&[first, rest, &whole]));
+    assert!(!is_listed(&[first, &whole]));
 }
 
 #[test]

@@ -32,8 +32,8 @@ is_tunnel(int protocol)
 }
 
 /*
- * The layer that has made the current call. The layers of a frame are a list and no stack: after an earlier call in the
- * same frame, it also has KRaft and the subdissectors of records. So only the layers before the first KRaft count.
+ * The layer that has made the current call: the last TCP, TLS or export, unless another protocol lies between that and
+ * KRaft. The layers of a frame are a list and no stack, so those of earlier calls in the same frame are still there.
  */
 static kraft_layer
 calling_layer(const packet_info *pinfo)
@@ -49,7 +49,10 @@ calling_layer(const packet_info *pinfo)
             return is_direct ? KRAFT_FROM_TLS : KRAFT_FROM_OTHER;
         if (protocol == proto_exported_pdu)
             return is_direct ? KRAFT_FROM_EXPORT : KRAFT_FROM_OTHER;
-        is_direct = protocol == proto_kraft || (is_direct && is_tunnel(protocol));
+        if (protocol == proto_kraft)
+            is_direct = TRUE; /* the layers after it are subdissectors of records, which have returned */
+        else if (!is_tunnel(protocol))
+            is_direct = FALSE;
     }
     return KRAFT_FROM_OTHER;
 }
