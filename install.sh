@@ -22,7 +22,7 @@ usage() {
 Usage: ./install.sh [--test | --package | --uninstall | --help]
 
   (no option)   build and install the plugin, its Wireshark profile and the command kraftshark, then diagnose an example
-  --test        run the tests, without the exhaustive sweeps; nothing is installed
+  --test        run the tests, without valgrind and the sweeps; nothing is installed
   --package     build a Debian package for this machine's version of Wireshark; the package is not installed
   --uninstall   remove the plugin, the profile and the command
   --help        show this help

@@ -48,10 +48,15 @@ cargo_home() { as_builder sh -c 'echo "${CARGO_HOME:-$HOME/.cargo}"'; }
 
 # Runs cargo with the given arguments. If it fails, stops with the given message.
 run_cargo() {
-    local message=$1 locked
+    local message=$1 locked arguments name settings=()
     shift
-    say "\$ cargo --locked $*"
-    as_builder env PATH="${cargo%/*}:$PATH" "$cargo" --locked "$@" && return
+    arguments=$*
+    say "\$ cargo --locked ${arguments/--skip=*/--skip=...}"
+    # sudo clears the environment.
+    for name in KRAFT_SWEEP UPDATE_EXPECT CARGO_INCREMENTAL; do
+        if [[ -v $name ]]; then settings+=("$name=${!name}"); fi
+    done
+    as_builder env PATH="${cargo%/*}:$PATH" "${settings[@]}" "$cargo" --locked "$@" && return
     locked=$(as_builder find target/ -name '.cargo-*lock' ! -writable -print -quit 2>/dev/null) || true
     [[ -z $locked ]] || die "You cannot write to $PWD/$locked. A previous run as root may have created it.
 Remove the build output (sudo rm -rf ${PWD@Q}/target), then try again."

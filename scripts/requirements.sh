@@ -3,6 +3,8 @@
 
 readonly OLDEST_WIRESHARK=4.0
 readonly TO_BUILD=(tshark pkg-config headers libclang compiler certificates cargo)
+readonly TO_TEST=(sharkd setpriv pytest jq)
+readonly TO_MEASURE=(valgrind time) # for the slow tests
 
 # Each need and the packages that contain it. The function `has_<need>` tests for it; without one, it is a program of that name.
 needs_table() {

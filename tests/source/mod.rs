@@ -4,4 +4,5 @@ mod api;
 mod boundary;
 mod files;
 mod layers;
+mod slow_tests;
 mod style;
