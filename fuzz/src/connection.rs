@@ -185,11 +185,7 @@ impl Capture {
             is_stray: true,
             ..template
         };
-        let state = self.analysis.state.connection_mut(connection_id);
-        if segment.sequence.is_none() {
-            state.on_decrypted_data(sender);
-        }
-        let Some(first) = state.first_pdu(sender, &segment) else {
+        let Some(first) = self.first_pdu(connection_id, sender, &segment) else {
             self.dissect_pdu(&captured, stray_pdu(length));
             return;
         };
@@ -201,6 +197,15 @@ impl Capture {
         let flow = &mut self.flows[connection][usize::from(side)];
         flow.pending_seq = flow.next_seq.wrapping_sub(pending.len() as u32);
         flow.pending = pending;
+    }
+
+    /// The offset of the first PDU that starts in a segment. One without sequence numbers stands for decrypted data.
+    fn first_pdu(&mut self, connection_id: ConnectionId, sender: Side, segment: &Segment) -> Option<u32> {
+        let state = self.analysis.state.connection_mut(connection_id);
+        if segment.sequence.is_none() {
+            state.on_decrypted_data(sender);
+        }
+        state.first_pdu(sender, segment)
     }
 
     /// Dissects the consecutive PDUs in `captured`. Returns the start of the last one if it is incomplete.
