@@ -39,7 +39,7 @@ pub struct Segment<'a> {
     pub captured: &'a [u8],
     /// The length on the wire, in bytes.
     pub length: u32,
-    /// The TCP sequence numbers. `None` unless the data comes directly from TCP, for example inside TLS.
+    /// The TCP sequence numbers. `None` if the caller has none, as with TLS, a user DLT or Lua.
     pub sequence: Option<SeqRange>,
     /// The largest plausible size prefix.
     pub max_size: u32,
@@ -297,7 +297,7 @@ impl Framer {
         self.partial_pdu.is_none() && self.partial_size.is_none() && self.state != FramingState::Lost
     }
 
-    /// Whether the last PDU is incomplete.
+    /// Whether the sequence numbers show that the last PDU is incomplete.
     pub(crate) const fn is_inside_message(&self) -> bool {
         self.partial_pdu.is_some()
     }
