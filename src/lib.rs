@@ -59,8 +59,8 @@
 // All unsafe code is in `epan`, behind the feature `plugin`. The rest has no global state but the lists of fields of each version, which
 // never change once they are made. Values in a message never determine how much memory is allocated.
 //
-// The modules are layers. Each one imports only modules to its left: `bytes` < `thresholds` < `schema` < `decode` < `net` <
-// `facts` < `state` < `findings` < `rules` < `diagnosis` < `summary` < `analysis` < `report` < `epan` < `offline` < `bin`.
+// The modules are layers. Each one imports only modules to its left: `util` < `bytes` < `thresholds` < `schema` < `decode` < `net` <
+// `facts` < `state` < `findings` < `rules` < `diagnosis` < `summary` < `analysis` < `report` < `export` < `epan` < `offline` < `bin`.
 
 #![cfg_attr(not(feature = "plugin"), forbid(unsafe_code))]
 #![deny(unsafe_code)]
@@ -75,6 +75,7 @@ mod decode;
 mod diagnosis;
 #[cfg(feature = "plugin")]
 mod epan;
+mod export;
 mod facts;
 mod findings;
 mod net;
@@ -85,6 +86,7 @@ mod schema;
 mod state;
 mod summary;
 mod thresholds;
+mod util;
 
 /// For the tests, benchmarks and fuzz targets of this package. It may change with any commit.
 #[cfg(feature = "internals")]
@@ -101,6 +103,9 @@ pub mod internals {
     }
     pub mod diagnosis {
         pub use crate::diagnosis::*;
+    }
+    pub mod export {
+        pub use crate::export::*;
     }
     pub mod facts {
         pub use crate::facts::*;
@@ -129,30 +134,33 @@ pub mod internals {
     pub mod summary {
         pub use crate::summary::*;
     }
+    pub mod util {
+        pub use crate::util::*;
+    }
 }
 
 // The public API is this list. All else is `pub(crate)`, unless tests need it.
 pub use bytes::expert::Severity;
-pub use bytes::name::RedactableText;
-pub use bytes::time::{TimeDelta, Timestamp};
 pub use diagnosis::component::ComponentKind;
 pub use diagnosis::status::Status;
+pub use export::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic, Validity};
+pub use export::message::Message;
+pub use export::object_tree::DecodedField;
+pub use export::records::record::{Record, RecordDirection, RecordHeader, RecordStatus, TimestampType};
+pub use export::value::Value;
 pub use findings::sentence::Certainty;
 pub use offline::decoder::{Decoder, decode};
 pub use offline::messages::Messages;
 pub use offline::pipeline::ReadStep;
 pub use offline::reader::{IncrementalReader, Reader, messages, records, report, report_from};
 pub use offline::records::{RecordReader, Records};
-pub use report::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic, Validity};
 pub use report::entry::{Cause, ComponentName, Entry, EvidenceItem};
 pub use report::events::Event;
-pub use report::message::Message;
-pub use report::object_tree::DecodedField;
-pub use report::records::record::{Record, RecordDirection, RecordHeader, RecordStatus, TimestampType};
 pub use report::rows::{Cell, Cells};
 pub use report::rule_name::RuleName;
 pub use report::text::Style;
 pub use report::timeline::{GroupLag, Interval, Lane, LaneSegment, LaneState, Timeline};
 pub use report::updates::ProblemUpdate;
-pub use report::value::Value;
 pub use report::{CaptureSummary, NotRead, NotReadReason, Report, Verdict};
+pub use util::name::RedactableText;
+pub use util::time::{TimeDelta, Timestamp};

@@ -1,14 +1,14 @@
 //! Fuzzes record batches. An input consists of two bytes, which select the surrounding message, and the bytes of the batches.
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::pdu::FrameRef;
 use kraft::internals::bytes::tape::{FieldId, StructView, Tape, TapeEvent, node_events, payload};
-use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
+use kraft::internals::export::coordinator_json::coordinator_json;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::report::coordinator_json::coordinator_json;
 use kraft::internals::schema::messages::BATCHES;
 use kraft::internals::summary::records::write_item;
+use kraft::internals::util::pdu::FrameRef;
+use kraft::internals::util::time::Timestamp;
 
 use super::invariants::{check_tape, render};
 

@@ -5,13 +5,13 @@
 //! `src/epan/c/shim.c`): it reassembles PDUs that span several segments.
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use kraft::internals::bytes::tape::{FieldValue, Tape, TapeEvent};
-use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::{SenderRole, Side, is_kafka_connection};
 use kraft::internals::net::sequence::SeqRange;
+use kraft::internals::util::pdu::{ConnectionId, FrameRef, PduId};
+use kraft::internals::util::time::Timestamp;
 
 use super::expert_items::pdu_expert_items;
 use super::invariants::{check_tape, render, without_assigned_offsets};

@@ -2,11 +2,11 @@
 //! and version of a response; the third describes how the PDU was captured.
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::pdu::FrameRef;
 use kraft::internals::bytes::tape::Tape;
-use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::recognize::Side;
+use kraft::internals::util::pdu::FrameRef;
+use kraft::internals::util::time::Timestamp;
 
 use super::invariants::{check_tape, render};
 

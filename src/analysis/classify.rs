@@ -3,8 +3,6 @@
 
 use super::Analysis;
 use super::conversation::is_expected_response;
-use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::ConnectionId;
 use crate::bytes::tape::Tape;
 use crate::net::framing::{ForeignProtocol, Framer, MAX_SIZE, Segment, detect_foreign_protocol, may_start_request};
 use crate::net::proxy;
@@ -13,6 +11,8 @@ use crate::net::recognize::{
 };
 use crate::net::route::Route;
 use crate::schema::Direction;
+use crate::util::name::Endpoint;
+use crate::util::pdu::ConnectionId;
 
 /// The protocol of the data in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,6 @@
 //! Places a PDU in its conversation: finds its direction and its API, and matches a response with its request.
 
 use super::pdu::{Pass, Pdu, Summary};
-use crate::bytes::pdu::PduId;
 use crate::facts::client::intern_client_id;
 use crate::net::correlation::{CorrelationIdPrefix, Exchange};
 use crate::net::pdus::{PduHeader, PduKind};
@@ -10,6 +9,7 @@ use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_AUTHENTICATE_REQUEST};
 use crate::schema::{self, Direction, header};
 use crate::state::State;
 use crate::state::connection::{Connection, PendingRequest, SaslTurn, is_regular_api};
+use crate::util::pdu::PduId;
 
 /// The byte offset of the API key and version in a request, after the size prefix.
 const REQUEST_API_AT: usize = 4;

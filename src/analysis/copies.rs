@@ -5,7 +5,6 @@
 
 use super::conversation::NewPdu;
 use super::pdu::{Pdu, Summary};
-use crate::bytes::pdu::{Direction, PduId};
 use crate::net::correlation::Exchange;
 use crate::net::recognize::Side;
 use crate::net::relay::{MessageHash, RelayOutcome, WatchedRequest};
@@ -13,6 +12,7 @@ use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
 use crate::state::State;
 use crate::state::connection::{Connection, PendingRequest, is_workload_api};
 use crate::state::copies::{CopyStatus, SuspectedPdu};
+use crate::util::pdu::{Direction, PduId};
 
 /// Determines and records the status of a new PDU, and returns whether the PDU has to be diagnosed. If a proxy may
 /// forward the PDU, its hash is stored in `pending`.

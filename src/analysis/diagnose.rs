@@ -6,9 +6,7 @@ use super::conversation::{NewPdu, count_header};
 use super::pdu::{Pdu, Summary};
 use super::violations::DecodedPdu;
 use super::{copies, events, resolve};
-use crate::bytes::pdu::{FrameRef, PduRef};
 use crate::bytes::tape::{ByteRange, FieldIndex, StructView, Tape};
-use crate::bytes::time::TimeDelta;
 use crate::decode::message::ForwardedMessage;
 use crate::diagnosis::health::{Health, SeenMessage};
 use crate::facts::client::{ClientKey, ForwardedClient, is_replica_fetcher, raft_node_id};
@@ -37,6 +35,8 @@ use crate::state::connection::{PendingRequest, ThrottleDoubt};
 use crate::state::latency::tracker::MessageTimes;
 use crate::state::update::{STATE_ONLY_MESSAGES, apply_message, latency, progress};
 use crate::state::{State, raft};
+use crate::util::pdu::{FrameRef, PduRef};
+use crate::util::time::TimeDelta;
 
 /// Processes the message in a new PDU, and the message that it forwards if it is an Envelope. A request is then stored
 /// until its response arrives. A copy of another PDU changes nothing outside its own connection.

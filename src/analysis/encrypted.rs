@@ -2,8 +2,6 @@
 
 use std::net::IpAddr;
 
-use crate::bytes::name::{Endpoint, Name, NameKind};
-use crate::bytes::pdu::{ConnectionId, FrameRef};
 use crate::diagnosis::health::Health;
 use crate::facts::client::ClientKey;
 use crate::findings::check::NetworkEvent;
@@ -14,6 +12,8 @@ use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, Tcp
 use crate::rules::network::encrypted::LOGIN_REQUESTS;
 use crate::state::State;
 use crate::state::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName};
+use crate::util::name::{Endpoint, Name, NameKind};
+use crate::util::pdu::{ConnectionId, FrameRef};
 
 /// Resolves the problems that the clients on `host` have with `goal`. Their client ids are encrypted.
 fn resolve_for_host(host: Name, goal: Goal, at: FrameRef, journal: &mut Journal) {

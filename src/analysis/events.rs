@@ -5,9 +5,6 @@ use std::net::{IpAddr, SocketAddr};
 
 use super::encrypted;
 use super::pdu::Pdu;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, FrameRef, PduId};
-use crate::bytes::time::Timestamp;
 use crate::diagnosis::health::Health;
 use crate::facts::client::ClientKey;
 use crate::findings::check::{EventCheck, EventContext, NetworkEvent};
@@ -24,6 +21,9 @@ use crate::net::tls::{TlsEvent, has_application_data};
 use crate::rules::EVENT_RULES;
 use crate::state::State;
 use crate::state::connection::Connection;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, FrameRef, PduId};
+use crate::util::time::Timestamp;
 
 /// A TCP segment that begins with a TLS record.
 #[derive(Clone, Copy, Debug)]

@@ -3,8 +3,6 @@
 
 use super::Analysis;
 use super::pdu::Summary;
-use crate::bytes::name::{Name, NameKind};
-use crate::bytes::pdu::ConnectionId;
 use crate::bytes::tape::FieldId;
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::decode::records::{RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
@@ -13,6 +11,8 @@ use crate::schema::messages::FIND_COORDINATOR_REQUEST;
 use crate::schema::subject::FieldSubject;
 use crate::schema::{self, Direction, header};
 use crate::state::latency::tracker::Timing;
+use crate::util::name::{Name, NameKind};
+use crate::util::pdu::ConnectionId;
 
 /// For the key or value of a message of magic 0 or 1: the field of magic 2 under which it is repeated.
 pub(crate) const fn current_format_field(id: FieldId) -> Option<FieldId> {

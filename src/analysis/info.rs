@@ -5,12 +5,12 @@ use super::pdu::Summary;
 use crate::bytes::expert::Severity;
 use crate::bytes::fault::Fault;
 use crate::bytes::tape::{StructView, Tape, TapeEvent};
-use crate::bytes::text::write_number;
 use crate::findings::problem::Finding;
 use crate::net::pdus::PduKind;
 use crate::schema::{self, Direction};
 use crate::state::State;
 use crate::summary::{self, SummaryContext};
+use crate::util::text::write_number;
 
 impl Summary {
     /// Writes the line for the Info column: [`Summary::write_info`], plus the cause of an error if the rest of the

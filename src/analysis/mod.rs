@@ -23,10 +23,7 @@ use std::net::IpAddr;
 use foldhash::HashSet;
 
 use self::tcp::CurrentSegment;
-use crate::bytes::name::TextSink;
-use crate::bytes::pdu::{ConnectionId, Direction, FrameRef, PduId};
 use crate::bytes::tape::Tape;
-use crate::bytes::time::Timestamp;
 use crate::diagnosis::health::{Health, outstanding_request};
 use crate::findings::journal::Journal;
 use crate::findings::problem::{Finding, Site};
@@ -35,6 +32,9 @@ use crate::net::dns::{DnsResponse, RecentResponses};
 use crate::net::framing::SnapLength;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
+use crate::util::name::TextSink;
+use crate::util::pdu::{ConnectionId, Direction, FrameRef, PduId};
+use crate::util::time::Timestamp;
 
 pub(crate) use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
 pub use events::TlsSegment;

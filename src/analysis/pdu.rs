@@ -1,15 +1,15 @@
 //! The input of dissection, and its result.
 
 use crate::bytes::fault::Fault;
-use crate::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use crate::bytes::tape::{FieldId, LocatedFault, StructView, Tape};
-use crate::bytes::time::TimeDelta;
 use crate::decode::message::{ForwardedMessage, RecordsWanted};
 use crate::net::pdus::PduKind;
 use crate::net::recognize::Side;
 use crate::schema::messages::{API_VERSIONS_RESPONSE, SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
 use crate::schema::{self, Direction, MessageSpec, header};
 use crate::state::connection::{Connection, ThrottleDoubt};
+use crate::util::pdu::{ConnectionId, FrameRef, PduId};
+use crate::util::time::TimeDelta;
 
 /// A PDU and its position in the capture.
 #[derive(Clone, Copy, Debug)]

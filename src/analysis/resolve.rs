@@ -3,7 +3,6 @@
 use smallvec::SmallVec;
 
 use super::pdu::Pdu;
-use crate::bytes::pdu::PduId;
 use crate::facts::client::ClientKey;
 use crate::facts::message::{Facts, MessageContent};
 use crate::facts::sasl::SaslStep;
@@ -18,6 +17,7 @@ use crate::schema::messages::{
 };
 use crate::state::State;
 use crate::state::connection::{PendingRequest, is_regular_api, is_workload_api};
+use crate::util::pdu::PduId;
 
 /// The APIs whose success shows that a topic exists. Others, such as OffsetFetch, repeat any name without an error.
 const FAILS_FOR_UNKNOWN_TOPICS: [i16; 6] = [

@@ -3,12 +3,12 @@
 
 use super::pdu::{Pass, Pdu};
 use crate::bytes::fault::BatchPart;
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::{FieldValue, StructView, Tape};
 use crate::decode::message::ChunkStart;
 use crate::net::snapshots::{ChunkBeginning, SnapshotChunk, SnapshotKey, bytes_to_complete_batch};
 use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE as RESPONSE;
 use crate::state::State;
+use crate::util::pdu::PduId;
 
 /// Finds the chunk in a FetchSnapshot response. Kafka requests only one partition at a time.
 ///

@@ -4,13 +4,13 @@
 //! The rules for TCP events run at that end, so that they see the messages of the same segment.
 
 use super::{Analysis, events};
-use crate::bytes::pdu::{ConnectionId, FrameRef};
 use crate::net::route::Route;
 use crate::net::streams::{TcpStream, TrackedSegment};
 use crate::net::tcp::{TcpFrame, TcpHeader};
 use crate::net::tcp_timing::TimedSegment;
 use crate::state::State;
 use crate::state::update::latency;
+use crate::util::pdu::{ConnectionId, FrameRef};
 
 /// The segment whose payload is being dissected.
 #[derive(Clone, Copy, Debug)]

@@ -1,15 +1,7 @@
-//! Building blocks that do not depend on any particular Kafka message: a reader for Kafka's primitive types, the tape
-//! of events that decoding produces, interned names, time, and bounded collections.
+//! The bytes of a message: a reader for Kafka's primitive types, the tape of events that decoding produces, and the
+//! faults that it finds. They do not depend on any particular message, so the schema can refer to them.
 
-pub(crate) mod bounded;
-pub(crate) mod cursor;
 pub mod expert;
 pub mod fault;
-pub mod name;
-pub(crate) mod numbered;
-pub mod pdu;
 pub mod reader;
-pub(crate) mod series;
 pub mod tape;
-pub mod text;
-pub mod time;

@@ -1,10 +1,10 @@
 //! The types that the decoders of messages, nested messages and records share.
 
 use crate::bytes::fault::BatchPart;
-use crate::bytes::name::NameTable;
 use crate::bytes::reader::ByteReader;
 use crate::bytes::tape::Tape;
 use crate::schema::MessageSpec;
+use crate::util::name::NameTable;
 
 /// The signature of [`decode_with_context`](super::message::decode_with_context). Messages contain records and nested
 /// messages, and those contain messages again. The message decoder passes itself down, so that imports go one way.

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use foldhash::HashSet;
 
 use super::sasl;
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, payload};
 use crate::schema;
+use crate::util::pdu::PduId;
 
 /// The memory budget for the secrets of all pending requests, in bytes. Beyond it, the oldest requests are evicted.
 const MAX_PENDING_BYTES: usize = 1 << 20;

@@ -10,7 +10,6 @@ use super::health::{Health, broker_component};
 use super::marks::{Failure, Persistence, Sighting, SymptomHistory};
 use super::status::{Judgment, Status, judge};
 use super::symptom::Symptom;
-use crate::bytes::name::{Endpoint, Name};
 use crate::facts::client::ClientKey;
 use crate::findings::problem::{Basis, EventLabel, ExplainedProblem, Explanation, Problem};
 use crate::findings::rule::{Rule, Until};
@@ -19,6 +18,7 @@ use crate::findings::subject::{Subject, Who};
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, LATE_RESPONSE};
+use crate::util::name::{Endpoint, Name};
 
 /// One symptom of one component.
 #[derive(Debug)]

@@ -12,7 +12,6 @@ use super::component::{Component, ReaderId};
 use super::marks::Failure;
 use super::symptom::{Bottleneck, Symptom};
 use crate::bytes::expert::{ExpertGroup, Severity};
-use crate::bytes::name::{Endpoint, Name};
 use crate::decode::schema_registry::is_internal_topic;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
@@ -25,6 +24,7 @@ use crate::schema::messages::{JOIN_GROUP_REQUEST, PRODUCE_REQUEST};
 use crate::state::State;
 use crate::state::partition::RecordDefect;
 use crate::state::topic::UNKNOWN_TOPIC;
+use crate::util::name::{Endpoint, Name};
 
 /// The thing that a symptom and its cause have in common.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

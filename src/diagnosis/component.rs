@@ -1,10 +1,10 @@
 //! The parts of a Kafka system whose health is judged.
 
-use crate::bytes::name::{Endpoint, Name};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::findings::sentence::{Argument, Sentence, say};
 use crate::rules::words::api_name;
+use crate::util::name::{Endpoint, Name};
 
 /// The kinds of components. A failure spreads from earlier kinds to later ones, so the report has them in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]

@@ -12,7 +12,6 @@ use super::component::{Component, ComponentKind};
 use super::health::{Health, broker_component};
 use super::status::Status;
 use crate::bytes::expert::{ExpertGroup, Severity};
-use crate::bytes::pdu::{Direction, FrameRef, PduId};
 use crate::findings::journal::Journal;
 use crate::findings::problem::{Basis, ExplainedProblem, Problem};
 use crate::findings::rule::Tier;
@@ -21,6 +20,7 @@ use crate::findings::subject::Who;
 use crate::rules::END_RULES;
 use crate::state::State;
 use crate::thresholds::RESPONSE_TIMEOUT;
+use crate::util::pdu::{Direction, FrameRef, PduId};
 
 /// A problem of one component, with its cause if one is known.
 #[derive(Clone, Copy, Debug)]

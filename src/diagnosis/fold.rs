@@ -9,12 +9,12 @@ use super::component::{Component, ComponentKind};
 use super::correlate::Diagnosed;
 use super::status::Status;
 use crate::bytes::expert::ExpertGroup;
-use crate::bytes::name::{Endpoint, Name, NameKind};
 use crate::facts::errors::TopicPartition;
 use crate::findings::rule::Until;
 use crate::findings::sentence::{Argument, Certainty};
 use crate::rules::client::wrong_address;
 use crate::state::State;
+use crate::util::name::{Endpoint, Name, NameKind};
 
 /// The maximum number of entries with the same entity that are tried as the culprit of another one.
 const MAX_CULPRITS: usize = 8;

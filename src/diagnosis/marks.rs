@@ -5,14 +5,14 @@ use smallvec::SmallVec;
 
 use super::component::Component;
 use super::symptom::Symptom;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::pdu::{FrameRef, PduId, PduRef};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::findings::frames::FrameSet;
 use crate::net::clock::CaptureClock;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, EPISODE_GAP, MANY_BLIPS, REPEATED, SAME_EVENT, WINDOW};
+use crate::util::bounded::BoundedMap;
+use crate::util::pdu::{FrameRef, PduId, PduRef};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of components that are remembered as working.
 const MAX_WORKING: usize = 50_000;

@@ -1,10 +1,10 @@
 //! The one function that turns the marks of a component into a status.
 
 use super::marks::{Failure, PastEpisodes, Persistence, SymptomHistory};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::findings::frames::FrameSet;
 use crate::net::clock::CaptureClock;
 use crate::thresholds::{BRIEF, LONG, REPEATED, STALE};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The health of a component, from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
@@ -111,9 +111,9 @@ fn status_over_time(past: &PastEpisodes) -> Status {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bytes::pdu::FrameRef;
     use crate::diagnosis::marks::{Sighting, Symptoms};
     use crate::diagnosis::symptom::Symptom;
+    use crate::util::pdu::FrameRef;
 
     fn at(seconds: i64) -> Sighting {
         let time = Timestamp::from_secs(seconds);

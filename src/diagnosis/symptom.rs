@@ -3,12 +3,12 @@
 use std::mem::discriminant;
 
 use crate::bytes::expert::{ExpertGroup, Severity};
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::findings::rule::Rule;
 use crate::state::latency::breakdown::{ConnectionRole, Phase};
+use crate::util::name::{Endpoint, Name};
+use crate::util::time::TimeDelta;
 
 /// The thing that a slow client waits for most of the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

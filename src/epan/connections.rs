@@ -8,8 +8,8 @@ use super::panics::catch_panic;
 use super::plugin::with_plugin;
 use super::sys;
 use crate::analysis::{IncomingSegment, SegmentProtocol, TlsSegment, may_start_kafka};
-use crate::bytes::pdu::ConnectionId;
 use crate::net::tls::starts_with_record;
+use crate::util::pdu::ConnectionId;
 
 /// Adds a connection. Returns its number plus 1, because 0 means "no connection".
 #[unsafe(no_mangle)]

@@ -10,14 +10,14 @@ use super::panics::panic_for_test;
 use super::registry::{Registry, registry};
 use super::sys;
 use crate::analysis::{Pass, Pdu};
-use crate::bytes::pdu::{ConnectionId, FrameRef, PduId};
-use crate::bytes::time::Timestamp;
 use crate::decode::message::RecordsWanted;
 use crate::net::framing::Segment;
 use crate::net::recognize::Side;
 use crate::net::route::Route;
 use crate::net::sequence::SeqRange;
 use crate::net::tcp::{IpHeader, TcpHeader};
+use crate::util::pdu::{ConnectionId, FrameRef, PduId};
+use crate::util::time::Timestamp;
 
 impl sys::kraft_segment {
     /// Converts the segment for the analysis.

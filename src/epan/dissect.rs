@@ -12,13 +12,13 @@ use super::stats_tree::StatsTrees;
 use super::{paint, sys};
 use crate::analysis::{Analysis, Pass};
 use crate::bytes::fault::StopReason;
-use crate::bytes::pdu::{FrameRef, PduId};
 use crate::bytes::tape::DecodeStop;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::avro::AvroDecoder;
 use crate::net::framing::Segment;
 use crate::report::taps::Taps;
 use crate::schema::Direction;
+use crate::util::pdu::{FrameRef, PduId};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// Resets the state when a capture file is opened. The `count` ranges are the controller ports from the preference.
 #[unsafe(no_mangle)]

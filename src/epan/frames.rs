@@ -10,7 +10,7 @@ use std::hash::BuildHasher;
 use foldhash::fast::RandomState;
 
 use crate::analysis::Pdu;
-use crate::bytes::pdu::PduId;
+use crate::util::pdu::PduId;
 
 /// Converts between the numbers of frames in the file and the numbers that Wireshark shows.
 ///

@@ -1,8 +1,8 @@
 //! Makes the latency table fit a window. A window of Wireshark shows the columns of all sections side by side, and
 //! cannot hide one. So it keeps only the main columns, and lists the other cells in a last column.
 
-use crate::bytes::name::RedactableText;
 use crate::report::rows::{Cell, ColumnType, FILTER_COLUMN, TableSection};
+use crate::util::name::RedactableText;
 
 /// The name of the table that is too wide.
 const WIDE_TABLE: &str = "latency";

@@ -9,9 +9,9 @@ use std::path::Path;
 use super::sys;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::Tape;
+use crate::export::records::export::RecordExport;
+use crate::export::records::transfer::{RecordFilter, Transfer};
 use crate::report::not_read;
-use crate::report::records::export::RecordExport;
-use crate::report::records::transfer::{RecordFilter, Transfer};
 
 /// The state of the option.
 #[derive(Debug)]

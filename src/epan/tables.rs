@@ -16,7 +16,6 @@ use super::records::RecordPrinter;
 use super::registry::INTERNAL_ERROR;
 use super::sys;
 use crate::analysis::Analysis;
-use crate::bytes::name::RedactableText;
 use crate::decode::avro::AvroDecoder;
 use crate::report::Report;
 use crate::report::mask::NameMasker;
@@ -24,6 +23,7 @@ use crate::report::rows::{Cell, ColumnType, TableSection, omitted_rows_text};
 use crate::report::selection::TappedPdu;
 use crate::report::taps::{EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap};
 use crate::report::text::Style;
+use crate::util::name::RedactableText;
 
 /// Registers the tables, and the options that print the report. Their data is never freed.
 #[unsafe(no_mangle)]

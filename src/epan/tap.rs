@@ -13,10 +13,10 @@ use super::panics::catch_panic;
 use super::plugin::with_plugin;
 use super::stats_tree::OpenStatsTree;
 use super::sys;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::report::statistics::{PduStats, ROOTS};
 use crate::schema;
 use crate::state::copies::CopyStatus;
+use crate::util::time::{TimeDelta, Timestamp};
 
 // The shim allocates the memory for a `PduStats`, and never drops it.
 const _: () = assert!(size_of::<PduStats>() <= size_of::<sys::kraft_pdu_stats>());

@@ -1,10 +1,10 @@
 //! Identifies the client that sends a request.
 
-use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::tape::StructView;
-use crate::bytes::text::is_plausible_name;
 use crate::schema::header;
 use crate::schema::messages::{DEFAULT_PRINCIPAL_DATA as PRINCIPAL, REQUEST_HEADER};
+use crate::util::name::{Name, NameKind, NameTable};
+use crate::util::text::is_plausible_name;
 
 /// Identifies a client by its host and its client id. Many programs share a default id, so the id alone is not enough.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

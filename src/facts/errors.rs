@@ -3,15 +3,15 @@
 use foldhash::HashSet;
 use smallvec::SmallVec;
 
-use crate::bytes::name::{Name, NameKind, NameTable, truncate_name};
 use crate::bytes::tape::{ByteRange, FieldId, FieldValue, StructView, TapeEvent};
-use crate::bytes::text::kafka_uuid;
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::schema::errors::is_routine;
 use crate::schema::messages::CREATE_TOPICS_RESPONSE;
 use crate::schema::subject::{FieldSubject, subject_of};
 use crate::schema::values::ValueNames;
 use crate::schema::{self, MessageSpec};
+use crate::util::name::{Name, NameKind, NameTable, truncate_name};
+use crate::util::text::kafka_uuid;
 
 /// An error code that fails nothing: the topic was created, but its creator is not authorized to see its configs.
 const TOPIC_CONFIG_ERROR_CODE: FieldId = CREATE_TOPICS_RESPONSE.id_of("Topics.Topic.TopicConfigErrorCode");

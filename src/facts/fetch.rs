@@ -6,11 +6,11 @@ use foldhash::fast::FixedState;
 
 use super::errors::TopicPartition;
 use super::metadata::resolve_topic;
-use crate::bytes::name::NameTable;
 use crate::bytes::tape::{ByteRange, FieldId, FoundValue, StructView};
-use crate::bytes::time::TimeDelta;
 use crate::decode::records;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE};
+use crate::util::name::NameTable;
+use crate::util::time::TimeDelta;
 
 /// The field with the high watermark of a partition in a Fetch response.
 pub(crate) const HIGH_WATERMARK: FieldId =

@@ -9,13 +9,13 @@ use smallvec::SmallVec;
 
 use super::client::intern_client_id;
 use super::errors::TopicPartition;
-use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::tape::{ByteRange, StructView};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::schema::error_codes;
 use crate::schema::messages::*;
 use crate::schema::values::streams_status;
 use crate::schema::{self, MessageSpec};
+use crate::util::name::{Name, NameKind, NameTable};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The ids of the requests that group members send.
 pub(crate) const REQUESTS: &[u16] = &[

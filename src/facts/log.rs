@@ -3,9 +3,7 @@
 use smallvec::SmallVec;
 
 use super::registration::{Directories, ListenerFields, MAX_DIRECTORIES, first_listener};
-use crate::bytes::name::{Endpoint, Name, NameKind, NameTable};
 use crate::bytes::tape::{FieldId, FieldValue, StructView, Tape, TapeEvent, node_events};
-use crate::bytes::time::Timestamp;
 use crate::decode::records;
 use crate::schema::messages::{
     BROKER_REGISTRATION_CHANGE_RECORD, FEATURE_LEVEL_RECORD, FENCE_BROKER_RECORD, FETCH_SNAPSHOT_RESPONSE,
@@ -13,6 +11,8 @@ use crate::schema::messages::{
     UNREGISTER_BROKER_RECORD, VOTERS_RECORD, ZK_MIGRATION_STATE_RECORD,
 };
 use crate::schema::values::{self, ValueNames};
+use crate::util::name::{Endpoint, Name, NameKind, NameTable};
+use crate::util::time::Timestamp;
 
 /// The field with the end offset of a snapshot.
 const SNAPSHOT_END: FieldId = FETCH_SNAPSHOT_RESPONSE.id_of("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");

@@ -11,11 +11,11 @@ use super::quorum::{PendingQuorumRequest, QuorumMessage};
 use super::registration::{HeartbeatRequest, HeartbeatResponse, Registration};
 use super::sasl::SaslStep;
 use super::versions::ApiVersions;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, PduId, PduRef};
 use crate::bytes::tape::{ByteRange, StructView};
-use crate::bytes::time::Timestamp;
 use crate::schema::{Direction, MessageSpec};
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId, PduRef};
+use crate::util::time::Timestamp;
 
 /// The content of a message that both the rules and the state need, read once for both.
 #[derive(Clone, Debug)]

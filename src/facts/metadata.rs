@@ -5,12 +5,12 @@ use std::rc::Rc;
 
 use smallvec::SmallVec;
 
-use crate::bytes::name::{Endpoint, Name, NameKind, NameTable};
 use crate::bytes::tape::{FoundValue, StructView};
 use crate::schema::messages::{
     CREATE_TOPICS_RESPONSE, DELETE_TOPICS_RESPONSE, DESCRIBE_TOPIC_PARTITIONS_RESPONSE, FIND_COORDINATOR_REQUEST,
     FIND_COORDINATOR_RESPONSE, INIT_PRODUCER_ID_REQUEST, METADATA_REQUEST, METADATA_RESPONSE, OFFSET_FETCH_REQUEST,
 };
+use crate::util::name::{Endpoint, Name, NameKind, NameTable};
 
 /// The ordinals of the topics in a message that has both their names and their ids.
 pub(crate) struct TopicIdFields {

@@ -2,12 +2,12 @@
 
 use super::errors::TopicPartition;
 use super::metadata::resolve_topic;
-use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::tape::StructView;
 use crate::schema::MessageSpec;
 use crate::schema::messages::{
     LIST_OFFSETS_REQUEST, OFFSET_COMMIT_REQUEST, OFFSET_FETCH_RESPONSE, TXN_OFFSET_COMMIT_REQUEST,
 };
+use crate::util::name::{Name, NameKind, NameTable};
 
 /// The timestamp with which a ListOffsets request asks for the end of a partition.
 pub(crate) const LATEST_TIMESTAMP: i64 = -1;

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use super::errors::TopicPartition;
 use super::fetch::{PartitionKey, partition_key};
 use super::metadata::resolve_topic;
-use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::tape::StructView;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::records::{BatchHeader, CompressedBatch, RecordTally, batch_headers, count_records};
 use crate::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
+use crate::util::name::{Name, NameKind, NameTable};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// A request of at least this many bytes may exceed a size limit. Smaller limits are only ever set on purpose.
 const LARGE_REQUEST: u32 = 10_000;

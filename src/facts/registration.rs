@@ -2,11 +2,11 @@
 
 use smallvec::SmallVec;
 
-use crate::bytes::name::{Endpoint, Name, NameKind, NameTable};
 use crate::bytes::tape::{ByteRange, StructView};
-use crate::bytes::text::truncate_utf8;
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_REQUEST};
 use crate::schema::values::{SECURITY_PROTOCOLS, ValueNames};
+use crate::util::name::{Endpoint, Name, NameKind, NameTable};
+use crate::util::text::truncate_utf8;
 
 /// The maximum number of log directories that are stored per registration or heartbeat.
 pub(crate) const MAX_DIRECTORIES: usize = 64;

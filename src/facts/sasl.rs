@@ -1,11 +1,11 @@
 //! Reads the steps of a SASL authentication. Nothing that is read here contains a password, a proof or a key.
 
-use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::tape::{ByteRange, StructView};
-use crate::bytes::text::truncate_utf8;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::sasl::{TokenInfo, oauth_expiry_secs, repeats_nonce, token_info};
 use crate::schema::messages::{SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE, SASL_HANDSHAKE_REQUEST};
+use crate::util::name::{Name, NameKind, NameTable};
+use crate::util::text::truncate_utf8;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The length in bytes to which a mechanism or a user name is truncated.
 const MAX_NAME_LENGTH: usize = 64;

@@ -10,15 +10,15 @@ use super::fetch::{FetchConfig, PartitionKey, partition_key};
 use super::group::GroupRequest;
 use super::metadata::{TopicLayout, resolve_topic, topic_layouts};
 use super::produce::ProducerSettings;
-use crate::bytes::name::{Name, NameKind, NameTable, truncate_name};
 use crate::bytes::tape::{FoundValue, StructView};
-use crate::bytes::time::TimeDelta;
 use crate::decode::records::{batch_checksums, count_records};
 use crate::schema::MessageSpec;
 use crate::schema::messages::{
     BROKER_HEARTBEAT_REQUEST, FETCH_REQUEST, FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE,
     SHARE_FETCH_RESPONSE,
 };
+use crate::util::name::{Name, NameKind, NameTable, truncate_name};
+use crate::util::time::TimeDelta;
 
 /// The way in which a client uses a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,13 +1,13 @@
 //! Reads ApiVersions messages: the software of a client, and the APIs and features of a server.
 
-use crate::bytes::name::{Name, NameKind, NameTable};
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::StructView;
 use crate::schema::messages::{
     API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESPONSE as RESPONSE, BROKER_REGISTRATION_REQUEST, FETCH_REQUEST,
     METADATA_REQUEST,
 };
 use crate::schema::{Versions, removed_in_kafka_4};
+use crate::util::name::{Name, NameKind, NameTable};
+use crate::util::pdu::PduId;
 
 /// The maximum number of APIs that are read from a response. Kafka has about ninety.
 const MAX_APIS: usize = 200;

@@ -8,9 +8,6 @@ use super::reporter::Reporter;
 use super::rule::Rule;
 use super::sentence::Sentence;
 use super::subject::{Subject, Who};
-use crate::bytes::name::{Endpoint, Name, NameKind};
-use crate::bytes::pdu::{FrameRef, PduId, PduRef};
-use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::message::{Facts, RequestInfo};
@@ -27,6 +24,9 @@ use crate::state::client::Client;
 use crate::state::connection::{Connection, PendingRequest, SaslTurn, Session};
 use crate::state::occurrences::Occurrences;
 use crate::state::server::Server;
+use crate::util::name::{Endpoint, Name, NameKind};
+use crate::util::pdu::{FrameRef, PduId, PduRef};
+use crate::util::time::Timestamp;
 
 /// A message and what was known before it: the input of a rule.
 #[derive(Clone, Copy, Debug)]

@@ -2,7 +2,7 @@
 
 use smallvec::SmallVec;
 
-use crate::bytes::pdu::FrameRef;
+use crate::util::pdu::FrameRef;
 
 /// The maximum number of frames in a set. A filter with that many still fits on a command line.
 const MAX_FRAMES: usize = 1000;
@@ -93,7 +93,7 @@ impl FrameSet {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bytes::time::Timestamp;
+    use crate::util::time::Timestamp;
 
     fn set_of(frames: impl IntoIterator<Item = u32>) -> FrameSet {
         let time = Timestamp::from_secs(0);

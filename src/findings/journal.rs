@@ -11,13 +11,13 @@ use smallvec::SmallVec;
 
 use super::problem::{Explanation, Finding, Problem, ProblemId, Site};
 use super::subject::{Goal, Party, Subject, Who};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::cursor::SearchCursor;
 use crate::bytes::expert::Severity;
-use crate::bytes::name::Name;
-use crate::bytes::pdu::{FrameRef, PduId};
 use crate::facts::errors::TopicPartition;
 use crate::state::occurrences::Occurrences;
+use crate::util::bounded::BoundedMap;
+use crate::util::cursor::SearchCursor;
+use crate::util::name::Name;
+use crate::util::pdu::{FrameRef, PduId};
 
 /// The maximum number of problems in each [`Pool`].
 const MAX_PROBLEMS: usize = 11_000;

@@ -7,11 +7,11 @@ use super::rule::{Rule, Until};
 use super::sentence::{Certainty, Sentence};
 use super::subject::{Goal, Subject, Who};
 use crate::bytes::expert::{ExpertGroup, Severity};
-use crate::bytes::name::{NameTable, TextSink};
-use crate::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use crate::bytes::tape::ByteRange;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
+use crate::util::name::{NameTable, TextSink};
+use crate::util::pdu::{ConnectionId, FrameRef, PduId};
 
 /// The number of a problem, in the order in which they have opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -11,13 +11,13 @@ use super::sentence::Sentence;
 use super::subject::{Goal, Subject, Who};
 use super::violation::Violation;
 use crate::bytes::expert::{ExpertGroup, Severity};
-use crate::bytes::name::Name;
-use crate::bytes::pdu::{FrameRef, PduId};
 use crate::bytes::tape::ByteRange;
 use crate::facts::errors::{ResponseError, TopicPartition};
 use crate::facts::library::Library;
 use crate::facts::message::Facts;
 use crate::state::occurrences::Occurrences;
+use crate::util::name::Name;
+use crate::util::pdu::{FrameRef, PduId};
 
 /// The number of findings in a PDU beyond which each rule only gets its first one. The problems are counted all the same.
 const MAX_FINDINGS: usize = 100;

@@ -5,10 +5,10 @@ use std::ops::Deref;
 use super::sentence::Certainty;
 use super::subject::Subject;
 use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
-use crate::bytes::pdu::Direction;
 use crate::schema::generated;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
+use crate::util::pdu::Direction;
 
 /// The relation between a message and the earlier one that a finding cites.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,13 +14,13 @@ use smallvec::SmallVec;
 
 use super::settings;
 use crate::bytes::fault::Fault;
-use crate::bytes::name::{Endpoint, Name, NameKind, NameTable, TextSink};
-use crate::bytes::text::kafka_uuid;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::library::Library;
 use crate::schema::values::{self, ValueNames};
+use crate::util::name::{Endpoint, Name, NameKind, NameTable, TextSink};
+use crate::util::text::kafka_uuid;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// Makes a [`Sentence`]: `say!("Broker {id} is at {host}", id, host = listener)`. The compiler checks that all values are listed.
 macro_rules! say {

@@ -1,8 +1,8 @@
 //! Who has a problem, and what they want to reach.
 
-use crate::bytes::name::{Endpoint, Name};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
+use crate::util::name::{Endpoint, Name};
 
 /// Who a finding is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -3,9 +3,9 @@
 use super::rule::Rule;
 use super::sentence::Sentence;
 use super::subject::Goal;
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::ByteRange;
 use crate::facts::errors::TopicPartition;
+use crate::util::pdu::PduId;
 
 /// A message that Kafka or its Java client rejects, or that loses data.
 #[derive(Clone, Debug)]

@@ -5,8 +5,8 @@
 
 use super::recognize::Side;
 use super::streams::Duplicate;
-use crate::bytes::pdu::FrameRef;
-use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::util::pdu::FrameRef;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// A frame may be this much older than an earlier frame without any step of the clock. With several interfaces, dumpcap
 /// writes the packets of each in batches of about 250 ms.

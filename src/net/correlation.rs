@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::bytes::pdu::PduId;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
+use crate::util::pdu::PduId;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The first bytes of a correlation id, from a response that ends inside the id.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

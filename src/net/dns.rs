@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use super::relay::MessageHash;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::util::bounded::BoundedMap;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The length of the DNS header in bytes.
 const HEADER_LENGTH: usize = 12;

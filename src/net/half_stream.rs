@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 
 use super::sequence::{MAX_RETRANSMISSION_DISTANCE, SeqRange, seq_distance};
-use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// A segment that appears again or late within this time was reordered, not lost.
 const REORDER_WINDOW: TimeDelta = TimeDelta::from_millis(3);

@@ -3,12 +3,12 @@
 use foldhash::{HashMap, HashSet};
 
 use super::correlation::CorrelationIdPrefix;
-use crate::bytes::cursor::SearchCursor;
-use crate::bytes::name::Name;
-use crate::bytes::numbered::NumberedList;
-use crate::bytes::pdu::{FrameRef, PduId};
-use crate::bytes::time::Timestamp;
 use crate::schema::Direction;
+use crate::util::cursor::SearchCursor;
+use crate::util::name::Name;
+use crate::util::numbered::NumberedList;
+use crate::util::pdu::{FrameRef, PduId};
+use crate::util::time::Timestamp;
 
 /// The header of a request that a broker forwards to the controller in an Envelope (KIP-590).
 #[derive(Clone, Copy, Debug)]

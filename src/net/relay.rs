@@ -14,9 +14,9 @@ use std::hash::BuildHasher;
 use foldhash::fast::FixedState;
 use smallvec::SmallVec;
 
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, PduId};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId};
 
 /// The maximum number of different requests that wait for their copy or for their response.
 const MAX_REQUESTS: usize = 4096;

@@ -10,8 +10,8 @@ use std::rc::Rc;
 
 use foldhash::HashMap;
 
-use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::decode::records::batch_size;
+use crate::util::pdu::{ConnectionId, PduId};
 
 /// The maximum size of a reassembled batch in bytes. Kafka's batches have up to 8 MiB
 /// (`KafkaRaftClient.MAX_BATCH_SIZE_BYTES`).

@@ -19,9 +19,9 @@ use super::recognize::Side;
 use super::route::Route;
 use super::tcp::{TcpEvent, TcpFrame, TcpHeader, WindowScale};
 use super::tcp_tracker::{SeqAnalysis, TcpTracker};
-use crate::bytes::numbered::NumberedList;
-use crate::bytes::pdu::{ConnectionId, FrameRef};
-use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::util::numbered::NumberedList;
+use crate::util::pdu::{ConnectionId, FrameRef};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// If a retransmission would have the same header, a repeated segment is only a duplicate within this time.
 const DUPLICATE_WINDOW: TimeDelta = TimeDelta::from_millis(3);

@@ -12,8 +12,8 @@ use super::gaps::StreamGaps;
 use super::proxy;
 use super::recognize::Side;
 use super::sequence::SeqRange;
-use crate::bytes::pdu::FrameRef;
-use crate::bytes::time::TimeDelta;
+use crate::util::pdu::FrameRef;
+use crate::util::time::TimeDelta;
 
 /// The payload size in bytes from which a segment counts as large. Every network should carry packets of 1280 bytes
 /// (RFC 8200), including the IP and TCP headers.

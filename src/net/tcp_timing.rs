@@ -10,7 +10,7 @@ use super::recognize::Side;
 use super::sequence::{SeqRange, seq_distance};
 use super::tcp::{LARGE_SEGMENT, TcpHeader, WindowScale};
 use super::tcp_tracker::SeqAnalysis;
-use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// A host reacts to an ACK within this time.
 const REACTION_TIME: TimeDelta = TimeDelta::from_millis(2);

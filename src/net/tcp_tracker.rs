@@ -6,7 +6,7 @@ use super::half_stream::{AckAnalysis, HalfStream, PayloadAnalysis, PayloadKind, 
 use super::recognize::Side;
 use super::sequence::seq_distance;
 use super::tcp::{TcpEvent, TcpHeader, WindowScale, seen};
-use crate::bytes::time::Timestamp;
+use crate::util::time::Timestamp;
 
 /// The number of unacknowledged segments that are stored for each direction of a connection that is dissected.
 const CAPACITY_IF_DISSECTED: usize = 256;

@@ -10,7 +10,7 @@ use super::certificate::{Certificate, parse_host_name};
 use super::framing::{PduLength, Segment};
 use super::recognize::Side;
 use super::tls_session::TlsSession;
-use crate::bytes::time::Timestamp;
+use crate::util::time::Timestamp;
 
 /// An observation about a TLS connection.
 #[derive(Clone, Debug, PartialEq, Eq)]

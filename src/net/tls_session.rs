@@ -5,7 +5,7 @@
 //! first response.
 
 use super::recognize::Side;
-use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// Kafka has requests and responses whose TLS record has at most this many bytes. HTTP messages are longer, unless they
 /// have hardly any headers.

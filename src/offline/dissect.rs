@@ -4,13 +4,13 @@
 use super::reassembly::{PartialPdu, Reassembler};
 use super::reorder::{ReorderBuffer, StreamChunk};
 use crate::analysis::{Analysis, IncomingSegment, Pass, Pdu, SegmentProtocol, Summary, TlsSegment};
-use crate::bytes::pdu::ConnectionId;
 use crate::bytes::tape::Tape;
 use crate::decode::message::RecordsWanted;
 use crate::net::framing::{PduLength, Segment, pdu_length};
 use crate::net::recognize::Side;
 use crate::net::route::Route;
 use crate::net::tls::record_length;
+use crate::util::pdu::ConnectionId;
 
 /// Receives each PDU after it was dissected.
 pub trait PduObserver {

@@ -10,7 +10,7 @@ use pcap_file::{DataLink, PcapError, TsResolution};
 
 use super::packet::{FileBlock, NANOS_PER_SECOND, Packet};
 use super::pcapng::{self, PcapNgSection};
-use crate::bytes::time::Timestamp;
+use crate::util::time::Timestamp;
 
 /// The initial size of the read buffer in bytes. This fits into a CPU cache, and is tcpdump's largest snap length.
 const BUFFER_SIZE: usize = 256 << 10;

@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, VecDeque};
 use foldhash::HashMap;
 
 use super::link::{PacketPayload, Transport};
-use crate::bytes::pdu::FrameRef;
-use crate::bytes::time::TimeDelta;
 use crate::net::clock::MAX_DISORDER;
 use crate::net::recognize::Side;
 use crate::net::sequence::seq_distance;
 use crate::net::streams::{StreamKey, TcpStreams};
 use crate::net::tcp::TcpHeader;
+use crate::util::pdu::FrameRef;
+use crate::util::time::TimeDelta;
 
 /// The maximum size of the queue in bytes.
 const MAX_QUEUED_BYTES: usize = 8 << 20;

@@ -11,7 +11,7 @@ use std::task::Poll;
 use super::file::CaptureFile;
 use super::packet::Packet;
 use super::ring::{FileStart, RingGap, RingWatcher};
-use crate::bytes::time::Timestamp;
+use crate::util::time::Timestamp;
 
 /// Where a capture comes from.
 pub(crate) enum CaptureSource<'a> {

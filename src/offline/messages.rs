@@ -8,14 +8,14 @@ use foldhash::HashMap;
 use super::dissect::PduObserver;
 use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
 use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::pdu::{ConnectionId, Direction, PduId};
 use crate::bytes::tape::Tape;
 use crate::decode::message::RecordsWanted;
+use crate::export::message::Message;
 use crate::net::recognize::expects_no_response;
 use crate::report::NotRead;
-use crate::report::message::Message;
 use crate::state::State;
 use crate::state::copies::OriginalsOnly;
+use crate::util::pdu::{ConnectionId, Direction, PduId};
 
 /// The memory in bytes that the messages behind a request may take while it waits for its response.
 const MAX_QUEUED_BYTES: usize = 256 << 20;

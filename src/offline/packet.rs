@@ -2,7 +2,7 @@
 
 use pcap_file::DataLink;
 
-use crate::bytes::time::Timestamp;
+use crate::util::time::Timestamp;
 
 pub(super) const NANOS_PER_SECOND: u32 = 1_000_000_000;
 

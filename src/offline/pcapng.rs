@@ -9,7 +9,7 @@ use pcap_file::pcapng::blocks::{
 use pcap_file::{DataLink, PcapError};
 
 use super::packet::{FileBlock, NANOS_PER_SECOND, Packet};
-use crate::bytes::time::Timestamp;
+use crate::util::time::Timestamp;
 
 /// The first bytes of a pcapng file, which are the same in either byte order.
 pub(super) const MAGIC: [u8; 4] = SECTION_HEADER_BLOCK.to_be_bytes();

@@ -8,9 +8,9 @@ use super::link::SkippedPackets;
 use super::merge::{DamagedFile, MergedCaptures, MergedPacket};
 use super::processor::FrameProcessor;
 use super::ring::RingGap;
-use crate::bytes::name::{NameKind, RedactableText, TextSink};
-use crate::bytes::time::Timestamp;
 use crate::report::{NotRead, NotReadReason, not_read};
+use crate::util::name::{NameKind, RedactableText, TextSink};
+use crate::util::time::Timestamp;
 
 /// The result of an attempt to read a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

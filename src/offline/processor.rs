@@ -6,9 +6,9 @@ use super::lookahead::Lookahead;
 use super::packet::Packet;
 use super::streams::StreamTable;
 use crate::analysis::Analysis;
-use crate::bytes::pdu::FrameRef;
 use crate::bytes::tape::Tape;
-use crate::bytes::time::Timestamp;
+use crate::util::pdu::FrameRef;
+use crate::util::time::Timestamp;
 
 /// Old state is evicted whenever this many bytes were processed. New PDUs and connections count with their memory.
 const EVICTION_INTERVAL_BYTES: u64 = 16 << 20;

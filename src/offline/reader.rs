@@ -13,16 +13,16 @@ use super::processor::FrameProcessor;
 use super::records::{RecordReader, Records};
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::Tape;
-use crate::bytes::time::TimeDelta;
 use crate::decode::message::RecordsWanted;
+use crate::export::records::export::RecordExport;
+use crate::export::records::record::RecordDirection;
+use crate::export::records::transfer::RecordFilter;
 use crate::report::Report;
 use crate::report::mask::NameMasker;
-use crate::report::records::export::RecordExport;
-use crate::report::records::record::RecordDirection;
-use crate::report::records::transfer::RecordFilter;
 use crate::report::selection::TappedPdu;
 use crate::report::taps::Tap;
 use crate::report::updates::{ProblemTracker, ProblemUpdate};
+use crate::util::time::TimeDelta;
 
 /// Analyzes a capture file: pcap or pcapng, optionally compressed with gzip.
 ///

@@ -4,8 +4,8 @@
 //! again once that PDU is complete.
 
 use super::reorder::StreamChunk;
-use crate::bytes::pdu::FrameRef;
 use crate::net::sequence::seq_distance;
+use crate::util::pdu::FrameRef;
 
 /// How many bytes of a PDU are kept when memory is short. They hold its header and its first fields.
 const TRUNCATED_LENGTH: usize = 256;
@@ -189,7 +189,7 @@ impl Reassembler {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bytes::time::Timestamp;
+    use crate::util::time::Timestamp;
 
     const FRAME: FrameRef = FrameRef {
         frame: 1,

@@ -7,9 +7,9 @@ use super::pipeline::{Pipeline, ReadStep, assert_complete, require_complete};
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::Tape;
 use crate::decode::message::RecordsWanted;
+use crate::export::records::export::RecordExport;
+use crate::export::records::record::Record;
 use crate::report::NotRead;
-use crate::report::records::export::RecordExport;
-use crate::report::records::record::Record;
 
 impl PduObserver for RecordExport {
     // The export reads batches by itself.

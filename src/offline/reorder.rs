@@ -5,10 +5,10 @@
 
 use std::collections::VecDeque;
 
-use crate::bytes::pdu::FrameRef;
-use crate::bytes::time::TimeDelta;
 use crate::net::framing::{MAX_SIZE, Segment};
 use crate::net::sequence::{MAX_RETRANSMISSION_DISTANCE, SeqRange, seq_distance};
+use crate::util::pdu::FrameRef;
+use crate::util::time::TimeDelta;
 
 /// How many segments and bytes may wait behind a hole. Linux's receive window is at most 6 MB.
 const MAX_WAITING_SEGMENTS: usize = 8192;
@@ -209,7 +209,7 @@ impl ReorderBuffer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bytes::time::Timestamp;
+    use crate::util::time::Timestamp;
 
     /// Adds segments one second apart, each with its offset, its text and the receiver's ACK. Returns the delivered
     /// chunks, each followed by its frame number.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// A shorter pause between two files is never taken for a missing file.
 const MIN_PAUSE: TimeDelta = TimeDelta::from_secs(1);

@@ -7,12 +7,12 @@ use foldhash::{HashMap, HashSet};
 use super::dissect::{DissectAs, PduObserver, PduSink, StreamDissector};
 use super::reorder::{OwnedChunk, StreamChunk};
 use crate::analysis::Analysis;
-use crate::bytes::pdu::{ConnectionId, FrameRef};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::net::recognize::Side;
 use crate::net::route::Route;
 use crate::net::tcp::TcpHeader;
 use crate::net::tls::starts_with_record;
+use crate::util::pdu::{ConnectionId, FrameRef};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// A connection is idle after this time without a segment. Working clients send something every few seconds.
 const IDLE_TIMEOUT: TimeDelta = TimeDelta::from_secs(60);

@@ -5,8 +5,8 @@ use super::events::Event;
 use super::rows::{Cell, ColumnType, TableSection};
 use super::text::report::{participants, verdict_text};
 use super::{NotRead, Report, Verdict};
-use crate::bytes::name::{RedactableText, TextSink};
-use crate::bytes::time::Timestamp;
+use crate::util::name::{RedactableText, TextSink};
+use crate::util::time::Timestamp;
 
 const COLUMNS: [(&str, ColumnType); 6] = [
     ("Time", ColumnType::Time),

@@ -9,9 +9,6 @@ use super::filter;
 use super::rows::{Cell, Cells};
 use super::rule_name::RuleName;
 use crate::bytes::expert::Severity;
-use crate::bytes::name::{Name, NameKind, NameTable, RedactableText};
-use crate::bytes::pdu::FrameRef;
-use crate::bytes::time::Timestamp;
 use crate::diagnosis::component::ComponentKind;
 use crate::diagnosis::correlate::Diagnosed;
 use crate::diagnosis::fold::EntryGroup;
@@ -22,6 +19,9 @@ use crate::findings::problem::{ExplainedProblem, Explanation};
 use crate::findings::sentence::{Argument, Certainty, Sentence, say};
 use crate::findings::subject::Who;
 use crate::state::State;
+use crate::util::name::{Name, NameKind, NameTable, RedactableText};
+use crate::util::pdu::FrameRef;
+use crate::util::time::Timestamp;
 
 /// The maximum number of parties or partitions that the text of an entry lists.
 const MAX_LISTED: usize = 3;

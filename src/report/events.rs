@@ -11,9 +11,6 @@ use super::entry::{with_severity_prefix, write_label};
 use super::rows::Rows;
 use super::selection::{Selection, TappedPdu};
 use crate::analysis::Analysis;
-use crate::bytes::name::RedactableText;
-use crate::bytes::pdu::{FrameRef, PduId};
-use crate::bytes::time::Timestamp;
 use crate::facts::errors::TopicPartition;
 use crate::findings::journal::Journal;
 use crate::findings::problem::{Explanation, Finding, Problem, ProblemId};
@@ -22,6 +19,9 @@ use crate::findings::sentence::{Sentence, say};
 use crate::findings::subject::{Party, Who};
 use crate::state::changes::{BrokerChange, Change, ChangeId};
 use crate::state::occurrences::Occurrences;
+use crate::util::name::RedactableText;
+use crate::util::pdu::{FrameRef, PduId};
+use crate::util::time::Timestamp;
 
 /// Something that happened during the capture, once or repeatedly.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]

@@ -10,8 +10,6 @@ use super::changes;
 use super::entry::{EvidenceItem, build_text, write_who};
 use super::selection::TappedPdu;
 use crate::analysis::Analysis;
-use crate::bytes::name::{Endpoint, Name, RedactableText};
-use crate::bytes::pdu::{ConnectionId, Direction, FrameRef, PduId};
 use crate::facts::client::ClientKey;
 use crate::findings::journal::Journal;
 use crate::findings::problem::{Basis, EventLabel, ExplainedProblem};
@@ -22,6 +20,8 @@ use crate::schema::messages::METADATA_REQUEST;
 use crate::state::State;
 use crate::state::changes::Change;
 use crate::state::connection::Requester;
+use crate::util::name::{Endpoint, Name, RedactableText};
+use crate::util::pdu::{ConnectionId, Direction, FrameRef, PduId};
 
 /// Eviction starts when there are this many digests.
 const MAX_DIGESTS: usize = 12_000;

@@ -6,9 +6,9 @@
 use std::fmt::Write;
 use std::net::IpAddr;
 
-use crate::bytes::name::{Endpoint, Name, NameKind, NameTable};
 use crate::diagnosis::component::{Component, ReaderId};
 use crate::facts::client::ClientKey;
+use crate::util::name::{Endpoint, Name, NameKind, NameTable};
 
 /// The start of a filter that lists frames.
 const FRAME_LIST: &str = "frame.number in {";

@@ -6,7 +6,7 @@ use foldhash::HashMap;
 use super::Report;
 use super::entry::Entry;
 use super::rows::{Cell, Cells};
-use crate::bytes::name::{NameKind, RedactableText};
+use crate::util::name::{NameKind, RedactableText};
 
 /// The replacement for a server's error message, which may contain any name.
 const OMITTED_MESSAGE: &str = "(left out)";

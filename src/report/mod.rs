@@ -2,8 +2,6 @@
 //! render it.
 
 mod changes;
-pub mod coordinator_json;
-pub(crate) mod decoded;
 pub mod diagnosis_table;
 pub mod entry;
 pub(crate) mod events;
@@ -11,11 +9,8 @@ mod evidence;
 mod filter;
 mod html;
 pub(crate) mod mask;
-pub mod message;
 pub(crate) mod not_read;
-pub(crate) mod object_tree;
 mod overview;
-pub(crate) mod records;
 mod row_entries;
 pub mod rows;
 pub(crate) mod rule_name;
@@ -26,7 +21,6 @@ pub mod taps;
 pub mod text;
 pub mod timeline;
 pub(crate) mod updates;
-pub mod value;
 
 use std::collections::BTreeMap;
 use std::{fmt, io};
@@ -40,12 +34,12 @@ use self::tables::table::Table;
 use self::timeline::{Timeline, TimelineBuilder};
 
 use crate::analysis::Analysis;
-use crate::bytes::name::RedactableText;
-use crate::bytes::time::Timestamp;
 use crate::diagnosis::correlate::ComponentCounts;
 use crate::diagnosis::fold::Diagnosis;
 use crate::state::State;
 use crate::state::coverage::Coverage;
+use crate::util::name::RedactableText;
+use crate::util::time::Timestamp;
 
 /// The name under which the events count as a table.
 const EVENTS_TABLE: &str = "events";

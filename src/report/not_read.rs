@@ -8,7 +8,7 @@ use crate::schema;
 use crate::state::State;
 
 /// The entries of [`Report::not_read`](super::Report::not_read).
-pub(super) fn collect(analysis: &Analysis) -> Vec<NotRead> {
+pub(crate) fn collect(analysis: &Analysis) -> Vec<NotRead> {
     let mut list = NotReadList::of_traffic(&analysis.state);
     list.add_missing_tcp();
     list.add_clock_faults();
@@ -40,19 +40,19 @@ pub(crate) fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<
 }
 
 /// The remedy for messages of which the capture lacks a part.
-pub(super) const START_EARLIER: &str = "Start the capture before the client connects, and use no snap length";
+pub(crate) const START_EARLIER: &str = "Start the capture before the client connects, and use no snap length";
 
 /// Messages or batches that could not be read for one reason.
-pub(super) struct CountedItems {
+pub(crate) struct CountedItems {
     /// Their number and the frame of the first one; `None` if there are none.
-    pub(super) count_and_frame: Option<(u64, u32)>,
+    pub(crate) count_and_frame: Option<(u64, u32)>,
     /// Their name in the singular, at the start of a sentence, and in the plural.
-    pub(super) nouns: [&'static str; 2],
+    pub(crate) nouns: [&'static str; 2],
 }
 
 impl CountedItems {
     /// The entry for the items; `None` if there are none. `predicate` must fit both the singular and the plural.
-    pub(super) fn describe(&self, reason: NotReadReason, predicate: &str, remedy: &str) -> Option<NotRead> {
+    pub(crate) fn describe(&self, reason: NotReadReason, predicate: &str, remedy: &str) -> Option<NotRead> {
         let (count, frame) = self.count_and_frame?;
         let [one, many] = self.nouns;
         let text = match count {
@@ -69,7 +69,7 @@ impl CountedItems {
 }
 
 /// The entry for a number of batches that are too large, and the frame of the first one; `None` if there are none.
-pub(super) fn describe_oversized_batches(count_and_frame: Option<(u64, u32)>) -> Option<NotRead> {
+pub(crate) fn describe_oversized_batches(count_and_frame: Option<(u64, u32)>) -> Option<NotRead> {
     let batches = CountedItems {
         count_and_frame,
         nouns: ["A record batch", "record batches"],

@@ -3,7 +3,6 @@
 use foldhash::HashMap;
 use smallvec::SmallVec;
 
-use crate::bytes::name::{Endpoint, Name};
 use crate::diagnosis::component::{Component, ComponentKind, ReaderId};
 use crate::diagnosis::correlate::Diagnosed;
 use crate::diagnosis::fold::Diagnosis;
@@ -14,6 +13,7 @@ use crate::findings::sentence::Argument;
 use crate::findings::subject::Who;
 use crate::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use crate::state::State;
+use crate::util::name::{Endpoint, Name};
 
 /// The words of the *Status* column, which are those for the sections of the report, from worst to best.
 const STATUS_WORDS: [(Status, &str); 4] = [

@@ -15,14 +15,14 @@ use serde::ser::{Serialize, Serializer};
 use super::row_entries::{RowEntries, RowEntry, RowOwner, status_word};
 use super::selection::Selection;
 use crate::analysis::Analysis;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name, RedactableText, TextSink};
-use crate::bytes::pdu::FrameRef;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::diagnosis::fold::Diagnosis;
 use crate::diagnosis::status::Status;
 use crate::facts::client::ClientKey;
 use crate::schema::error_codes::ERROR_CODES;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name, RedactableText, TextSink};
+use crate::util::pdu::FrameRef;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of rows in a section.
 pub(crate) const MAX_ROWS: usize = 11_000;

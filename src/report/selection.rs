@@ -8,10 +8,7 @@ use std::collections::VecDeque;
 use foldhash::{HashMap, HashSet};
 
 use crate::analysis::{Analysis, Pdu, Summary};
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use crate::bytes::tape::{StructView, Tape};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::diagnosis::correlate::Observations;
 use crate::facts::client::ClientKey;
 use crate::facts::group::is_member_api;
@@ -27,6 +24,9 @@ use crate::state::connection::Requester;
 use crate::state::latency::tracker::Timing;
 use crate::state::process::ProcessId;
 use crate::state::quorum_node::QuorumNodeId;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, FrameRef, PduId};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The data about a PDU that taps need.
 #[derive(Clone, Debug)]

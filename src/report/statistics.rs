@@ -10,15 +10,15 @@ use std::fmt;
 use crate::analysis::{Analysis, Summary};
 use crate::bytes::expert::{ExpertInfo, Severity};
 use crate::bytes::fault;
-use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::tape::{StructView, Tape, TapeEvent};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::net::pdus::{NamedBroker, PduKind};
 use crate::net::recognize::expects_no_response;
 use crate::schema::error_codes;
 use crate::schema::errors::{error_codes, is_routine};
 use crate::schema::values::ValueNames;
 use crate::schema::{self, Direction, MessageSpec};
+use crate::util::pdu::{ConnectionId, PduId};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The name of a row in the tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -491,9 +491,9 @@ mod tests {
 
     use super::*;
     use crate::analysis::{Pass, Pdu};
-    use crate::bytes::pdu::FrameRef;
     use crate::net::gaps::StreamGaps;
     use crate::net::recognize::Side;
+    use crate::util::pdu::FrameRef;
 
     /// A connection and its statistics tree.
     struct TestConnection {

@@ -7,10 +7,10 @@ use foldhash::{HashMap, HashSet};
 use super::entry::{Entry, EntryBuilder};
 use super::selection::Selection;
 use crate::analysis::Analysis;
-use crate::bytes::time::Timestamp;
 use crate::diagnosis::correlate::{Diagnosed, ProblemKey};
 use crate::diagnosis::fold::{EntryGroup, group_by_cause};
 use crate::diagnosis::status::Status;
+use crate::util::time::Timestamp;
 
 /// A notification that a problem has started or was resolved.
 #[derive(Clone, Debug, PartialEq)]

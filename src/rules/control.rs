@@ -5,8 +5,6 @@
 
 use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::{Chat, Error, Note, Warn};
-use crate::bytes::name::NameKind;
-use crate::bytes::pdu::PduId;
 use crate::facts::message::{Facts, RequestInfo};
 use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
@@ -21,6 +19,8 @@ use crate::schema::messages::{
     REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE, VOTE_RESPONSE,
 };
 use crate::state::quorum::Leader;
+use crate::util::name::NameKind;
+use crate::util::pdu::PduId;
 
 /// The responses to brokers and to changes of the voters.
 const BROKERS_AND_VOTERS: [u16; 5] = [

@@ -1,6 +1,5 @@
 //! When problems are over that several rules find.
 
-use crate::bytes::name::Name;
 use crate::findings::rule::Until;
 use crate::findings::subject::{Subject, Who};
 use crate::state::State;
@@ -8,6 +7,7 @@ use crate::state::broker::BrokerStatus;
 use crate::state::quorum::{NodeState, Quorum};
 use crate::state::topic::PERSISTENT_ERRORS;
 use crate::thresholds::LONG_FETCH_PAUSE;
+use crate::util::name::Name;
 
 /// The broker has been unfenced since, or it leaves.
 pub(crate) const UNFENCED: Until = Until::Shown(|subject, found, state| {

@@ -1,6 +1,5 @@
 //! Parts of sentences that rules of several folders use.
 
-use crate::bytes::name::{Name, NameKind};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::ResponseError;
 use crate::findings::check::RuleContext;
@@ -8,6 +7,7 @@ use crate::findings::sentence::{Sentence, say};
 use crate::schema;
 use crate::schema::error_codes::code;
 use crate::schema::messages::{ALTER_CONFIGS_REQUEST, INCREMENTAL_ALTER_CONFIGS_REQUEST};
+use crate::util::name::{Name, NameKind};
 
 /// The SASL user, or else the client: `User alice`.
 pub(crate) fn user_or_client(context: &RuleContext) -> Sentence {

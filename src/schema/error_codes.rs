@@ -2,7 +2,7 @@
 //! it.
 
 use self::ClientReaction::{Expected, Fatal, Retriable, Routine};
-use crate::bytes::text::bytes_equal;
+use crate::util::text::bytes_equal;
 
 /// How a client reacts to an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

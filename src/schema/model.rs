@@ -8,9 +8,9 @@
 use std::ffi::CStr;
 
 use super::values::ValueNames;
-pub use crate::bytes::pdu::Direction;
 use crate::bytes::tape::FieldId;
-use crate::bytes::text::bytes_equal;
+pub use crate::util::pdu::Direction;
+use crate::util::text::bytes_equal;
 
 /// A range of versions, including both ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

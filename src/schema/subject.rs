@@ -11,7 +11,7 @@ use super::model::{FieldSpec, FilterSpec, FilterType};
 use super::tables::FILTERS;
 use super::values::ValueNames;
 use crate::bytes::tape::{FieldId, FieldValue, TapeEvent};
-use crate::bytes::text::bytes_equal;
+use crate::util::text::bytes_equal;
 
 /// The thing that a field identifies, regardless of its name in the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

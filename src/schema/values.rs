@@ -4,7 +4,7 @@
 //! The comment of each table names the Kafka class that it comes from.
 
 use super::error_codes::ErrorCode;
-use crate::bytes::text::bytes_equal;
+use crate::util::text::bytes_equal;
 
 /// The table with the names for the values of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

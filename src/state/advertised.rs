@@ -4,8 +4,8 @@ use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
 
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name, NameKind, NameTable, is_loopback};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name, NameKind, NameTable, is_loopback};
 
 /// The maximum number of advertised addresses that are stored.
 const MAX_ADDRESSES: usize = 10_000;

@@ -6,11 +6,11 @@ use std::ops::Range;
 
 use foldhash::HashSet;
 
-use crate::bytes::cursor::SearchCursor;
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::StructView;
 use crate::facts::fetch::PartitionKey;
 use crate::facts::produce::{base_offsets, sent_partitions};
+use crate::util::cursor::SearchCursor;
+use crate::util::pdu::PduId;
 
 /// The records that one request sends to one partition. The fields use sentinels, because `Option` would add a half.
 #[derive(Clone, Copy, Debug)]

@@ -4,11 +4,11 @@ use super::changes::BrokerChange;
 use super::heartbeat::HeartbeatHistory;
 use super::occurrences::Occurrences;
 use super::starts::StartSeries;
-use crate::bytes::name::Name;
-use crate::bytes::pdu::{ConnectionId, PduId, PduRef};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::facts::registration::{Directories, RegistrationOrigin};
+use crate::util::name::Name;
+use crate::util::pdu::{ConnectionId, PduId, PduRef};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// A BrokerRegistration request that the controller has accepted.
 #[derive(Clone, Copy, Debug)]

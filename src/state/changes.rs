@@ -5,12 +5,12 @@
 //! a filter can count it.
 
 use super::process::ProcessId;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::cursor::SearchCursor;
-use crate::bytes::name::Name;
-use crate::bytes::pdu::PduId;
 use crate::facts::client::ClientKey;
 use crate::facts::quorum::{Vote, VoterChange};
+use crate::util::bounded::BoundedMap;
+use crate::util::cursor::SearchCursor;
+use crate::util::name::Name;
+use crate::util::pdu::PduId;
 
 /// The maximum number of distinct changes that are stored.
 const MAX_CHANGES: usize = 100_000;

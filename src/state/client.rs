@@ -3,15 +3,15 @@
 use smallvec::SmallVec;
 
 use super::occurrences::Occurrences;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, PduId, PduRef};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::facts::group::MemberId;
 use crate::facts::group::MemberTimeouts;
 use crate::facts::library::Library;
 use crate::facts::metadata::BrokerList;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId, PduRef};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of clients that are stored, and of transactional ids.
 const MAX_CLIENTS: usize = 100_000;

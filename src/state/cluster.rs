@@ -2,9 +2,9 @@
 
 use smallvec::SmallVec;
 
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::PduId;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::Endpoint;
+use crate::util::pdu::PduId;
 
 /// The maximum number of log directories that are stored per cluster.
 const MAX_DIRECTORIES: usize = 100_000;

@@ -9,13 +9,13 @@ use super::copies::ProxyLeg;
 use super::latency::tracker::LatencyTracker;
 use super::process::ProcessId;
 use super::quorum_node::QuorumNodeId;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::numbered::NumberedList;
-use crate::bytes::pdu::{ConnectionId, PduId};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::{ClientKey, ForwardedClient};
 use crate::facts::fetch::{FetchConfig, FetchPartition, PartitionKey};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::numbered::NumberedList;
+use crate::util::pdu::{ConnectionId, PduId};
+use crate::util::time::{TimeDelta, Timestamp};
 
 use crate::facts::message::RequestInfo;
 use crate::facts::versions::{ApiVersions, Release};

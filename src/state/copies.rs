@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 
 use foldhash::{HashMap, HashSet};
 
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::facts::client::ClientKey;
 use crate::net::relay::RelayedRequests;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId};
 
 /// The maximum number of PDUs that are suspected at a time. Further ones count as originals.
 const MAX_SUSPECTS: usize = 1024;

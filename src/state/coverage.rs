@@ -1,8 +1,8 @@
 //! The extent of a capture, and the parts of it that could not be analyzed.
 
 use super::connection::Connection;
-use crate::bytes::name::Endpoint;
-use crate::bytes::time::Timestamp;
+use crate::util::name::Endpoint;
+use crate::util::time::Timestamp;
 
 /// The extent of a capture, and counters for everything that could not be analyzed.
 #[derive(Clone, Debug, Default)]

@@ -4,11 +4,11 @@ use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
 
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name, NameTable, is_loopback};
-use crate::bytes::pdu::{ConnectionId, FrameRef};
-use crate::bytes::time::Timestamp;
 use crate::thresholds::{MAX_LOOKUP_DELAY, MAX_SEARCH_DOMAIN_DELAY};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name, NameTable, is_loopback};
+use crate::util::pdu::{ConnectionId, FrameRef};
+use crate::util::time::Timestamp;
 
 /// The maximum number of hosts that are stored, of servers, and of pairs of both.
 const MAX_HOSTS: usize = 10_000;
@@ -164,7 +164,7 @@ fn lookup_key(name: &[u8]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bytes::name::NameKind;
+    use crate::util::name::NameKind;
 
     /// Whether a name that has failed is still a suspect after `resolved` has resolved, `millis` later.
     fn is_suspect_after(resolved: &[u8], millis: i64) -> bool {

@@ -6,7 +6,7 @@ use super::State;
 use super::broker::Broker;
 use super::lags::FetchLags;
 use super::latency::Timings;
-use crate::bytes::pdu::{ConnectionId, PduId};
+use crate::util::pdu::{ConnectionId, PduId};
 
 /// The budget of in-flight requests that all connections share. In a capture without responses, every request stays in
 /// flight.

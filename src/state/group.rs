@@ -6,16 +6,16 @@ use std::rc::Rc;
 use foldhash::HashSet;
 
 use super::occurrences::{Occurrences, RepeatedOffset};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, PduId, PduRef};
-use crate::bytes::series::{Mergeable, StateSummary, TimeSeries};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::{FetchedPartition, PartitionKey};
 use crate::facts::group::{MemberId, MemberTimeouts};
 use crate::thresholds::{ADDED_LAG, LARGE_LAG, SHORTEST_BREAKDOWN, STALE};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId, PduRef};
+use crate::util::series::{Mergeable, StateSummary, TimeSeries};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of groups that are stored.
 const MAX_GROUPS: usize = 100_000;

@@ -5,8 +5,8 @@
 //! controller fences a silent broker one session timeout after its last heartbeat. If a broker is silent and the log
 //! does not fence it, the timeout is longer than that silence.
 
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::thresholds::{FENCING_DELAY, MAX_LOG_AGE};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The heartbeats of one broker in one broker epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

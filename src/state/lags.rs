@@ -1,7 +1,7 @@
 //! The lag of each partition in each Fetch response. The first pass computes it, so that later passes can show it.
 
-use crate::bytes::cursor::SearchCursor;
-use crate::bytes::pdu::PduId;
+use crate::util::cursor::SearchCursor;
+use crate::util::pdu::PduId;
 
 /// The lag of one partition in one Fetch response.
 #[derive(Clone, Copy, Debug)]

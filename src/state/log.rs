@@ -5,13 +5,13 @@
 //! its end, so they all count as the last record before the end offset.
 
 use super::broker::BrokerStatus;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, PduId};
-use crate::bytes::time::Timestamp;
 use crate::facts::log::{LogEntry, LogRecord};
 use crate::facts::registration::RegistrationOrigin;
 use crate::facts::versions::MAX_FEATURES;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId};
+use crate::util::time::Timestamp;
 
 /// The maximum number of brokers that are stored per cluster.
 const MAX_BROKERS: usize = 100_000;

@@ -39,10 +39,6 @@ pub(crate) mod update;
 
 use std::net::SocketAddr;
 
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name, NameKind, NameTable};
-use crate::bytes::pdu::ConnectionId;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::echoed_secrets::EchoedSecrets;
 use crate::facts::client::ClientKey;
 use crate::facts::library::Library;
@@ -78,6 +74,10 @@ use crate::state::replicas::ReplicaSets;
 use crate::state::request_ids::RequestIds;
 use crate::state::server::Servers;
 use crate::state::topic::{ConsumedTopics, FailingTopics, InferredTopics};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name, NameKind, NameTable};
+use crate::util::pdu::ConnectionId;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of brokers that are stored. The largest clusters have some hundreds, and each takes much memory.
 const MAX_BROKERS: usize = 5_000;

@@ -1,8 +1,8 @@
 //! Counts how often something has happened, and over which period.
 
-use crate::bytes::pdu::{FrameRef, PduRef};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::thresholds::LATE_RESPONSE;
+use crate::util::pdu::{FrameRef, PduRef};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// A position in the capture at which something can occur: a frame or a PDU.
 pub trait CapturePosition: Copy {

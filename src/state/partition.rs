@@ -2,16 +2,16 @@
 
 use super::group::{LagSample, LagTrend};
 use super::occurrences::RepeatedOffset;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, PduId, PduRef};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::compression::Codec;
 use crate::decode::{records, schema_registry};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::{FetchedPartition, PartitionKey};
 use crate::thresholds::LONG;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId, PduRef};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
 const MAX_PAIRS: usize = 200_000;

@@ -3,10 +3,10 @@
 
 use smallvec::SmallVec;
 
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::PduId;
 use crate::schema::error_codes;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::PduId;
 
 /// The maximum number of processes that are stored.
 pub(crate) const MAX_PROCESSES: usize = 5_000;

@@ -7,12 +7,12 @@ use std::collections::VecDeque;
 use smallvec::SmallVec;
 
 use super::changes::{Change, ElectionRound};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, PduId};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::quorum::{Vote, VoterChange};
 use crate::thresholds::{LONG_FETCH_PAUSE, STOP_AFTER_REMOVAL};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// A normal election has fewer rejected votes than this.
 const MANY_REJECTED_VOTES: u32 = 4;

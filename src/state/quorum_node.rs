@@ -8,8 +8,8 @@
 //!   for all its connections, so the ids show which process has sent a request.
 
 use super::quorum::{LogFetch, QuorumRole};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::Name;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::Name;
 
 /// The maximum number of nodes in all clusters: controllers, and brokers as observers.
 const MAX_NODES: usize = 100_000;

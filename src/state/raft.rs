@@ -6,13 +6,13 @@ use super::State;
 use super::connection::Requester;
 use super::quorum::{Leader, LeaderlessPeriod, LogFetch, NodeProgress, Resignation};
 use super::quorum_node::QuorumNode;
-use crate::bytes::name::{Name, NameKind};
-use crate::bytes::pdu::ConnectionId;
-use crate::bytes::time::Timestamp;
 use crate::facts::message::Facts;
 use crate::facts::quorum::{LeaderAndEpoch, QuorumContent, QuorumMessage, Vote};
 use crate::schema::error_codes;
 use crate::thresholds::{LONG_FETCH_PAUSE, MAX_ELECTION_TIME, MAX_ELECTION_TIME_WITHOUT_MAJORITY, MAX_FETCH_INTERVAL};
+use crate::util::name::{Name, NameKind};
+use crate::util::pdu::ConnectionId;
+use crate::util::time::Timestamp;
 
 /// Kafka's error for a node that is not the leader.
 pub(crate) const NOT_LEADER: i64 = error_codes::code("NOT_LEADER_OR_FOLLOWER");

@@ -6,13 +6,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::Name;
-use crate::bytes::pdu::PduId;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::group::MemberId;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::Name;
+use crate::util::pdu::PduId;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of rebalances that are stored, of all groups together.
 const MAX_REBALANCES: usize = 10_000;

@@ -1,11 +1,11 @@
 //! The in-sync replicas (ISR) of each partition, and since when the other replicas have been out of sync.
 
 use super::occurrences::Occurrences;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::Name;
-use crate::bytes::pdu::PduRef;
-use crate::bytes::time::TimeDelta;
 use crate::facts::replicas::{BrokerIds, IsrUpdate};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::Name;
+use crate::util::pdu::PduRef;
+use crate::util::time::TimeDelta;
 
 /// The maximum number of replicated partitions that are stored, and of deleted topics.
 const MAX_PARTITIONS: usize = 200_000;

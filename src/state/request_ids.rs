@@ -2,13 +2,13 @@
 
 use foldhash::HashSet;
 
-use crate::bytes::cursor::SearchCursor;
-use crate::bytes::name::{Name, NameKind, NameTable, truncate_name};
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::StructView;
 use crate::facts::metadata::coordinator_keys;
 use crate::schema::messages::{ADD_PARTITIONS_TO_TXN_REQUEST, FIND_COORDINATOR_REQUEST};
 use crate::schema::{self, MessageSpec};
+use crate::util::cursor::SearchCursor;
+use crate::util::name::{Name, NameKind, NameTable, truncate_name};
+use crate::util::pdu::PduId;
 
 /// The ids in all requests, as names of the kinds [`NameKind::Group`] and [`NameKind::Id`].
 ///

@@ -1,12 +1,12 @@
 //! The state of the addresses at which Kafka listens, or at which clients look for it.
 
 use super::quorum_node::QuorumNodeId;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name, NameTable};
-use crate::bytes::pdu::{FrameRef, PduId};
-use crate::bytes::time::Timestamp;
 use crate::net::ports::{is_common_broker_port, is_common_controller_port, may_be_typo_of};
 use crate::thresholds::{BRIEF, MAX_ACTIVE_CONTROLLER_SILENCE};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name, NameTable};
+use crate::util::pdu::{FrameRef, PduId};
+use crate::util::time::Timestamp;
 
 /// The maximum number of servers that are stored.
 const MAX_SERVERS: usize = 100_000;

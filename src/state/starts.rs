@@ -6,10 +6,10 @@
 use smallvec::{SmallVec, smallvec};
 
 use super::occurrences::Occurrences;
-use crate::bytes::pdu::PduRef;
-use crate::bytes::time::Timestamp;
 use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse};
 use crate::thresholds::{FAILED_START, WINDOW};
+use crate::util::pdu::PduRef;
+use crate::util::time::Timestamp;
 
 /// The number of starts whose stages are stored.
 const MAX_STAGES: usize = 4;

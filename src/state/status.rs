@@ -11,10 +11,10 @@ use super::heartbeat::SessionEnd;
 use super::process::{BrokerProcess, ProcessId, RegistrationStatus};
 use super::quorum::{NodeState, QuorumRole};
 use super::quorum_node::{QuorumNodeId, QuorumNodeStatus};
-use crate::bytes::name::Name;
-use crate::bytes::pdu::PduId;
-use crate::bytes::time::Timestamp;
 use crate::thresholds::{MAX_DISCOVERY_TIME, MISSED_RESPONSE, STALE};
+use crate::util::name::Name;
+use crate::util::pdu::PduId;
+use crate::util::time::Timestamp;
 
 /// The retries that a healthy broker may need to find the active controller among five.
 const MAX_DISCOVERY_RETRIES: u8 = 4;
@@ -270,8 +270,8 @@ mod tests {
         heartbeat::{Heartbeat, HeartbeatHistory},
     };
     use super::*;
-    use crate::bytes::name::{Endpoint, NameKind};
-    use crate::bytes::time::TimeDelta;
+    use crate::util::name::{Endpoint, NameKind};
+    use crate::util::time::TimeDelta;
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_secs(second)

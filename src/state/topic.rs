@@ -3,13 +3,13 @@
 use foldhash::HashMap;
 use smallvec::SmallVec;
 
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Name, NameKind, NameTable};
-use crate::bytes::pdu::PduId;
-use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::schema::error_codes::code;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Name, NameKind, NameTable};
+use crate::util::pdu::PduId;
+use crate::util::time::Timestamp;
 
 /// The maximum number of topics that are stored.
 const MAX_TOPICS: usize = 100_000;
@@ -157,7 +157,7 @@ impl UnnamedFetches {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bytes::name::NameTable;
+    use crate::util::name::NameTable;
 
     /// The names that are inferred for two topic ids, if a client has fetched `fetched(id, round)` records of each and
     /// commits them under the names `a` and `b`.

@@ -3,9 +3,9 @@
 use super::phrases::write_count;
 use crate::bytes::fault::Fault;
 use crate::bytes::tape::{FieldId, FieldValue, StructView, TapeEvent, node_events};
-use crate::bytes::text::write_number;
 use crate::decode::records::{CHECKSUM_UNVERIFIED, OffsetRange, RECORD_BATCH, RECORD_OFFSET, RecordTally};
 use crate::schema::messages::{BATCHES, MESSAGE_SETS};
+use crate::util::text::write_number;
 
 /// A message of magic 0 or 1.
 pub(super) const LEGACY_MESSAGE: FieldId = MESSAGE_SETS.id_of("RecordSet");

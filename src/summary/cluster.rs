@@ -7,9 +7,9 @@ use super::errors::write_errors;
 use super::partitions::PartitionFields;
 use super::{endpoint, feature, phrases};
 use crate::bytes::tape::StructView;
-use crate::bytes::text::write_text;
 use crate::schema::messages::*;
 use crate::schema::values::{UPGRADE_TYPES, ValueNames};
+use crate::util::text::write_text;
 
 /// Summarizes a ControllerRegistration request: `, controller 2, CONTROLLER://host:9093 (PLAINTEXT)`.
 pub(crate) fn controller_registration_request(request: &StructView, out: &mut String) {

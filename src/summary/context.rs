@@ -1,9 +1,9 @@
 //! The data from other messages that a summary may use.
 
-use crate::bytes::name::NameTable;
-use crate::bytes::pdu::PduId;
 use crate::state::State;
 use crate::state::appends::Append;
+use crate::util::name::NameTable;
+use crate::util::pdu::PduId;
 
 /// The data from other messages that the summary of a message may use.
 #[derive(Clone, Copy, Debug)]

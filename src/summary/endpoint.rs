@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use super::phrases::write_short;
-use crate::bytes::text::write_number;
 use crate::schema::values::{SECURITY_PROTOCOLS, ValueNames};
+use crate::util::text::write_number;
 
 /// Writes a listener as in `advertised.listeners`: `EXTERNAL://host:9092 (SASL_SSL)`.
 pub(crate) fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, out: &mut String) {

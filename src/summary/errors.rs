@@ -4,10 +4,10 @@ use std::fmt::Write;
 
 use super::phrases::write_short;
 use crate::bytes::tape::{FieldValue, StructView, TapeEvent};
-use crate::bytes::text::write_number;
 use crate::schema::errors::{ErrorCodeField, error_codes};
 use crate::schema::values::ValueNames;
 use crate::schema::{FieldSpec, FieldType, MessageSpec};
+use crate::util::text::write_number;
 
 /// The maximum number of different error code fields that are counted in a message.
 const MAX_ERROR_FIELDS: usize = 6;

@@ -1,8 +1,8 @@
 //! Formats feature levels, in the same way for all summaries.
 
-use crate::bytes::text::{write_number, write_text};
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::values;
+use crate::util::text::{write_number, write_text};
 
 /// Writes a feature with its level or range of levels: `group.version 1`. For `metadata.version`, the Kafka releases
 /// are added: `metadata.version 1-25 (3.0-IV1 to 4.0-IV3)`. Writes nothing if an argument is `None`.

@@ -6,11 +6,11 @@ use super::errors::{write_error_name, write_errors};
 use super::partition_sets::write_partitions_of;
 use super::phrases::{self, write_id, write_short};
 use super::{endpoint, feature};
-use crate::bytes::name::NameTable;
 use crate::bytes::tape::{FieldId, FieldValue, FoundValue, StructView, TapeEvent};
-use crate::bytes::text::{bytes_equal, write_number, write_text};
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, FieldSpec, FieldStyle, FieldType, MessageSpec};
+use crate::util::name::NameTable;
+use crate::util::text::{bytes_equal, write_number, write_text};
 
 /// The top-level fields that identify a message, each with the label before its value.
 const IDENTIFYING_FIELDS: &[(&str, &str)] = &[

@@ -34,12 +34,12 @@ pub(crate) mod versions;
 use std::fmt::Write;
 
 pub use self::context::SummaryContext;
-use crate::bytes::name::NameTable;
 use crate::bytes::tape::{FieldId, FoundValue, StructView};
-use crate::bytes::text::write_number;
 use crate::schema::messages::*;
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, FieldSpec, FieldStyle, MessageSpec};
+use crate::util::name::NameTable;
+use crate::util::text::write_number;
 
 /// Appends a short summary of a message or struct to a string.
 pub(crate) type SummaryFn = fn(&StructView<'_>, &mut String);

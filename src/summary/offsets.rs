@@ -7,9 +7,9 @@ use super::partition_sets::write_partitions_of;
 use super::partitions::{PartitionFields, topic_name};
 use super::phrases::{self, write_member, write_named};
 use crate::bytes::tape::StructView;
-use crate::bytes::text::write_number;
 use crate::schema::messages::*;
 use crate::schema::{self, MessageSpec};
+use crate::util::text::write_number;
 
 /// The ordinals of the fields that OffsetCommit and TxnOffsetCommit requests share.
 struct CommitFields {

@@ -3,11 +3,11 @@
 use smallvec::SmallVec;
 
 use super::phrases::{write_and_more, write_short, write_topic};
-use crate::bytes::name::NameTable;
 use crate::bytes::tape::{FieldId, StructView, TapeEvent};
-use crate::bytes::text::write_number;
 use crate::schema;
 use crate::schema::subject::{FieldSubject, subject_of};
+use crate::util::name::NameTable;
+use crate::util::text::write_number;
 
 /// The maximum number of ranges that are listed for one topic.
 const MAX_RANGES: usize = 8;

@@ -1,8 +1,8 @@
 //! Phrases that many summaries share.
 
-use crate::bytes::name::NameTable;
 use crate::bytes::tape::{FoundValue, StructView};
-use crate::bytes::text::{self, kafka_uuid, write_text};
+use crate::util::name::NameTable;
+use crate::util::text::{self, kafka_uuid, write_text};
 
 /// The name of the metadata log's topic.
 pub(crate) const METADATA_TOPIC: &str = "__cluster_metadata";

@@ -6,12 +6,12 @@ use super::errors::write_errors;
 use super::partitions::{PartitionFields, PartitionList, PartitionView};
 use super::phrases;
 use crate::bytes::tape::StructView;
-use crate::bytes::text::write_number;
 use crate::decode::records::OffsetRange;
 use crate::facts::fetch::partition_key;
 use crate::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
 use crate::schema::values::{ACKS, ValueNames};
 use crate::state::appends::Append;
+use crate::util::text::write_number;
 
 const REQUEST_PARTITIONS: PartitionFields = PartitionFields {
     topics: REQUEST.ord("TopicData"),

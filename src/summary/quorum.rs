@@ -8,8 +8,8 @@ use super::partitions::PartitionFields;
 use super::phrases::write_id;
 use super::{endpoint, feature, phrases};
 use crate::bytes::tape::StructView;
-use crate::bytes::text::write_number;
 use crate::schema::messages::*;
+use crate::util::text::write_number;
 
 const VOTE_REQUEST_PARTITIONS: PartitionFields = PartitionFields {
     topics: VOTE_REQUEST.ord("Topics"),

@@ -6,12 +6,12 @@ use super::batches::{EntryContent, LEGACY_MESSAGE, batch_offsets, write_offsets}
 use super::phrases::{self, write_short};
 use super::{coordinator, feature, generic};
 use crate::bytes::tape::{FieldId, FieldValue, FoundValue, StructView, TapeEvent, node_events};
-use crate::bytes::text::{kafka_uuid, write_number, write_text};
 use crate::decode::records::{CONTROL_RECORD, METADATA_RECORD, OFFSET_DELTA, RECORD_BATCH};
 use crate::schema::messages::*;
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, CoordinatorTopic, MessageSpec};
 use crate::state::State;
+use crate::util::text::{kafka_uuid, write_number, write_text};
 
 const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
 const HEADER: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader");

@@ -3,8 +3,8 @@
 use super::errors::write_error;
 use super::{endpoint, feature};
 use crate::bytes::tape::StructView;
-use crate::bytes::text::{write_number, write_text};
 use crate::schema::messages::{BROKER_REGISTRATION_REQUEST as REQUEST, BROKER_REGISTRATION_RESPONSE as RESPONSE};
+use crate::util::text::{write_number, write_text};
 
 const BROKER_ID: u16 = REQUEST.ord("BrokerId");
 const CLUSTER_ID: u16 = REQUEST.ord("ClusterId");

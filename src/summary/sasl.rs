@@ -4,12 +4,12 @@ use std::fmt::Write;
 
 use super::errors::write_error;
 use crate::bytes::tape::StructView;
-use crate::bytes::text::write_text;
 use crate::decode::sasl::{TokenInfo, token_info};
 use crate::schema::messages::{
     SASL_AUTHENTICATE_REQUEST as REQUEST, SASL_AUTHENTICATE_RESPONSE as RESPONSE, SASL_HANDSHAKE_REQUEST,
     SASL_HANDSHAKE_RESPONSE,
 };
+use crate::util::text::write_text;
 
 /// The maximum number of mechanisms that are listed.
 const MAX_MECHANISMS: usize = 8;

@@ -7,11 +7,11 @@ use super::fetch::FetchedFields;
 use super::partitions::{PartitionFields, PartitionView};
 use super::phrases::{self, write_member, write_named};
 use crate::bytes::tape::StructView;
-use crate::bytes::text::write_number;
 use crate::decode::records::OffsetRange;
 use crate::schema::MessageSpec;
 use crate::schema::messages::{SHARE_ACKNOWLEDGE_REQUEST, SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE as RESPONSE};
 use crate::schema::values::ACKNOWLEDGE_TYPES;
+use crate::util::text::write_number;
 
 /// The maximum number of offset ranges that are listed.
 const MAX_RANGES: usize = 3;

@@ -3,8 +3,8 @@
 use super::context::SummaryContext;
 use super::{generic, phrases};
 use crate::bytes::tape::StructView;
-use crate::bytes::text::write_number;
 use crate::schema::messages::{END_TXN_REQUEST, WRITE_TXN_MARKERS_REQUEST};
+use crate::util::text::write_number;
 
 /// Summarizes an EndTxn request: `, transaction pay-1, producer 1002, epoch 0, commit`.
 pub(crate) fn end_request(request: &StructView, context: &SummaryContext, out: &mut String) {

@@ -5,9 +5,9 @@ use std::fmt::Write;
 use super::errors::write_error;
 use super::feature;
 use crate::bytes::tape::StructView;
-use crate::bytes::text::write_text;
 use crate::schema::messages::{API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESPONSE as RESPONSE};
 use crate::schema::values::ValueNames;
+use crate::util::text::write_text;
 
 /// The maximum number of finalized features that are searched.
 const MAX_FEATURES: usize = 64;

@@ -1,7 +1,7 @@
 //! The durations and counts by which health is judged and causes are recognized, each with its reason. The table in `docs/health.md` is generated
 //! from this file.
 
-use crate::bytes::time::TimeDelta;
+use crate::util::time::TimeDelta;
 
 /// A response is late if it takes this much longer than the wait that its request allows. A broker on a busy machine
 /// needs up to a second.

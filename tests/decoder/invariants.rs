@@ -6,13 +6,13 @@ use std::iter;
 use kraft::DecodedMessage;
 use kraft::internals::analysis::{Pass, Pdu, Summary};
 use kraft::internals::bytes::fault::StopReason;
-use kraft::internals::bytes::pdu::ConnectionId;
 use kraft::internals::bytes::tape::BASE_EVENT_LIMIT;
 use kraft::internals::bytes::tape::{FieldValue, Tape, TapeEvent};
-use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::{Direction, header};
 use kraft::internals::state::State;
+use kraft::internals::util::pdu::ConnectionId;
+use kraft::internals::util::time::Timestamp;
 
 use crate::support::captured::{CapturedPdu, as_pdu};
 use crate::support::corpus::{captures, name};

@@ -16,9 +16,9 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft::DecodedMessage;
 use kraft::internals::analysis::{Analysis, Pass, Summary};
-use kraft::internals::bytes::pdu::ConnectionId;
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::net::recognize::Side;
+use kraft::internals::util::pdu::ConnectionId;
 
 use crate::support::rows::{RowValue, rows};
 use crate::support::standalone::pdu;

@@ -2,10 +2,10 @@
 //! `src/net/correlation.rs`.
 
 use kraft::internals::analysis::{Analysis, Pass};
-use kraft::internals::bytes::pdu::{ConnectionId, PduId};
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::net::pdus::NamedBroker;
 use kraft::internals::net::recognize::Side;
+use kraft::internals::util::pdu::{ConnectionId, PduId};
 
 use crate::support::floods::with_size_prefix;
 use crate::support::standalone::pdu;

@@ -13,12 +13,12 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::pdu::ConnectionId;
 use kraft::internals::bytes::reader::ByteReader;
 use kraft::internals::bytes::tape::{FieldId, Tape, TapeEvent};
 use kraft::internals::decode::message::{Stopped, decode};
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::{self, Api, Direction, MessageSpec, header};
+use kraft::internals::util::pdu::ConnectionId;
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 

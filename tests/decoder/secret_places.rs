@@ -11,16 +11,16 @@ use crate::support::standalone;
 use data_encoding::HEXLOWER;
 use kraft::DecodedMessage;
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::pdu::ConnectionId;
 use kraft::internals::bytes::tape::{FieldValue, StructView, Tape, TapeEvent, contains_hidden, node_events};
 use kraft::internals::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID, RecordsWanted};
+use kraft::internals::export::message::Message;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::report::message::Message;
 use kraft::internals::schema::messages::{CONFIG_RECORD, REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::internals::schema::{
     self, APIS, Api, Direction, FieldContent, FieldSpec, FieldStyle, FieldType, METADATA_RECORDS, header,
 };
 use kraft::internals::summary;
+use kraft::internals::util::pdu::ConnectionId;
 
 const SECRET: &str = "hunter2qz";
 /// The name of a config that is secret by its name.

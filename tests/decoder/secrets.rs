@@ -7,9 +7,9 @@ use kafka_protocol::messages::{CreateTopicsRequest, IncrementalAlterConfigsReque
 use kafka_protocol::protocol::{Encodable, Request, StrBytes};
 use kraft::DecodedMessage;
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::pdu::ConnectionId;
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::net::recognize::Side;
+use kraft::internals::util::pdu::ConnectionId;
 
 use crate::support::standalone;
 

@@ -11,12 +11,12 @@ use kafka_protocol::messages::{FetchSnapshotRequest, FetchSnapshotResponse};
 use kafka_protocol::protocol::StrBytes;
 use kraft::internals::analysis::{Analysis, Pass};
 use kraft::internals::bytes::fault::{BatchPart, Fault};
-use kraft::internals::bytes::pdu::{ConnectionId, PduId};
 use kraft::internals::bytes::tape::{self, Tape, TapeEvent};
 use kraft::internals::decode::crc;
 use kraft::internals::decode::records::RECORD_BATCH;
 use kraft::internals::schema;
 use kraft::internals::schema::messages::FETCH_SNAPSHOT_RESPONSE;
+use kraft::internals::util::pdu::{ConnectionId, PduId};
 use serde_json::Value;
 
 use crate::support::batches::{METADATA_TOPIC, feature_level, fetch_response, record, register, unregister};

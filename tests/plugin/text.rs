@@ -4,11 +4,11 @@ use std::io;
 use std::path::Path;
 
 use expect_test::expect;
-use kraft::internals::bytes::time::TimeDelta;
 use kraft::internals::report::entry::Entry;
 use kraft::internals::report::taps::{REPORT_TAP, Tap};
 use kraft::internals::report::text::Style;
 use kraft::internals::report::{Report, Verdict};
+use kraft::internals::util::time::TimeDelta;
 
 use super::report::tshark_report;
 use crate::support::corpus::{all_captures, in_parallel, name};

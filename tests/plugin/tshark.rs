@@ -7,8 +7,6 @@ use std::path::{Path, PathBuf};
 
 use kraft::internals::analysis::Analysis;
 use kraft::internals::bytes::tape::{ByteRange, FieldId, FieldValue, TapeEvent, contains_hidden, node_events, payload};
-use kraft::internals::bytes::text;
-use kraft::internals::bytes::time::TimeDelta;
 use kraft::internals::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft::internals::decode::sasl::{self, TokenInfo};
 use kraft::internals::findings::problem::Finding;
@@ -16,6 +14,8 @@ use kraft::internals::findings::rule::Evidence;
 use kraft::internals::net::pdus::NamedBroker;
 use kraft::internals::schema::values::ValueNames;
 use kraft::internals::schema::{self, Direction, FieldSpec, FieldStyle, FieldType, FilterType};
+use kraft::internals::util::text;
+use kraft::internals::util::time::TimeDelta;
 
 use crate::support::corpus::{captures, in_parallel, name, sample};
 use crate::support::dissection::{BAD_SIZE_PREFIX_CAPTURE, DissectedCapture, DissectedPdu, dissect_capture};

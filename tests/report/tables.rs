@@ -12,12 +12,12 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 use kraft::internals::analysis::Analysis;
-use kraft::internals::bytes::pdu::PduId;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::report::Report;
 use kraft::internals::report::rows::Cell;
 use kraft::internals::report::taps::{REPORT_TAP, Tap, Taps};
 use kraft::internals::state::changes::Change;
+use kraft::internals::util::pdu::PduId;
 use uuid::Uuid;
 
 use crate::rules::group::consume_with_lag;

@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 
 use kraft::internals::analysis::Analysis;
-use kraft::internals::bytes::pdu::FrameRef;
-use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::gaps::StreamGaps;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tcp::{TcpEvent, TcpFrame, seen};
 use kraft::internals::state::connection::SaslTurn;
+use kraft::internals::util::pdu::FrameRef;
+use kraft::internals::util::time::Timestamp;
 
 use super::MAX_TEXT_LEN;
 use crate::support::expert_items::{ExpertItem, connection_expert_items};

@@ -9,7 +9,7 @@ use super::scenes::{exchange_heartbeat, register_broker};
 use crate::support::batches::{batch, fence, record};
 use crate::support::scenario::{Address, CONTROLLER, CONTROLLER_2, ConnectionHandle, HOST_1, HOST_2, Scenario};
 
-use kraft::internals::bytes::time::TimeDelta;
+use kraft::internals::util::time::TimeDelta;
 
 /// The test cases of this file, grouped by subject.
 pub const PAIRS: &[&[Pair]] = &[REQUEST, RESPONSE, API_VERSIONS];

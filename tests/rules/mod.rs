@@ -29,13 +29,13 @@ use std::collections::BTreeSet;
 
 use edit::bytes_before;
 use kraft::internals::bytes::fault::FAULT_EXPERT_INFOS;
-use kraft::internals::bytes::name::NameKind;
 use kraft::internals::bytes::tape::{ByteRange, TapeEvent};
 use kraft::internals::findings::check::Check;
 use kraft::internals::findings::problem::Finding;
 use kraft::internals::findings::rule::Tier;
 use kraft::internals::rules::END_RULES;
 use kraft::internals::state::State;
+use kraft::internals::util::name::NameKind;
 use messages::{
     CLUSTER, OTHER_CLUSTER, directory, feature, finalized, heartbeat, incarnation, registration, rejected, unfenced,
 };

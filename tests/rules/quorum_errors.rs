@@ -14,7 +14,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::messages::{vote_request, vote_response};
 use kafka_protocol::protocol::{Request, StrBytes};
-use kraft::internals::bytes::pdu::PduId;
+use kraft::internals::util::pdu::PduId;
 
 use super::finding_texts;
 use super::messages::{CLUSTER, OTHER_CLUSTER, directory, heartbeat, registration, rejected};

@@ -4,8 +4,6 @@ use std::ops::Range;
 
 use kraft::internals::analysis::{Analysis, TlsSegment};
 use kraft::internals::bytes::expert::Severity;
-use kraft::internals::bytes::pdu::FrameRef;
-use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::facts::client::ClientKey;
 use kraft::internals::findings::check::{EventCheck, EventContext, NetworkEvent};
 use kraft::internals::findings::problem::Site;
@@ -16,6 +14,8 @@ use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
 use kraft::internals::rules::EVENT_RULES;
+use kraft::internals::util::pdu::FrameRef;
+use kraft::internals::util::time::Timestamp;
 
 use super::MAX_TEXT_LEN;
 use crate::support::expert_items::{ExpertItem, connection_expert_items};

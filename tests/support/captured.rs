@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 
 use kraft::internals::analysis::{Analysis, Pdu, Summary};
-use kraft::internals::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use kraft::internals::bytes::tape::Tape;
-use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
+use kraft::internals::export::message::address;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::offline::dissect::PduObserver;
-use kraft::internals::report::message::address;
+use kraft::internals::util::pdu::{ConnectionId, FrameRef, PduId};
+use kraft::internals::util::time::Timestamp;
 use kraft::{ReadStep, Reader};
 
 /// A PDU that owns its bytes.

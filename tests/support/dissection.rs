@@ -8,11 +8,11 @@ use std::path::Path;
 use etherparse::{NetSlice, SlicedPacket, TransportSlice};
 use kraft::Reader;
 use kraft::internals::analysis::{Analysis, Pass, Summary};
-use kraft::internals::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use kraft::internals::bytes::tape::Tape;
-use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tcp::{IpHeader, TcpHeader};
+use kraft::internals::util::pdu::{ConnectionId, FrameRef, PduId};
+use kraft::internals::util::time::Timestamp;
 
 use super::captured::{CapturedPdu, as_pdu, first_pass, side_of};
 use super::corpus::{PerCapture, name};

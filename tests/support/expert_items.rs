@@ -4,10 +4,10 @@ use std::fmt::{self, Display, Formatter};
 
 use kraft::internals::analysis::Analysis;
 use kraft::internals::bytes::expert::ExpertInfo;
-use kraft::internals::bytes::pdu::PduId;
 use kraft::internals::bytes::tape::ByteRange;
 use kraft::internals::findings::problem::{Finding, Site};
 use kraft::internals::findings::rule::Evidence;
+use kraft::internals::util::pdu::PduId;
 
 /// One expert item of a PDU or connection.
 pub struct ExpertItem {

@@ -7,15 +7,15 @@ use bytes::BytesMut;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
 use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::pdu::{ConnectionId, FrameRef};
 use kraft::internals::bytes::tape::{ByteRange, Tape, TapeEvent};
-use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::gaps::StreamGaps;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::net::sequence::SeqRange;
 use kraft::internals::net::tcp::{TcpEvent, TcpFrame, seen};
 use kraft::internals::report::selection::TappedPdu;
+use kraft::internals::util::pdu::{ConnectionId, FrameRef};
+use kraft::internals::util::time::Timestamp;
 
 use super::expert_items::{ExpertItem, pdu_expert_items};
 

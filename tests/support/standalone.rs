@@ -1,10 +1,10 @@
 //! PDUs that tests create without a capture.
 
 use kraft::internals::analysis::Pdu;
-use kraft::internals::bytes::pdu::{ConnectionId, FrameRef};
-use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::recognize::Side;
+use kraft::internals::util::pdu::{ConnectionId, FrameRef};
+use kraft::internals::util::time::Timestamp;
 
 /// A completely captured PDU from `sender`. The server is side B.
 pub fn pdu(captured: &[u8], connection: ConnectionId, sender: Side, frame: u32) -> Pdu<'_> {

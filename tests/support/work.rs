@@ -4,16 +4,16 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::pdu::{ConnectionId, FrameRef};
 use kraft::internals::bytes::reader::ByteReader;
 use kraft::internals::bytes::tape::Tape;
-use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::{DecodeContext, RecordsWanted, decode, decode_with_context};
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::net::sequence::SeqRange;
 use kraft::internals::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::internals::schema::{self, Direction};
+use kraft::internals::util::pdu::{ConnectionId, FrameRef};
+use kraft::internals::util::time::Timestamp;
 
 /// The version of the Fetch responses in [`decode_fetch_response`].
 pub const FETCH_VERSION: i16 = 12;

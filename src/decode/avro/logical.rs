@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 use time::{Date, OffsetDateTime, Time};
 
 use crate::bytes::reader::ByteReader;
-use crate::bytes::text::rfc4122;
+use crate::util::text::rfc4122;
 
 /// The maximum size of a decimal in bytes, which is enough for 1,000 digits. The time to convert it grows with the
 /// square of its size.

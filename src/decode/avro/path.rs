@@ -5,7 +5,7 @@ use std::fmt::Write;
 use smallvec::SmallVec;
 
 use super::datum::{AvroField, AvroName};
-use crate::bytes::text::truncate_utf8;
+use crate::util::text::truncate_utf8;
 
 /// The length in bytes at which a path is cut. A key of a map can have any length, and is part of the path of each
 /// value below it.

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
-use crate::bytes::text::write_text;
+use crate::util::text::write_text;
 
 /// The expert items of all [`AvroProblem`]s. They are notes, because Kafka accepts any bytes in a record.
 pub static AVRO_EXPERT_INFOS: [ExpertInfo; 4] = [

@@ -1,10 +1,10 @@
 //! The words for the symptoms of the path from a host to a server.
 
 use super::{Description, how_often, words};
-use crate::bytes::name::{Endpoint, Name};
 use crate::diagnosis::status::Judgment;
 use crate::diagnosis::symptom::Symptom;
 use crate::findings::sentence::{Argument, say};
+use crate::util::name::{Endpoint, Name};
 
 /// Describes connections that are not established or not served. Returns `None` for other symptoms.
 pub(super) fn of_endpoint(host: Name, server: Endpoint, judgment: &Judgment) -> Option<Description> {

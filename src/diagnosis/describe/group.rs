@@ -1,13 +1,13 @@
 //! The words for the symptoms of consumer groups.
 
 use super::{Description, STUCK_REMEDY, counted, how_long, how_often, measured, place, seconds, words};
-use crate::bytes::name::Name;
 use crate::diagnosis::status::Judgment;
 use crate::diagnosis::symptom::Symptom;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::findings::sentence::{Argument, Sentence, say};
 use crate::rules::words::consumer;
+use crate::util::name::Name;
 
 /// `Group billing is stuck at offset 3 of orders-0, while 64 records wait`.
 fn stuck(group: Name, target: TopicPartition, offset: i64, end: Option<i64>, judgment: &Judgment) -> Sentence {

@@ -16,11 +16,11 @@ use self::latency::{of_lag, of_slow_client};
 use super::component::Component;
 use super::status::Judgment;
 use super::symptom::Symptom;
-use crate::bytes::time::TimeDelta;
 use crate::facts::errors::TopicPartition;
 use crate::findings::sentence::{Argument, Sentence, say};
 use crate::rules::words::api_name;
 use crate::state::State;
+use crate::util::time::TimeDelta;
 
 /// The words for a symptom.
 pub(super) struct Description {

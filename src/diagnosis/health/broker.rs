@@ -7,9 +7,6 @@ use smallvec::SmallVec;
 
 use super::quorum::NewRecords;
 use super::{MarksAtEnd, pdu_ref};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::Name;
-use crate::bytes::pdu::PduRef;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
 use crate::diagnosis::symptom::Symptom;
@@ -23,6 +20,9 @@ use crate::state::heartbeat::SessionEnd;
 use crate::state::replicas::{IsrSource, OutOfSyncReplica};
 use crate::state::status::ProcessStatus;
 use crate::thresholds::{FAILED_START, METADATA_AGE, PATIENCE};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::Name;
+use crate::util::pdu::PduRef;
 
 /// The maximum number of brokers that are followed. The largest clusters have some hundreds.
 const MAX_BROKERS: usize = 2000;

@@ -4,10 +4,6 @@
 use std::collections::BTreeMap;
 
 use super::{MarksAtEnd, SeenMessage, pdu_ref};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::PduRef;
-use crate::bytes::time::TimeDelta;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
 use crate::diagnosis::symptom::Symptom;
@@ -36,6 +32,10 @@ use crate::state::occurrences::Occurrences;
 use crate::thresholds::{
     BRIEF, EPISODE_GAP, GIVING_UP, HANG, LATE_RESPONSE, LONG, PATIENCE, REPEATED, RESPONSE_TIMEOUT, SAME_EVENT, STALE,
 };
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::PduRef;
+use crate::util::time::TimeDelta;
 
 /// The maximum number of pairs of a client and an API whose errors are followed.
 const MAX_FAILING_APIS: usize = 10_000;

@@ -1,7 +1,5 @@
 //! Follows how the commits of each group relate to the records that it has received.
 
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::Name;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
 use crate::diagnosis::symptom::Symptom;
@@ -11,6 +9,8 @@ use crate::facts::message::{Facts, MessageContent, RequestInfo};
 use crate::facts::offsets::OffsetCommit;
 use crate::state::State;
 use crate::thresholds::REPEATED;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::Name;
 
 /// The maximum number of groups, and of pairs of a group and a partition, that are remembered.
 const MAX_ENTRIES: usize = 10_000;

@@ -2,8 +2,6 @@
 
 use super::MarksAtEnd;
 use super::reader::{Readers, is_still_repeated};
-use crate::bytes::name::Name;
-use crate::bytes::pdu::PduRef;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::marks::{Failure, Persistence};
 use crate::diagnosis::symptom::Symptom;
@@ -12,6 +10,8 @@ use crate::facts::errors::TopicPartition;
 use crate::state::State;
 use crate::state::group::{ClientOccurrences, ConsumerGroup, GroupMember, GroupProgress, Restarts};
 use crate::thresholds::{MISSED_COMMITS, PATIENCE, REPEATED, STALE};
+use crate::util::name::Name;
+use crate::util::pdu::PduRef;
 
 /// The number of recently active members among which the owner of a partition is searched.
 const MAX_MEMBERS_SEARCHED: usize = 1000;

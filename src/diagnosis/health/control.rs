@@ -1,6 +1,5 @@
 //! A node works with the controllers if its requests to them succeed. An error lasts until the same API succeeds.
 
-use crate::bytes::time::TimeDelta;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
 use crate::diagnosis::symptom::Symptom;
@@ -10,6 +9,7 @@ use crate::rules::control::is_late_vote;
 use crate::schema::error_codes::code;
 use crate::schema::messages::{BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_RESPONSE, FETCH_RESPONSE};
 use crate::thresholds::{BRIEF, PATIENCE};
+use crate::util::time::TimeDelta;
 
 /// The errors that nodes get whenever the leader changes or a log is cleaned up.
 const PASSING_ERRORS: [i64; 9] = [

@@ -4,9 +4,6 @@
 use foldhash::HashSet;
 
 use super::{MarksAtEnd, SeenMessage};
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, FrameRef};
-use crate::bytes::time::TimeDelta;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::marks::{Failure, Marks, Persistence, Sighting};
 use crate::diagnosis::symptom::Symptom;
@@ -25,6 +22,9 @@ use crate::state::server::ServerKind;
 use crate::thresholds::{
     BRIEF, CONNECT_TIMEOUT, HANG, LATE_RESPONSE, PATIENCE, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS,
 };
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, FrameRef};
+use crate::util::time::TimeDelta;
 
 const fn component(client_host: Name, server: Endpoint) -> Component {
     Component::Endpoint { client_host, server }

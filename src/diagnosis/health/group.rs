@@ -5,10 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use foldhash::{HashMap, HashSet};
 
 use super::{MarksAtEnd, SeenMessage, pdu_ref};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Name, NameKind};
-use crate::bytes::pdu::{ConnectionId, PduId, PduRef};
-use crate::bytes::time::Timestamp;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
 use crate::diagnosis::symptom::Symptom;
@@ -31,6 +27,10 @@ use crate::state::client::Client;
 use crate::state::connection::Connection;
 use crate::state::group::{Assignment, ClientOccurrences, ConsumerGroup, GroupMember};
 use crate::thresholds::{LONG, MANY_REBALANCES, PATIENCE, REPEATED, STALE};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Name, NameKind};
+use crate::util::pdu::{ConnectionId, PduId, PduRef};
+use crate::util::time::Timestamp;
 
 /// The maximum number of members, connections and topics that are remembered.
 const MAX_ENTRIES: usize = 10_000;

@@ -4,9 +4,6 @@
 use foldhash::{HashMap, HashSet};
 
 use super::MarksAtEnd;
-use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::PduRef;
-use crate::bytes::time::TimeDelta;
 use crate::diagnosis::component::{Component, ReaderId};
 use crate::diagnosis::marks::{Failure, Persistence};
 use crate::diagnosis::symptom::{Bottleneck, Symptom, TimeSpent};
@@ -17,6 +14,9 @@ use crate::state::latency::breakdown::{ConnectionRole, Phase, PhaseTimes};
 use crate::state::latency::patterns::{ClientPatterns, ProducePattern};
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, COSTLY_LOSS, LATE_RESPONSE, SAME_EVENT, SLOW_RECORD};
+use crate::util::name::Endpoint;
+use crate::util::pdu::PduRef;
+use crate::util::time::TimeDelta;
 
 /// The share of its time, in percent, from which a client does little else than wait.
 const SATURATED: i64 = 70;

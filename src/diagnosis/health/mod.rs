@@ -22,8 +22,6 @@ use std::collections::BTreeMap;
 
 use super::component::Component;
 use super::marks::{Failure, Marks, Symptoms};
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{ConnectionId, FrameRef, PduId, PduRef};
 use crate::bytes::tape::StructView;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::{ResponseErrors, TopicPartition};
@@ -35,6 +33,8 @@ use crate::schema::MessageSpec;
 use crate::schema::messages::{FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_RESPONSE, SHARE_FETCH_RESPONSE};
 use crate::state::State;
 use crate::state::connection::PendingRequest;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, FrameRef, PduId, PduRef};
 
 pub(super) use broker::component as broker_component;
 pub(crate) use client::outstanding_request;

@@ -6,9 +6,6 @@ use foldhash::HashSet;
 
 use super::quorum::NewRecords;
 use super::{MarksAtEnd, SeenMessage, before_it_was_named};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::PduRef;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
 use crate::diagnosis::symptom::Symptom;
@@ -19,6 +16,9 @@ use crate::facts::message::Facts;
 use crate::facts::replicas::{BrokerIds, IsrUpdate, NO_LEADER};
 use crate::state::State;
 use crate::thresholds::BRIEF;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::PduRef;
 
 /// The maximum number of partitions whose ISR is remembered.
 const MAX_PARTITIONS: usize = 20_000;

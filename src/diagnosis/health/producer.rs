@@ -7,8 +7,6 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 use super::{MarksAtEnd, SeenMessage, before_it_was_named};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::pdu::{ConnectionId, PduId, PduRef};
 use crate::decode::records::BatchHeader;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
@@ -22,6 +20,8 @@ use crate::schema::errors::client_reaction;
 use crate::schema::messages::PRODUCE_REQUEST;
 use crate::state::State;
 use crate::thresholds::{LATE_RESPONSE, SAME_EVENT, WINDOW};
+use crate::util::bounded::BoundedMap;
+use crate::util::pdu::{ConnectionId, PduId, PduRef};
 
 /// The maximum number of pairs of a producer and a partition that have an account.
 const MAX_ACCOUNTS: usize = 10_000;

@@ -1,8 +1,6 @@
 //! A quorum works if it has a leader, and the nodes get the metadata log from it.
 
 use super::{MarksAtEnd, control, pdu_ref};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Name, NameKind};
 use crate::decode::records::batch_headers;
 use crate::diagnosis::component::{Component, ReaderId};
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
@@ -18,6 +16,8 @@ use crate::schema::messages::FETCH_RESPONSE;
 use crate::state::State;
 use crate::state::raft::lost_leader;
 use crate::thresholds::{BRIEF, PATIENCE, REGISTRATION};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Name, NameKind};
 
 /// The maximum number of clusters whose position in the metadata log is stored.
 const MAX_CLUSTERS: usize = 1000;

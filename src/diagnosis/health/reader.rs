@@ -7,9 +7,6 @@ use smallvec::SmallVec;
 
 use super::ranges::OffsetRanges;
 use super::{MarksAtEnd, SeenMessage, before_it_was_named};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::{ConnectionId, PduRef};
 use crate::decode::records::batch_headers;
 use crate::diagnosis::component::{Component, ReaderId};
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
@@ -20,6 +17,9 @@ use crate::facts::fetch::{self, AcquiredRecords, FetchPartition, FetchedPartitio
 use crate::state::State;
 use crate::state::occurrences::{Occurrences, RepeatedOffset};
 use crate::thresholds::{LATE_RESPONSE, MANY_DELIVERIES, PATIENCE, REPEATED, STALE};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::Endpoint;
+use crate::util::pdu::{ConnectionId, PduRef};
 
 /// The maximum number of pairs of a reader and a partition that have an account.
 const MAX_ACCOUNTS: usize = 10_000;

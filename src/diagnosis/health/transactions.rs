@@ -3,7 +3,6 @@
 use foldhash::HashMap;
 
 use super::MarksAtEnd;
-use crate::bytes::time::TimeDelta;
 use crate::diagnosis::component::{Component, ReaderId};
 use crate::diagnosis::marks::{Failure, Persistence};
 use crate::diagnosis::symptom::Symptom;
@@ -11,6 +10,7 @@ use crate::state::State;
 use crate::state::occurrences::RepeatedOffset;
 use crate::state::partition::ConsumedPartition;
 use crate::thresholds::{PATIENCE, STALE};
+use crate::util::time::TimeDelta;
 
 /// Adds the consumers that have seen a transaction open for unusually long.
 pub(super) fn at_end(end: &mut MarksAtEnd) {

@@ -8,10 +8,10 @@ use smallvec::{SmallVec, smallvec};
 use super::item::set_label;
 use super::painter::{ITEMS_PER_FAULT, MAX_ITEMS, Painter};
 use crate::bytes::tape::ByteRange;
-use crate::bytes::text::{truncate_utf8, write_text};
 use crate::decode::avro::{AvroDatum, AvroField, AvroName, AvroPath, AvroProblem, AvroValue};
 use crate::decode::schema_registry::PREFIX_LEN;
 use crate::epan::sys;
+use crate::util::text::{truncate_utf8, write_text};
 
 /// Wireshark shows no more of a label.
 const MAX_LABEL_LEN: usize = sys::ITEM_LABEL_LENGTH as usize;

@@ -7,13 +7,13 @@ use super::item::{set_generated, set_label_with_value, set_text};
 use super::painter::Painter;
 use crate::analysis::Summary;
 use crate::bytes::tape::{ByteRange, FieldId};
-use crate::bytes::time::TimeDelta;
 use crate::epan::convert::nstime;
 use crate::epan::registry::HeaderField;
 use crate::epan::sys;
 use crate::findings::rule::Evidence;
 use crate::schema::Direction;
 use crate::state::copies::CopyStatus;
+use crate::util::time::TimeDelta;
 
 impl Painter<'_> {
     /// Adds the link between request and response. A response also gets the API, broker id and client id of its

@@ -1,7 +1,7 @@
 //! Helpers for the labels and flags of tree items.
 
-use crate::bytes::text;
 use crate::epan::sys;
+use crate::util::text;
 
 /// The start of the label of a protocol item.
 pub(super) const PROTOCOL_LABEL: &str = "Apache Kafka (KRaft), ";

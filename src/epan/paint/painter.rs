@@ -7,14 +7,14 @@ use smallvec::SmallVec;
 
 use super::item::{append_label, set_generated, set_label_with_value};
 use crate::analysis::Analysis;
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::{ByteRange, FieldId, FoundValue, Tape};
-use crate::bytes::text;
 use crate::decode::avro::AvroDecoder;
 use crate::epan::frames::FrameNumbers;
 use crate::epan::registry::{ExpertItem, HeaderField, Registry};
 use crate::epan::sys;
 use crate::findings::problem::Finding;
+use crate::util::pdu::PduId;
+use crate::util::text;
 
 /// The maximum depth of the tree. A metadata record inside a batch inside a partition needs about twenty levels.
 pub(super) const MAX_DEPTH: usize = 24;

@@ -7,7 +7,6 @@ use super::item::{set_generated, set_label, set_text};
 use super::painter::Painter;
 use crate::analysis::current_format_field;
 use crate::bytes::tape::{ByteRange, FieldId, payload};
-use crate::bytes::text;
 use crate::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use crate::decode::schema_registry;
 use crate::epan::registry::{HeaderField, Registry};
@@ -15,6 +14,7 @@ use crate::epan::sys;
 use crate::schema::messages::GENERATED;
 use crate::schema::{self, FieldSpec};
 use crate::summary::records::{as_printable_text, printable_prefix};
+use crate::util::text;
 
 /// The part of a record that a payload is.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -6,13 +6,13 @@ use std::fmt::Write;
 use super::item::{set_generated, set_label, set_label_with_value, set_text};
 use super::painter::Painter;
 use crate::bytes::tape::{ByteRange, FieldId, FieldValue, payload};
-use crate::bytes::text;
 use crate::decode::sasl;
 use crate::epan::sys;
 use crate::schema::messages::GENERATED;
 use crate::schema::values::{ValueNames, reserved_directory};
 use crate::schema::{self, FieldSpec, FieldStyle, FieldType};
 use crate::summary;
+use crate::util::text;
 
 /// The name of a topic id, which is not in the bytes.
 const GENERATED_TOPIC_NAME: FieldId = GENERATED.id_of("TopicName");

@@ -3,11 +3,11 @@
 mod requests;
 mod responses;
 
-use crate::bytes::name::{Name, NameKind, NameTable};
 use crate::bytes::tape::{ByteRange, StructView};
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::schema::messages::*;
 use crate::schema::{MessageSpec, error_codes};
+use crate::util::name::{Name, NameKind, NameTable};
 
 pub(crate) use requests::preferred_successors;
 pub(crate) use responses::replicas;

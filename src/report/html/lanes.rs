@@ -9,10 +9,10 @@ use super::axis::TimeAxis;
 use super::entries::{StyledList, anchor, lists};
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
-use crate::bytes::time::Timestamp;
 use crate::report::Report;
 use crate::report::text::lines::pluralize;
 use crate::report::timeline::{Lane, LaneSegment, LaneState};
+use crate::util::time::Timestamp;
 
 /// The number of lanes of nodes and groups that are expanded at first.
 const EXPANDED_LANES: usize = 12;

@@ -2,11 +2,11 @@
 
 use maud::{Markup, html};
 
-use crate::bytes::text::truncate_utf8;
 use crate::report::entry::MAX_ENTRIES_SHOWN;
 use crate::report::rows::{Cells, ColumnType};
 use crate::report::text::lines::{pluralize, sanitize};
 use crate::report::timeline::MAX_LANES;
+use crate::util::text::truncate_utf8;
 
 /// The limits for one attempt to render a page. If the page gets too large, they are halved.
 #[derive(Clone, Copy, Debug)]

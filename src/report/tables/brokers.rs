@@ -5,9 +5,6 @@ use std::fmt::Write;
 use super::failures;
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::{Name, RedactableText};
-use crate::bytes::pdu::{Direction, FrameRef};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::traffic::MessageDetail;
 use crate::findings::sentence::Argument;
 use crate::report::filter;
@@ -23,6 +20,9 @@ use crate::state::changes::{BrokerChange, Change};
 use crate::state::heartbeat::SessionEnd;
 use crate::state::process::{BrokerProcess, MAX_PROCESSES, ProcessId, RegistrationStatus};
 use crate::state::status::ProcessStatus;
+use crate::util::name::{Name, RedactableText};
+use crate::util::pdu::{Direction, FrameRef};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The counters of a broker process.
 #[derive(Debug)]

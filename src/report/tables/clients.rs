@@ -5,9 +5,6 @@ use std::fmt::Write;
 use super::counters::Period;
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::{Name, RedactableText};
-use crate::bytes::pdu::{ConnectionId, Direction, PduId};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::compression::{Codec, DecompressLimits};
 use crate::facts::client::ClientKey;
 use crate::facts::client::is_node_client_id;
@@ -23,6 +20,9 @@ use crate::schema;
 use crate::schema::Api;
 use crate::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
 use crate::state::connection::{Connection, is_regular_api};
+use crate::util::name::{Name, RedactableText};
+use crate::util::pdu::{ConnectionId, Direction, PduId};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The number of batches of each producer that are decompressed for its compression ratio.
 const SAMPLED_BATCHES: u32 = 64;

@@ -7,9 +7,6 @@ use super::counters::{ClientTimes, TopicCounters, TopicsByClient, latest_name};
 use super::replication::ReaderPosition;
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::Name;
-use crate::bytes::pdu::Direction;
-use crate::bytes::time::Timestamp;
 use crate::diagnosis::component::ReaderId;
 use crate::diagnosis::health::reader::ReaderAccount;
 use crate::facts::client::ClientKey;
@@ -24,6 +21,9 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
+use crate::util::name::Name;
+use crate::util::pdu::Direction;
+use crate::util::time::Timestamp;
 
 /// The counters of a consumer for all its topics. One request may fetch several of them.
 #[derive(Clone, Copy, Debug, Default)]

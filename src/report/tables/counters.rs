@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use crate::analysis::Analysis;
-use crate::bytes::name::Name;
-use crate::bytes::pdu::ConnectionId;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::traffic::TopicTraffic;
 use crate::report::rows::CountedRows;
 use crate::report::selection::TappedPdu;
 use crate::thresholds::STALE;
+use crate::util::name::Name;
+use crate::util::pdu::ConnectionId;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The times of the first and the last of some messages.
 #[derive(Clone, Copy, Debug)]

@@ -5,8 +5,6 @@ use std::fmt::Write;
 use super::counters::{Period, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::{Endpoint, Name, RedactableText};
-use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::traffic::CountedError;
@@ -20,6 +18,8 @@ use crate::report::selection::TappedPdu;
 use crate::schema;
 use crate::schema::error_codes::ErrorCode;
 use crate::schema::messages::ENVELOPE_REQUEST;
+use crate::util::name::{Endpoint, Name, RedactableText};
+use crate::util::time::Timestamp;
 
 /// The maximum number of rows. One response can have an error for each of thousands of topics.
 const MAX_ERROR_ROWS: usize = 2000;

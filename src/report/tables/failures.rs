@@ -9,12 +9,12 @@ use foldhash::HashSet;
 use super::counters::Period;
 use crate::analysis::Analysis;
 use crate::bytes::expert::ExpertGroup;
-use crate::bytes::name::Endpoint;
 use crate::findings::problem::{Explanation, Problem};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, status, text, timestamp, write_server_filter,
 };
+use crate::util::name::Endpoint;
 
 /// A server, and why connections to it fail.
 #[derive(Clone, Debug)]

@@ -9,7 +9,6 @@ use super::offsets::partitions_of;
 use super::rebalances::selected_rebalances;
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::{Name, RedactableText};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, number, problem, status, text, total, write_filter,
@@ -18,6 +17,7 @@ use crate::report::rows::{
 use crate::report::selection::TappedPdu;
 use crate::state::group::ConsumerGroup;
 use crate::state::rebalance::Rebalance;
+use crate::util::name::{Name, RedactableText};
 
 /// A group.
 #[derive(Debug)]

@@ -8,8 +8,6 @@ use hdrhistogram::Histogram;
 
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::Endpoint;
-use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, number, optional_seconds, seconds, text, total,
@@ -20,6 +18,8 @@ use crate::schema::{self, Api};
 use crate::state::latency::breakdown::{
     BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTimes, RequestStats,
 };
+use crate::util::name::Endpoint;
+use crate::util::time::TimeDelta;
 
 /// The length of the list of the slowest requests.
 const MAX_SLOWEST: usize = 10;

@@ -3,7 +3,6 @@
 use super::rebalances::write_partitions;
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::{Name, RedactableText};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, optional_seconds, status, text, timestamp, write_client,
@@ -11,6 +10,7 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::state::group::GroupMember;
+use crate::util::name::{Name, RedactableText};
 
 /// A member of a group.
 struct MemberRow {

@@ -5,8 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::counters::{is_recent, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::Name;
-use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::findings::sentence::Argument;
@@ -18,6 +16,8 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::state::group::{ConsumerGroup, GroupProgress};
+use crate::util::name::Name;
+use crate::util::time::Timestamp;
 
 /// A group in a partition.
 pub(super) struct OffsetRow {

@@ -7,8 +7,6 @@ use super::counters::sum_of;
 use super::counters::{ClientTimes, Durations, TopicCounters, TopicsByClient, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::Name;
-use crate::bytes::pdu::Direction;
 use crate::diagnosis::health::producer::ProducerAccount;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
@@ -21,6 +19,8 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::PRODUCE_REQUEST;
+use crate::util::name::Name;
+use crate::util::pdu::Direction;
 
 /// The counters of a producer for all its topics. One request may carry several of them.
 #[derive(Clone, Copy, Debug, Default)]

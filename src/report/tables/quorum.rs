@@ -8,9 +8,6 @@ use foldhash::HashMap;
 use super::failures;
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::{Endpoint, RedactableText};
-use crate::bytes::pdu::{Direction, FrameRef};
-use crate::bytes::time::Timestamp;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, total,
@@ -25,6 +22,9 @@ use crate::state::State;
 use crate::state::changes::{Change, ChangeId, ElectionRound};
 use crate::state::quorum::QuorumRole;
 use crate::state::quorum_node::{QuorumNode, QuorumNodeId};
+use crate::util::name::{Endpoint, RedactableText};
+use crate::util::pdu::{Direction, FrameRef};
+use crate::util::time::Timestamp;
 
 /// A request that quorum nodes send, and the field in which it has the sender's node id.
 struct NodeIdField {

@@ -4,8 +4,6 @@ use std::fmt::Write;
 
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::{Name, RedactableText};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::errors::TopicPartition;
 use crate::facts::group::CLASSIC_PROTOCOL;
 use crate::report::rows::{
@@ -14,6 +12,8 @@ use crate::report::rows::{
 use crate::report::selection::TappedPdu;
 use crate::state::State;
 use crate::state::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
+use crate::util::name::{Name, RedactableText};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The length of an assignment, in bytes, after which the rest is left out.
 const MAX_LENGTH: usize = 1_000;

@@ -7,8 +7,6 @@ use std::fmt::Write;
 use super::counters::{is_recent, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::Endpoint;
-use crate::bytes::time::Timestamp;
 use crate::diagnosis::component::ReaderId;
 use crate::diagnosis::health::reader::ReaderAccount;
 use crate::facts::errors::TopicPartition;
@@ -18,6 +16,8 @@ use crate::report::rows::{
     Column, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, to_total, total,
 };
 use crate::report::selection::TappedPdu;
+use crate::util::name::Endpoint;
+use crate::util::time::Timestamp;
 
 /// How far a reader has got in a partition.
 #[derive(Clone, Copy, Debug)]

@@ -7,9 +7,6 @@ use super::counters::Durations;
 use super::failures;
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::Direction;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::diagnosis::component::Component;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
@@ -18,6 +15,9 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
+use crate::util::name::Endpoint;
+use crate::util::pdu::Direction;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of rows.
 const MAX_SERVERS: usize = 2000;

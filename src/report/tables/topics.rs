@@ -7,11 +7,6 @@ use smallvec::SmallVec;
 use super::counters::{Durations, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Name, NameKind, RedactableText, TextSink};
-use crate::bytes::pdu::FrameRef;
-use crate::bytes::text::rfc4122;
-use crate::bytes::time::Timestamp;
 use crate::facts::errors::TopicPartition;
 use crate::facts::metadata::TopicLayout;
 use crate::facts::traffic::{MessageDetail, TopicTraffic, TopicUse};
@@ -21,6 +16,11 @@ use crate::report::rows::{
     problem, status, text, total, write_filter, write_list,
 };
 use crate::report::selection::{RecentProduces, TappedPdu};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Name, NameKind, RedactableText, TextSink};
+use crate::util::pdu::FrameRef;
+use crate::util::text::rfc4122;
+use crate::util::time::Timestamp;
 
 /// The maximum number of clients that are kept for each topic.
 const MAX_CLIENTS: usize = 6;

@@ -6,8 +6,8 @@ use std::io::{self, IsTerminal};
 use terminal_size::{Height, Width, terminal_size_of};
 use textwrap::{Options, WordSplitter};
 
-use crate::bytes::text::write_text;
-use crate::bytes::time::Timestamp;
+use crate::util::text::write_text;
+use crate::util::time::Timestamp;
 
 /// How text is laid out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

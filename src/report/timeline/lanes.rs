@@ -8,10 +8,6 @@ use hashlink::LinkedHashMap;
 
 use super::owner::{AffectedParties, LaneOwner, TrackKey};
 use super::{Lane, LaneSegment, LaneState, MAX_LANES};
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::Direction;
-use crate::bytes::series::{StateSummary, TimeGrid, TimeSeries, merge_into};
-use crate::bytes::time::Timestamp;
 use crate::diagnosis::fold::Diagnosis;
 use crate::diagnosis::fold::EntryGroup;
 use crate::report::entry::MAX_ENTRIES_SHOWN;
@@ -22,6 +18,10 @@ use crate::state::changes::{BrokerChange, Change};
 use crate::state::connection::Requester;
 use crate::state::group::GroupState;
 use crate::state::quorum_node::QuorumNodeId;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::Direction;
+use crate::util::series::{StateSummary, TimeGrid, TimeSeries, merge_into};
+use crate::util::time::Timestamp;
 
 /// The maximum number of senders that are tracked.
 const MAX_TRACKS: usize = 3_000;

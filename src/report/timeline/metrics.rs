@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 
 use super::{GroupLag, Interval};
-use crate::bytes::name::Name;
-use crate::bytes::series::{Mergeable, TimeGrid, TimeSeries};
-use crate::bytes::time::TimeDelta;
 use crate::report::entry::build_text;
 use crate::report::selection::{Selection, TappedPdu};
 use crate::state::State;
 use crate::state::group::LagValue;
+use crate::util::name::Name;
+use crate::util::series::{Mergeable, TimeGrid, TimeSeries};
+use crate::util::time::TimeDelta;
 
 /// The number of groups whose lag one chart can show.
 const MAX_LAG_GROUPS: usize = 5;

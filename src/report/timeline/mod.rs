@@ -7,11 +7,11 @@ mod owner;
 use self::lanes::LaneBuilder;
 use self::metrics::MetricsBuilder;
 use super::selection::{Selection, TappedPdu};
-use crate::bytes::name::RedactableText;
-use crate::bytes::series::{MAX_INTERVALS, MIN_STEP, TimeGrid};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::diagnosis::fold::Diagnosis;
 use crate::state::State;
+use crate::util::name::RedactableText;
+use crate::util::series::{MAX_INTERVALS, MIN_STEP, TimeGrid};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of lanes in a report.
 pub(crate) const MAX_LANES: usize = 200;

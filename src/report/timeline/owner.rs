@@ -2,8 +2,6 @@
 
 use foldhash::HashSet;
 
-use crate::bytes::name::{Endpoint, Name, RedactableText};
-use crate::bytes::time::TimeDelta;
 use crate::diagnosis::fold::EntryGroup;
 use crate::findings::sentence::{Argument, Sentence, say};
 use crate::report::entry::build_text;
@@ -11,6 +9,8 @@ use crate::state::State;
 use crate::state::process::ProcessId;
 use crate::state::quorum::QuorumRole;
 use crate::state::quorum_node::QuorumNodeId;
+use crate::util::name::{Endpoint, Name, RedactableText};
+use crate::util::time::TimeDelta;
 
 /// A sender of messages whose state is tracked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

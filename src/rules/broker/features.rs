@@ -5,8 +5,6 @@ use smallvec::SmallVec;
 use super::duplicates::for_duplicates;
 use crate::bytes::expert::ExpertGroup::Request;
 use crate::bytes::expert::Severity::{Error, Warn};
-use crate::bytes::name::{Name, NameKind};
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::ByteRange;
 use crate::facts::message::MessageContent;
 use crate::facts::registration::{Registration, SupportedFeature};
@@ -16,6 +14,8 @@ use crate::findings::rule::{Rule, Until};
 use crate::findings::sentence::{Argument, Sentence, say};
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use crate::util::name::{Name, NameKind};
+use crate::util::pdu::PduId;
 
 const FEATURES: u16 = REQUEST.ord("Features");
 

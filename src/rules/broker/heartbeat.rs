@@ -3,7 +3,6 @@
 use super::response::timeout;
 use crate::bytes::expert::ExpertGroup::{Request, Response, Sequence};
 use crate::bytes::expert::Severity::{Error, Note, Warn};
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::ByteRange;
 use crate::facts::message::{MessageContent, RequestInfo};
 use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, offline_directories};
@@ -20,6 +19,7 @@ use crate::state::broker::LastHeartbeat;
 use crate::state::heartbeat::SessionEnd;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::PATIENCE;
+use crate::util::pdu::PduId;
 
 /// Rules for the request.
 pub(crate) static ASKED: Rules = Rules::of(&REQUEST).checks(REQUEST_CHECKS);

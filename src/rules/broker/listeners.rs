@@ -3,7 +3,6 @@
 use super::duplicates::{COMPARED, for_duplicates};
 use crate::bytes::expert::ExpertGroup::Request;
 use crate::bytes::expert::Severity::{Error, Note, Warn};
-use crate::bytes::name::{NameKind, is_loopback};
 use crate::bytes::tape::FoundValue;
 use crate::facts::registration::unknown_security_protocols;
 use crate::findings::check::{Check, RuleContext, Rules};
@@ -11,6 +10,7 @@ use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
 use crate::findings::sentence::{Sentence, say};
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use crate::util::name::{NameKind, is_loopback};
 
 const LISTENERS: u16 = REQUEST.ord("Listeners");
 const LISTENER_NAME: u16 = REQUEST.ord("Listeners.Listener.Name");

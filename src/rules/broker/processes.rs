@@ -5,13 +5,13 @@ use super::twins::{self, same_id};
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Error, Note, Warn};
 use crate::bytes::tape::ByteRange;
-use crate::bytes::time::TimeDelta;
 use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Evidence, Rule};
 use crate::findings::sentence::say;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
 use crate::state::broker::{AcceptedRegistration, Broker};
+use crate::util::time::TimeDelta;
 
 const PREVIOUS_EPOCH: u16 = REQUEST.ord("PreviousBrokerEpoch");
 

@@ -7,8 +7,6 @@ use super::duplicates::{COMPARED, for_duplicates};
 use super::features::{finalized_levels, registration, unsupported_levels};
 use crate::bytes::expert::ExpertGroup::{Request, Sequence};
 use crate::bytes::expert::Severity::{Chat, Note, Warn};
-use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::{ByteRange, FoundValue};
 use crate::facts::message::{Facts, MessageContent};
 use crate::facts::registration::RegistrationOrigin;
@@ -21,6 +19,8 @@ use crate::schema::feature::METADATA_VERSION;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
 use crate::state::broker::RegistrationAttempt;
 use crate::state::cluster::Cluster;
+use crate::util::name::Endpoint;
+use crate::util::pdu::PduId;
 
 pub(super) const BROKER_ID: u16 = REQUEST.ord("BrokerId");
 const CLUSTER_ID: u16 = REQUEST.ord("ClusterId");

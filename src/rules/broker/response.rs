@@ -11,9 +11,7 @@ use super::request::{COPIED, duplicate_directory, foreign_directory, reserved_di
 use super::twins::{self, same_id};
 use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Error, Note, Warn};
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::ByteRange;
-use crate::bytes::time::TimeDelta;
 use crate::facts::message::RequestInfo;
 use crate::facts::registration::{Registration, RegistrationOrigin};
 use crate::findings::check::{Check, RuleContext, Rules};
@@ -24,6 +22,8 @@ use crate::schema::error_codes;
 use crate::schema::messages::BROKER_REGISTRATION_RESPONSE as RESPONSE;
 use crate::state::DEFAULT_SESSION_TIMEOUT;
 use crate::state::broker::Broker;
+use crate::util::pdu::PduId;
+use crate::util::time::TimeDelta;
 
 const THROTTLE_TIME: u16 = RESPONSE.ord("ThrottleTimeMs");
 const EPOCH: u16 = RESPONSE.ord("BrokerEpoch");

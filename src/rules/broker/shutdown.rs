@@ -2,7 +2,6 @@
 
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Note;
-use crate::bytes::pdu::PduRef;
 use crate::findings::check::{Conclusion, EndCheck};
 use crate::findings::journal::Journal;
 use crate::findings::rule::{Rule, Tier};
@@ -12,6 +11,7 @@ use crate::state::State;
 use crate::state::broker::BrokerStatus;
 use crate::state::occurrences::Occurrences;
 use crate::state::status::ProcessStatus;
+use crate::util::pdu::PduRef;
 
 /// Finds brokers whose last process has completed a controlled shutdown.
 pub(crate) static COMPLETED: EndCheck = EndCheck {

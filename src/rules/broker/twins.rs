@@ -1,8 +1,8 @@
 //! Two running brokers with the same `node.id`. Several rules find them, and all of them use the same words.
 
-use crate::bytes::name::Endpoint;
 use crate::facts::registration::RegistrationOrigin;
 use crate::findings::sentence::{Sentence, say};
+use crate::util::name::Endpoint;
 
 /// Two brokers with one id, at these addresses if the capture tells them apart.
 pub(crate) fn same_id(id: i32, machines: Option<[Endpoint; 2]>) -> Sentence {

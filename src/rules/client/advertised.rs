@@ -4,7 +4,6 @@ use foldhash::HashSet;
 
 use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Error, Note, Warn};
-use crate::bytes::name::{Endpoint, NameKind};
 use crate::bytes::tape::ByteRange;
 use crate::facts::client::ClientKey;
 use crate::facts::metadata::{self, BrokerAddress, BrokerList};
@@ -24,6 +23,7 @@ use crate::state::client::{BootstrapAttempts, Client};
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::REPEATED;
 use crate::thresholds::{BOOTSTRAP_INTERVAL, GIVING_UP};
+use crate::util::name::{Endpoint, NameKind};
 
 /// Rules for the addresses in Metadata and FindCoordinator responses.
 pub(crate) static TOLD: Rules = Rules::of_each(&[METADATA.id, FIND_COORDINATOR_RESPONSE.id]).checks(CHECKS);

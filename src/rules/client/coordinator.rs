@@ -2,7 +2,6 @@
 
 use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::Error;
-use crate::bytes::name::NameKind;
 use crate::facts::message::RequestInfo;
 use crate::findings::check::{Check, RuleContext};
 use crate::findings::reporter::Reporter;
@@ -12,6 +11,7 @@ use crate::rules::stages::{has_lasted, still_refused};
 use crate::rules::words::the_client;
 use crate::schema::error_codes::code;
 use crate::schema::messages::FIND_COORDINATOR_RESPONSE;
+use crate::util::name::NameKind;
 
 /// Finds clusters that have too few brokers for the topics of their coordinators.
 pub(crate) const NO_TOPIC: Check = Check::new(TOO_FEW_BROKERS, no_topic);

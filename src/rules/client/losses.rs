@@ -4,8 +4,6 @@ use foldhash::{HashMap, HashSet};
 
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Note;
-use crate::bytes::pdu::PduRef;
-use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::findings::check::{Conclusion, EndCheck};
@@ -16,6 +14,8 @@ use crate::findings::subject::Who;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
 use crate::state::partition::ProducedPartition;
+use crate::util::pdu::PduRef;
+use crate::util::time::Timestamp;
 
 /// Finds records whose timestamps are so old that a broker may delete them at once.
 pub(crate) static OLD_TIMESTAMPS: EndCheck = EndCheck {

@@ -1,11 +1,11 @@
 //! Puts the purpose of a rejected request into words: `write to partition orders-0`.
 
-use crate::bytes::name::NameKind;
 use crate::facts::errors::ResponseError;
 use crate::findings::check::RuleContext;
 use crate::findings::sentence::{Sentence, say};
 use crate::rules::words::api_name;
 use crate::schema::messages::*;
+use crate::util::name::NameKind;
 
 /// The verbs for the requests of producers and consumers that are about a topic or partition.
 const USES: [(i16, &str); 10] = [

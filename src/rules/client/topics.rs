@@ -2,10 +2,7 @@
 
 use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::Warn;
-use crate::bytes::name::Name;
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::ByteRange;
-use crate::bytes::time::TimeDelta;
 use crate::facts::errors::TopicPartition;
 use crate::findings::check::{Check, RuleContext};
 use crate::findings::reporter::Reporter;
@@ -15,6 +12,9 @@ use crate::rules::until;
 use crate::schema::messages::METADATA_RESPONSE as METADATA;
 use crate::state::topic;
 use crate::thresholds::{BRIEF, LONG};
+use crate::util::name::Name;
+use crate::util::pdu::PduId;
+use crate::util::time::TimeDelta;
 
 /// Finds topics that clients ask for although they do not exist.
 pub(crate) const MISSING: Check = Check::new(

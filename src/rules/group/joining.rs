@@ -3,7 +3,7 @@
 use super::context::answer;
 use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Error, Warn};
-use crate::bytes::name::NameKind;
+use crate::util::name::NameKind;
 
 use crate::facts::group::{DUPLICATE_INSTANCE_ERRORS, RESPONSES};
 use crate::findings::check::{Check, RuleContext, Rules};

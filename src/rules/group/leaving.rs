@@ -5,9 +5,7 @@ use smallvec::SmallVec;
 use super::context::answer;
 use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Note, Warn};
-use crate::bytes::name::{Name, NameKind};
 use crate::bytes::tape::ByteRange;
-use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
 use crate::facts::group::{MemberAction, MemberId, MemberTimeouts, REQUESTS, RESPONSES, UNKNOWN_MEMBER_ERRORS};
 use crate::facts::message::{MessageContent, RequestInfo};
@@ -21,6 +19,8 @@ use crate::rules::words::consumer;
 use crate::schema::Direction;
 use crate::state::client::Membership;
 use crate::state::group::GroupMember;
+use crate::util::name::{Name, NameKind};
+use crate::util::time::TimeDelta;
 
 /// Rules for the requests of members.
 pub(crate) static ASKED: Rules = Rules::of_each(REQUESTS).checks(REQUEST_CHECKS);

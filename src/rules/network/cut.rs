@@ -3,7 +3,6 @@
 use super::waiting::{is_response_under_way, request_of_client, why_late};
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Note, Warn};
-use crate::bytes::time::TimeDelta;
 use crate::findings::check::{EventCheck, EventContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
@@ -19,6 +18,7 @@ use crate::state::connection::{PendingRequest, is_workload_api};
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, LATE_RESPONSE};
 use crate::thresholds::{REPEATED, STALE};
+use crate::util::time::TimeDelta;
 
 /// Finds connections that do not last.
 pub(crate) static BY_SERVER: EventCheck = EventCheck {

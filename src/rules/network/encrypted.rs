@@ -4,8 +4,6 @@
 //! A port alone does not make TLS Kafka's. A client that offers an application protocol (ALPN), as those of HTTPS do, never
 //! gets here. Of the others, only those count that have a message too short for HTTP.
 
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::findings::check::{EventContext, NetworkEvent};
 use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
 use crate::net::tls::TlsEvent;
@@ -14,6 +12,8 @@ use crate::state::encrypted::first_label;
 use crate::thresholds::{
     CLOSE_AFTER_REJECTION, FAILED_AUTHENTICATION_DELAY, HANG, LATE_RESPONSE, RECONNECT, SHORTEST_CONNECT_TIMEOUT,
 };
+use crate::util::name::{Endpoint, Name};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The most requests up to the end of an authentication: ApiVersions in two versions, SaslHandshake, and two steps of SCRAM.
 pub(crate) const LOGIN_REQUESTS: u32 = 5;

@@ -3,7 +3,6 @@
 use super::suspect::Suspect;
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
-use crate::bytes::time::Timestamp;
 use crate::findings::check::{EventCheck, EventContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
@@ -18,6 +17,7 @@ use crate::state::server::ServerKind;
 use crate::thresholds::{
     BRIEF, LATE_RESPONSE, NODE_RETRY_INTERVAL, PATIENCE, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS,
 };
+use crate::util::time::Timestamp;
 
 /// Finds clients that do not reach their first broker.
 pub(crate) static BOOTSTRAP: EventCheck = EventCheck {

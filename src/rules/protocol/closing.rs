@@ -3,7 +3,6 @@
 
 use super::context::{in_request, in_response};
 use crate::bytes::expert::{ExpertGroup, Severity};
-use crate::bytes::pdu::Direction;
 use crate::findings::check::{EventCheck, EventContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{PeerReaction, Rule, Shown, Tier};
@@ -13,6 +12,7 @@ use crate::net::recognize::{HEADER_TO_CLIENT_ID, Side};
 use crate::net::tcp::{LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
 use crate::rules::words::{a_client, the_client};
 use crate::state::connection::{Connection, LastViolation};
+use crate::util::pdu::Direction;
 
 /// Finds size prefixes that are wrong.
 pub(crate) static WRONG_SIZE: EventCheck = EventCheck {

@@ -1,7 +1,5 @@
 //! The input of the protocol checks, and the words that they share.
 
-use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::Direction;
 use crate::facts::client::ClientKey;
 use crate::findings::rule::{PeerReaction, Shown, ViolationKind};
 use crate::findings::sentence::{Sentence, say};
@@ -9,6 +7,8 @@ use crate::rules::words::{a_client, the_client};
 use crate::schema;
 use crate::state::State;
 use crate::state::connection::Connection;
+use crate::util::name::Endpoint;
+use crate::util::pdu::Direction;
 
 /// The parties and the header of a PDU that is checked.
 #[derive(Clone, Copy, Debug)]

@@ -2,7 +2,6 @@
 //! generated `read` of each message.
 
 use super::context::{CheckedPdu, in_request, in_response};
-use crate::bytes::pdu::Direction;
 use crate::bytes::tape::{ByteRange, LocatedFault};
 use crate::findings::rule::{PeerReaction, Rule, Shown};
 use crate::findings::sentence::{Argument, say};
@@ -10,6 +9,7 @@ use crate::findings::violation::Violation;
 use crate::net::recognize::{RequestLikelihood, request_likelihood};
 use crate::rules::words::{a_client, the_client};
 use crate::schema::{self, FieldSpec, header};
+use crate::util::pdu::Direction;
 
 /// The rule for a request that Kafka cannot parse.
 pub(super) static MALFORMED_REQUEST: Rule = Rule::violation(

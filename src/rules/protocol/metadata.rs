@@ -4,7 +4,6 @@
 use smallvec::SmallVec;
 
 use super::context::{CheckedPdu, in_response};
-use crate::bytes::name::NameKind;
 use crate::bytes::tape::StructView;
 use crate::facts::errors::TopicPartition;
 use crate::findings::rule::{PeerReaction, Rule, Shown, Until};
@@ -14,6 +13,7 @@ use crate::findings::violation::Violation;
 use crate::schema::messages::METADATA_RESPONSE as RESPONSE;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
+use crate::util::name::NameKind;
 
 /// The rule. Kafka reads brokers and topics one after the other, so even it may send one such response at a failover.
 pub(super) static INCONSISTENT: Rule = Rule::violation(

@@ -2,12 +2,12 @@
 //! `InFlightRequests`. This is only known if the capture has the whole connection.
 
 use super::context::{CheckedPdu, in_response};
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::ByteRange;
 use crate::findings::rule::{PeerReaction, Rule, Shown};
 use crate::findings::sentence::{Argument, say};
 use crate::findings::violation::Violation;
 use crate::rules::words::a_client;
+use crate::util::pdu::PduId;
 
 /// The rule for responses that are repeated, unsolicited or out of order.
 pub(super) static UNEXPECTED: Rule = Rule::violation(

@@ -1,7 +1,6 @@
 //! Checks the values of requests that can be parsed: Kafka's `KafkaApis`, `IsolationLevel` and `ApiVersionsRequest`.
 
 use super::context::{CheckedPdu, in_request};
-use crate::bytes::name::NameKind;
 use crate::bytes::tape::{FoundValue, StructView};
 use crate::findings::rule::{PeerReaction, Rule, Shown};
 use crate::findings::sentence::{Argument, Sentence, say};
@@ -10,6 +9,7 @@ use crate::schema::error_codes::code;
 use crate::schema::messages::{
     API_VERSIONS_REQUEST, FETCH_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
 };
+use crate::util::name::NameKind;
 
 const INVALID_REQUEST: i64 = code("INVALID_REQUEST");
 const INVALID_ACKS: i64 = code("INVALID_REQUIRED_ACKS");

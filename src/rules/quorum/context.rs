@@ -1,11 +1,11 @@
 //! The input that the rules of this folder share.
 
-use crate::bytes::name::Name;
 use crate::facts::quorum::{QuorumContent, QuorumMessage};
 use crate::findings::check::RuleContext;
 use crate::findings::reporter::Reporter;
 use crate::findings::subject::Who;
 use crate::state::quorum::{NodeState, Quorum};
+use crate::util::name::Name;
 
 /// A message about a quorum, its cluster, and what was known about the quorum before.
 pub(crate) struct QuorumContext<'a> {

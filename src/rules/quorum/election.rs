@@ -5,8 +5,6 @@ use super::context::{QuorumContext, of_quorum};
 use super::endpoints::unreachable_controller;
 use crate::bytes::expert::ExpertGroup::{Request, Response, Sequence};
 use crate::bytes::expert::Severity::{Chat, Error, Note, Warn};
-use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::ByteRange;
 use crate::facts::quorum::{self, LeaderAndEpoch, QuorumContent, Vote};
 use crate::findings::check::{Check, RuleContext, Rules};
@@ -21,6 +19,8 @@ use crate::state::occurrences::Occurrences;
 use crate::state::quorum::{Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum, Resignation};
 use crate::state::raft::{follows_another_leader, lost_leader, named_leader, resigned_leader};
 use crate::thresholds::{EPISODE_GAP, MANY_LEADER_CHANGES, VOTER_SILENCE};
+use crate::util::name::Endpoint;
+use crate::util::pdu::PduId;
 
 /// Rules for Vote responses.
 pub(crate) static VOTED: Rules = Rules::of(&VOTE_RESPONSE).checks(VOTE_CHECKS);

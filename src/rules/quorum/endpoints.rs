@@ -4,7 +4,6 @@ use super::context::is_of_quorum;
 use super::context::{QuorumContext, of_quorum};
 use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::{Note, Warn};
-use crate::bytes::name::{Endpoint, NameKind, is_loopback};
 use crate::bytes::tape::ByteRange;
 use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
@@ -14,6 +13,7 @@ use crate::schema::messages::{
     BEGIN_QUORUM_EPOCH_RESPONSE as BEGUN, END_QUORUM_EPOCH_RESPONSE as ENDED, FETCH_RESPONSE as FETCHED,
     FETCH_SNAPSHOT_RESPONSE as LOADED, VOTE_RESPONSE as VOTED,
 };
+use crate::util::name::{Endpoint, NameKind, is_loopback};
 
 /// Rules for all responses that name the address of the leader.
 pub(crate) static NAMED: Rules =

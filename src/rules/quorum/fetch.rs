@@ -9,8 +9,6 @@ use super::context::of_quorum;
 use super::{leader_id, lost_log};
 use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Chat, Error, Note, Warn};
-use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::PduId;
 use crate::bytes::tape::ByteRange;
 use crate::facts::message::Facts;
 use crate::facts::quorum::{PendingQuorumRequest, UNKNOWN_SERVER_ERROR};
@@ -28,6 +26,8 @@ use crate::schema::messages::{
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::PATIENCE;
+use crate::util::name::Endpoint;
+use crate::util::pdu::PduId;
 
 /// Rules for the responses.
 pub(crate) static ANSWERED: Rules = Rules::of_each(&[FETCH.id, SNAPSHOT.id, VOTE.id, BEGIN.id, END.id])

@@ -4,7 +4,6 @@ use super::context::is_of_quorum;
 use super::context::{QuorumContext, of_quorum};
 use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Error, Note, Warn};
-use crate::bytes::name::Endpoint;
 use crate::bytes::tape::ByteRange;
 use crate::facts::quorum::QuorumContent;
 use crate::findings::check::{Check, RuleContext, Rules};
@@ -20,6 +19,7 @@ use crate::state::occurrences::Occurrences;
 use crate::state::quorum::{NodeState, Quorum, SnapshotFetch};
 use crate::state::raft::{fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
 use crate::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT};
+use crate::util::name::Endpoint;
 
 /// Rules for Fetch requests.
 pub(crate) static FETCHES: Rules = Rules::of(&FETCH_REQUEST).only_if(is_of_quorum).checks(FETCH_CHECKS);

@@ -4,7 +4,6 @@ use super::context::QuorumContext;
 use super::context::is_of_quorum;
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Error;
-use crate::bytes::name::NameKind;
 use crate::bytes::tape::ByteRange;
 use crate::facts::quorum::QuorumContent;
 use crate::facts::versions::Release;
@@ -16,6 +15,7 @@ use crate::schema::feature::METADATA_VERSION;
 use crate::schema::messages::FETCH_REQUEST;
 use crate::schema::values;
 use crate::state::raft::log_fetch;
+use crate::util::name::NameKind;
 
 /// Rules for nodes that read the metadata log.
 pub(crate) static READS: Rules = Rules::of(&FETCH_REQUEST).only_if(is_of_quorum).checks(CHECKS);

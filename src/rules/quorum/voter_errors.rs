@@ -4,7 +4,6 @@
 
 use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::Error;
-use crate::bytes::name::Endpoint;
 use crate::facts::quorum::PendingQuorumRequest;
 use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
@@ -14,6 +13,7 @@ use crate::schema::error_codes;
 use crate::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE as ADDED, REMOVE_RAFT_VOTER_RESPONSE as REMOVED, UPDATE_RAFT_VOTER_RESPONSE as UPDATED,
 };
+use crate::util::name::Endpoint;
 
 /// Rules for responses to changes of the voters.
 pub(crate) static CHANGED: Rules = Rules::of_each(&[ADDED.id, REMOVED.id, UPDATED.id]).checks(VOTER_CHECKS);

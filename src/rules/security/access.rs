@@ -2,7 +2,6 @@
 
 use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::Error;
-use crate::bytes::name::{Name, NameKind};
 use crate::facts::errors::{ResponseError, TopicPartition};
 use crate::findings::check::{Check, RuleContext};
 use crate::findings::reporter::Reporter;
@@ -12,6 +11,7 @@ use crate::rules::words::user_or_client;
 use crate::schema;
 use crate::schema::error_codes::code;
 use crate::schema::messages::*;
+use crate::util::name::{Name, NameKind};
 
 /// The rule for a missing ACL, whether a client or a node lacks it.
 pub(crate) const ACCESS_DENIED: Rule = Rule::new("access_denied", Error, Response, "Sender is not authorized (ACL)");

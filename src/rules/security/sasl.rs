@@ -2,10 +2,7 @@
 
 use crate::bytes::expert::ExpertGroup::{Request, Response};
 use crate::bytes::expert::Severity::{Error, Warn};
-use crate::bytes::name::{Name, NameKind};
 use crate::bytes::tape::ByteRange;
-use crate::bytes::text::truncate_utf8;
-use crate::bytes::time::TimeDelta;
 use crate::facts::message::MessageContent;
 use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
@@ -19,6 +16,9 @@ use crate::schema::messages::{
     SASL_HANDSHAKE_RESPONSE as SHAKEN, VOTE_REQUEST,
 };
 use crate::thresholds::LATE_RESPONSE;
+use crate::util::name::{Name, NameKind};
+use crate::util::text::truncate_utf8;
+use crate::util::time::TimeDelta;
 
 /// Rules for the enabled mechanisms.
 pub(crate) static MECHANISM_ANSWERED: Rules = Rules::of(&SHAKEN).checks(MECHANISM_CHECKS);

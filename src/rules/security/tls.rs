@@ -2,8 +2,6 @@
 
 use crate::bytes::expert::ExpertGroup::{Sequence, Undecoded};
 use crate::bytes::expert::Severity::{Note, Warn};
-use crate::bytes::name::{Endpoint, NameKind};
-use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
 use crate::findings::check::{EventCheck, EventContext, NetworkEvent};
 use crate::findings::reporter::Reporter;
@@ -12,6 +10,8 @@ use crate::findings::sentence::{Argument, Sentence, say};
 use crate::findings::subject::{Goal, Who};
 use crate::net::certificate::Certificate;
 use crate::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
+use crate::util::name::{Endpoint, NameKind};
+use crate::util::time::Timestamp;
 
 /// Finds handshakes that fail.
 pub(crate) static FAILS: EventCheck = EventCheck {

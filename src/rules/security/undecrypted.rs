@@ -2,7 +2,6 @@
 //! same rules, but less [evidence](crate::rules::network::encrypted), so no cause is proven.
 
 use super::sasl::SASL_FAILED;
-use crate::bytes::name::{Endpoint, is_loopback};
 use crate::findings::check::{EventCheck, EventContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::sentence::say;
@@ -19,6 +18,7 @@ use crate::rules::network::unreached::{
 };
 use crate::rules::stages::goes_on;
 use crate::thresholds::{BRIEF, CONNECT_TIMEOUT, REPEATED, RESTART};
+use crate::util::name::{Endpoint, is_loopback};
 
 /// Finds authentications that fail.
 pub(crate) static LOGIN: EventCheck = EventCheck {

@@ -2,8 +2,6 @@
 
 use foldhash::HashMap;
 
-use crate::bytes::name::Name;
-use crate::bytes::pdu::PduRef;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::state::State;
@@ -11,6 +9,8 @@ use crate::state::group::{CommitTrend, LagTrend};
 use crate::state::occurrences::Occurrences;
 use crate::state::partition::ConsumedPartition;
 use crate::thresholds::{REPEATED, STALE};
+use crate::util::name::Name;
+use crate::util::pdu::PduRef;
 
 /// A consumer falls behind in a partition.
 #[derive(Clone, Copy, Debug)]

@@ -2,8 +2,6 @@
 
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
-use crate::bytes::name::Endpoint;
-use crate::bytes::time::TimeDelta;
 use crate::findings::check::Conclusion;
 use crate::findings::rule::Rule;
 use crate::findings::sentence::{Argument, Sentence};
@@ -14,6 +12,8 @@ use crate::state::latency::breakdown::{
 };
 use crate::thresholds::{BRIEF, SHORTEST_BREAKDOWN};
 use crate::thresholds::{FAR, OFTEN};
+use crate::util::name::Endpoint;
+use crate::util::time::TimeDelta;
 
 /// The rule for a cause.
 pub(crate) const fn cause(name: &'static str, summary: &'static str) -> Rule {

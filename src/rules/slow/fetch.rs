@@ -5,7 +5,6 @@ use foldhash::{HashMap, HashSet};
 use super::backlog::{Backlog, growing};
 use super::breakdowns::{AssessedBreakdown, cause, of_clients, unhindered};
 use super::patterns::commits_each;
-use crate::bytes::name::Name;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchLimits;
@@ -18,6 +17,7 @@ use crate::state::State;
 use crate::state::latency::breakdown::{ConnectionRole, Phase, TimedResponses};
 use crate::thresholds::BRIEF;
 use crate::thresholds::REPEATED;
+use crate::util::name::Name;
 
 /// Finds requests that wait until a Fetch request on their connection has waited for records.
 pub(crate) static BEHIND_FETCH: EndCheck = EndCheck {

@@ -3,7 +3,6 @@
 use foldhash::HashMap;
 
 use super::breakdowns::{AssessedBreakdown, cause, rate, unhindered, where_to_look};
-use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
 use crate::findings::check::{Conclusion, EndCheck};
 use crate::findings::journal::Journal;
@@ -11,6 +10,7 @@ use crate::findings::sentence::{Argument, say};
 use crate::state::State;
 use crate::state::latency::breakdown::{ConnectionRole, Phase, SlowRequests};
 use crate::thresholds::{BRIEF, NOTICEABLE_DELAY};
+use crate::util::time::TimeDelta;
 
 /// Finds followers for which writes wait.
 pub(crate) static FOLLOWER: EndCheck = EndCheck {

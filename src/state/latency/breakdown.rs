@@ -7,13 +7,13 @@ use std::ops::{Index, IndexMut};
 
 use smallvec::SmallVec;
 
-use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::PduRef;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::facts::fetch::FetchLimits;
 use crate::net::tcp_timing::SegmentStats;
 use crate::state::occurrences::Occurrences;
+use crate::util::name::Endpoint;
+use crate::util::pdu::PduRef;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// An activity or wait that the time of a connection is attributed to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

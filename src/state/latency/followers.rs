@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use crate::bytes::time::Timestamp;
+use crate::util::time::Timestamp;
 
 /// The number of acknowledgments that are kept per leader. Only those during the service time of one request matter.
 const MAX_ACKS: usize = 512;

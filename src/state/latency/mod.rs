@@ -12,13 +12,13 @@ use self::breakdown::{BreakdownKey, LatencyBreakdown};
 use self::followers::FollowerAcks;
 use self::patterns::ClientPatterns;
 use self::tracker::Timing;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::cursor::SearchCursor;
-use crate::bytes::name::Name;
-use crate::bytes::pdu::PduId;
-use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
 use crate::net::tcp_timing::RttEstimator;
+use crate::util::bounded::BoundedMap;
+use crate::util::cursor::SearchCursor;
+use crate::util::name::Name;
+use crate::util::pdu::PduId;
+use crate::util::time::TimeDelta;
 
 /// The maximum number of breakdowns that are stored, of clients with patterns, and of pairs of hosts.
 const MAX_BREAKDOWNS: usize = 100_000;

@@ -4,10 +4,10 @@
 //! commits use a connection of their own.
 
 use super::breakdown::TimedResponses;
-use crate::bytes::pdu::PduRef;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{IMMEDIATE_SEND, MIN_LINGER};
+use crate::util::pdu::PduRef;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// A number of requests, and the sum of a duration that was measured for each.
 #[derive(Clone, Copy, Debug, Default)]

@@ -6,10 +6,10 @@
 use super::breakdown::{ConnectionRole, Phase, PhaseTimes};
 use super::followers::SlowestFollower;
 use super::patterns::CommitProgress;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::fetch::FetchedPartition;
 use crate::net::recognize::Side;
 use crate::net::tcp_timing::{StallCause, TcpStall, TcpTiming};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The totals of a Fetch response to a consumer.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,8 +1,5 @@
 //! Updates the state from BrokerRegistration and BrokerHeartbeat messages.
 
-use crate::bytes::name::{Endpoint, Name};
-use crate::bytes::pdu::{PduId, PduRef};
-use crate::bytes::time::TimeDelta;
 use crate::facts::message::{Facts, RequestInfo};
 use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, Registration, offline_directories};
 use crate::net::pdus::PduIndex;
@@ -20,6 +17,9 @@ use crate::state::occurrences::Occurrences;
 use crate::state::process::{ProcessId, is_final_error};
 use crate::state::starts::StartSeries;
 use crate::thresholds::HEARTBEAT_JITTER;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{PduId, PduRef};
+use crate::util::time::TimeDelta;
 
 const NONE: i64 = code("NONE");
 const NOT_CONTROLLER: i64 = code("NOT_CONTROLLER");

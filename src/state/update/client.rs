@@ -4,8 +4,6 @@ use std::cell::OnceCell;
 
 use foldhash::HashSet;
 
-use crate::bytes::name::{Name, NameKind};
-use crate::bytes::time::TimeDelta;
 use crate::facts::message::{Facts, RequestInfo};
 use crate::facts::metadata::{self, BrokerList, TopicIdFields};
 use crate::facts::replicas::IsrUpdate;
@@ -15,6 +13,8 @@ use crate::state::State;
 use crate::state::client::{BootstrapAttempts, RejectedForward, TransactionalProducer};
 use crate::state::replicas::IsrSource;
 use crate::state::topic::{PERSISTENT_ERRORS, UNKNOWN_TOPIC};
+use crate::util::name::{Name, NameKind};
+use crate::util::time::TimeDelta;
 
 /// Applies a request that looks up a topic, a group or a transactional id. Returns the data to keep for its response.
 pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo {

@@ -1,8 +1,6 @@
 //! Updates the state from the messages between a group coordinator and the members.
 
 use super::rebalance;
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Name, NameKind};
 use crate::facts::group::{
     CLASSIC_PROTOCOL, DUPLICATE_INSTANCE_ERRORS, GroupRequest, GroupResponse, MemberAction, MemberId,
     PendingGroupRequest, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
@@ -13,6 +11,8 @@ use crate::state::State;
 use crate::state::changes::{Change, GroupChange};
 use crate::state::client::Membership;
 use crate::state::group::{Assignment, GroupMember, record_state};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Name, NameKind};
 
 /// Applies a request of a member. Returns the data to keep for its response.
 pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {

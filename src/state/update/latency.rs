@@ -4,9 +4,7 @@ use std::ops::Range;
 
 use smallvec::SmallVec;
 
-use crate::bytes::pdu::{ConnectionId, PduRef};
 use crate::bytes::tape::StructView;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::records::batch_headers;
 use crate::facts::fetch::{self, FetchConfig};
 use crate::facts::produce;
@@ -26,6 +24,8 @@ use crate::state::latency::tracker::{
     ExchangeLatency, ExchangeTimes, FetchStats, LatencyTracker, MessageTimes, ResponseOutcome,
 };
 use crate::thresholds::{BUSY_PAUSE, NOTICEABLE_DELAY};
+use crate::util::pdu::{ConnectionId, PduRef};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The APIs whose service time includes replication, because the coordinator writes them to an internal topic.
 const REPLICATED_APIS: [i16; 6] = [

@@ -1,6 +1,5 @@
 //! Updates the state from the records of the metadata log.
 
-use crate::bytes::name::Name;
 use crate::facts::fetch;
 use crate::facts::log::{LogEntry, LogRecord};
 use crate::facts::message::Facts;
@@ -9,6 +8,7 @@ use crate::state::State;
 use crate::state::broker::BrokerStatus;
 use crate::state::changes::{BrokerChange, Change};
 use crate::state::replicas::IsrSource;
+use crate::util::name::Name;
 
 /// Applies the metadata records in a Fetch or FetchSnapshot response.
 pub(crate) fn apply_records(facts: &Facts, state: &mut State) {

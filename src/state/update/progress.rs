@@ -3,10 +3,7 @@
 use foldhash::HashSet;
 use smallvec::SmallVec;
 
-use crate::bytes::name::{Endpoint, Name, NameKind};
-use crate::bytes::pdu::PduRef;
 use crate::bytes::tape::StructView;
-use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::{ResponseError, TopicPartition};
 use crate::facts::fetch::FetchedPartition;
@@ -21,6 +18,9 @@ use crate::state::latency::tracker::FetchStats;
 use crate::state::occurrences::RepeatedOffset;
 use crate::state::partition::{LastAppend, LastFetch, PendingResume, ProducedPartition, TransactionStart, Truncation};
 use crate::thresholds::NOTICEABLE_DELAY;
+use crate::util::name::{Endpoint, Name, NameKind};
+use crate::util::pdu::PduRef;
+use crate::util::time::TimeDelta;
 
 /// Applies a Fetch response to a consumer.
 pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {

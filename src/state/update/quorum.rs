@@ -1,6 +1,5 @@
 //! Updates the state from the messages of the KRaft quorum.
 
-use crate::bytes::name::Name;
 use crate::facts::log::LogRecord;
 use crate::facts::message::{Facts, RequestInfo};
 use crate::facts::quorum::{
@@ -16,6 +15,7 @@ use crate::state::connection::{Requester, Session};
 use crate::state::quorum::{ControllerRegistrations, Leader, NodeState, Quorum, Resignation, SnapshotFetch};
 use crate::state::quorum_node::{DuplicateProgress, QuorumNode, QuorumNodeId};
 use crate::state::raft::{follows_another_leader, is_duplicate_node, log_fetch, named_leader, resigned_leader};
+use crate::util::name::Name;
 
 /// The error codes that prove that a server has accepted the cluster id of a request, because it checks that first.
 const CLUSTER_ID_ACCEPTED: [i64; 4] = [

@@ -2,8 +2,6 @@
 
 use std::rc::Rc;
 
-use crate::bytes::name::Name;
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::errors::TopicPartition;
 use crate::facts::group::{
     CLASSIC_PROTOCOL, GroupRequest, GroupResponse, MEMBER_ID_REQUIRED, MemberAction, MemberId, PendingGroupRequest,
@@ -14,6 +12,8 @@ use crate::schema::messages::{HEARTBEAT_RESPONSE, JOIN_GROUP_REQUEST, JOIN_GROUP
 use crate::state::State;
 use crate::state::group::GroupMember;
 use crate::state::rebalance::{Assignee, JoinStage, MemberLabel, RebalanceStart, RebalanceTrigger, TriggerKind};
+use crate::util::name::Name;
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The time by which a request on one connection may overtake an earlier one on another connection.
 const REORDERING: TimeDelta = TimeDelta::from_secs(1);

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::transfer::RecordFilter;
-use crate::bytes::name::Name;
 use crate::decode::records::BatchError;
 use crate::facts::errors::TopicPartition;
 use crate::report::not_read::{CountedItems, START_EARLIER, describe_oversized_batches};
 use crate::report::{NotRead, NotReadReason};
 use crate::state::State;
 use crate::state::coverage::count_with_example;
+use crate::util::name::Name;
 
 /// The maximum number of topic ids that are listed.
 const MAX_IDS_LISTED: usize = 10;

@@ -9,13 +9,13 @@ use serde::Serialize;
 use super::object_tree::{
     DecodedField, FIELD_COST, ObjectTreeBuilder, TREE_BUDGET, field_name, is_field_name, write_fields,
 };
-use super::rule_name::RuleName;
 use super::value::Value;
 use crate::analysis::{Pdu, Summary};
 use crate::bytes::expert::{ExpertGroup, Severity};
 use crate::bytes::fault::Fault;
 use crate::bytes::tape::{ByteRange, Tape, TapeEvent};
 use crate::net::pdus::PduKind;
+use crate::report::rule_name::RuleName;
 use crate::schema::{self, Direction};
 
 /// The version of the JSON of [`Decoded`]. It changes only if a script could break.

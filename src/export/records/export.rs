@@ -11,10 +11,7 @@ use super::record::Record;
 use super::transfer::{Delivery, RecordFilter, RecordMessage, Transfer, is_replica, record_direction};
 use super::unread::UnreadRecords;
 use crate::analysis::{Pdu, Summary};
-use crate::bytes::bounded::BoundedMap;
-use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::tape::{StructView, Tape};
-use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::records::{RECORDS_AT, batch_headers};
 use crate::facts::produce::Acknowledgment;
 use crate::facts::traffic::partition_entries;
@@ -25,6 +22,9 @@ use crate::schema::messages::PRODUCE_RESPONSE;
 use crate::state::State;
 use crate::state::copies::{CopyStatus, OriginalsOnly};
 use crate::state::coverage::count_with_example;
+use crate::util::bounded::BoundedMap;
+use crate::util::pdu::{ConnectionId, PduId};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// If Produce requests of more than this many bytes wait for their responses, the oldest ones are given up.
 const MAX_WAITING_BYTES: usize = 64_000_000;

@@ -7,8 +7,8 @@ use hashlink::LinkedHashMap;
 use super::record::Record;
 use crate::decode::avro::{AvroDatum, AvroDecoder, AvroProblem};
 use crate::decode::schema_registry::is_internal_topic;
+use crate::export::value::Value;
 use crate::report::not_read::CountedItems;
-use crate::report::value::Value;
 use crate::report::{NotRead, NotReadReason};
 use crate::state::coverage::count_with_example;
 

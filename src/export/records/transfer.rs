@@ -6,11 +6,7 @@ use std::rc::Rc;
 
 use super::record::RecordDirection;
 use crate::analysis::{Pdu, Summary};
-use crate::bytes::name::{Name, NameKind};
-use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::tape::StructView;
-use crate::bytes::text::kafka_uuid;
-use crate::bytes::time::Timestamp;
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::facts::client::is_replica_fetcher;
 use crate::facts::errors::TopicPartition;
@@ -20,6 +16,10 @@ use crate::facts::traffic::{PartitionEntry, partition_entries};
 use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_RESPONSE};
 use crate::state::State;
 use crate::state::connection::Connection;
+use crate::util::name::{Name, NameKind};
+use crate::util::pdu::{ConnectionId, PduId};
+use crate::util::text::kafka_uuid;
+use crate::util::time::Timestamp;
 
 /// The topics and the direction whose records are exported.
 #[derive(Clone, Debug, Default)]

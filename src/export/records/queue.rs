@@ -10,9 +10,9 @@ use crate::decode::message::METADATA_TOPIC;
 use crate::decode::records::{
     BatchError, BatchHeader, RawRecord, RecordCursor, RecordTime, batch_size, has_wrong_checksum, may_start_batch,
 };
+use crate::export::coordinator_json::{CoordinatorJson, coordinator_json};
+use crate::export::value::Value;
 use crate::facts::produce::Acknowledgment;
-use crate::report::coordinator_json::{CoordinatorJson, coordinator_json};
-use crate::report::value::Value;
 
 /// The maximum number of headers in a record. A header may have two bytes on the wire, and takes 64 in memory.
 const MAX_HEADERS: u32 = 100_000;

@@ -6,12 +6,12 @@
 use serde_json::{Map, Value, json};
 
 use crate::bytes::tape::{FieldValue, FoundValue, StructView, Tape, is_sound};
-use crate::bytes::text::kafka_uuid;
 use crate::decode::coordinator::{CoordinatorDecoder, reader_of};
 use crate::decode::message::{CONSUMER_PROTOCOL_TYPE, decode, decode_with_context};
 use crate::schema::{
     CoordinatorRecordType, CoordinatorTopic, FieldContent, FieldDefault, FieldSpec, FieldType, MessageSpec,
 };
+use crate::util::text::kafka_uuid;
 
 /// The maximum size in bytes of a value that is converted, because its JSON takes many times as much memory. This is
 /// twice Kafka's default for `message.max.bytes`.

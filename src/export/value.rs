@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 
 use foldhash::HashSet;
 
-use crate::bytes::text;
 use crate::schema::MESSAGES;
 use crate::schema::values::ValueNames;
+use crate::util::text;
 
 /// The value of a field.
 ///

@@ -11,11 +11,7 @@ use super::value::Value;
 use crate::analysis::{Analysis, Pdu, Summary, current_format_field};
 use crate::bytes::expert::ExpertInfo;
 use crate::bytes::fault;
-use crate::bytes::name::Endpoint;
-use crate::bytes::pdu::FrameRef;
 use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, contains_hidden, payload};
-use crate::bytes::text;
-use crate::bytes::time::Timestamp;
 use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::decode::sasl;
 use crate::facts::fetch::HIGH_WATERMARK;
@@ -24,6 +20,10 @@ use crate::rules;
 use crate::schema::subject::{self, ErrorCodeSet, FieldSubject, subject_of};
 use crate::schema::values::ValueNames;
 use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, generated, header};
+use crate::util::name::Endpoint;
+use crate::util::pdu::FrameRef;
+use crate::util::text;
+use crate::util::time::Timestamp;
 
 /// A request or a response, with its fields by filter name.
 ///
@@ -49,7 +49,7 @@ use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, g
 /// - `kraft.response_in`, `kraft.occurrences` and `kraft.last_occurrence`, which need later frames. Use
 ///   [`response`](Message::response) instead of the first.
 /// - `kraft.record.offset` in a Produce request, because only the response has the offsets.
-/// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](super::Report)
+/// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](crate::report::Report)
 ///   has these.
 /// - `kraft.avro`, `kraft.avro.field` and the notes about Avro. Records have the decoded keys and values.
 /// - `kraft` itself, `kraft.expert.internal_error`, and the names of other dissectors, such as `kafka.topic_name` and

@@ -14,10 +14,10 @@ use serde::ser::{Serialize, SerializeStruct, Serializer};
 use super::value::Value;
 use crate::analysis::Summary;
 use crate::bytes::tape::{ByteRange, FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
-use crate::bytes::text;
 use crate::schema::messages::{BATCHES, FRAME, REQUEST_HEADER, RESPONSE_HEADER};
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, FieldSpec, FieldType, header};
+use crate::util::text;
 
 /// The text shows at most this many bytes of a byte string.
 const MAX_BYTES_SHOWN: usize = 32;

@@ -6,7 +6,7 @@ use std::io;
 use data_encoding::BASE64;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
-use crate::report::value::Value;
+use crate::export::value::Value;
 use crate::schema::error_codes::{ERROR_CODES, ErrorCode};
 
 /// A record that a client has sent to a broker, or has received from one.

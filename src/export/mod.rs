@@ -1,0 +1,8 @@
+//! Messages, object trees and records as data, for the library and the command. Nothing here judges them.
+
+pub mod coordinator_json;
+pub(crate) mod decoded;
+pub mod message;
+pub(crate) mod object_tree;
+pub(crate) mod records;
+pub mod value;
