@@ -8,12 +8,13 @@ use super::violations::DecodedPdu;
 use super::{copies, events, resolve};
 use crate::bytes::tape::{ByteRange, FieldIndex, StructView, Tape};
 use crate::decode::message::ForwardedMessage;
-use crate::diagnosis::health::{Health, SeenMessage};
-use crate::facts::client::{ClientKey, ForwardedClient, is_replica_fetcher, raft_node_id};
+use crate::diagnosis::health::Health;
+use crate::facts::client::{ClientKey, ForwardedClient, raft_node_id};
 use crate::facts::errors::ResponseErrors;
 use crate::facts::fetch::{self, FetchConfig, FetchedPartition};
 use crate::facts::group::{self, GroupRequest, GroupResponse};
-use crate::facts::message::{Facts, MessageContent, RequestInfo};
+use crate::facts::message::{Facts, MessageContent, RequestInfo, SeenMessage};
+use crate::facts::partitions::{PartitionEntry, read_partitions};
 use crate::facts::produce::ProduceInfo;
 use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, Registration};
 use crate::facts::sasl::SaslStep;
@@ -33,7 +34,7 @@ use crate::schema::messages::*;
 use crate::schema::{self, Direction, MessageSpec};
 use crate::state::connection::{PendingRequest, ThrottleDoubt};
 use crate::state::latency::tracker::MessageTimes;
-use crate::state::update::{STATE_ONLY_MESSAGES, apply_message, latency, progress};
+use crate::state::update::{STATE_ONLY_MESSAGES, accounts, apply_message, latency, progress};
 use crate::state::{State, raft};
 use crate::util::pdu::{FrameRef, PduRef};
 use crate::util::time::TimeDelta;
@@ -50,17 +51,10 @@ pub(crate) fn diagnose(
     health: &mut Health,
 ) {
     let is_request = summary.direction == Direction::Request;
-    let connection = state.connection_mut(pdu.connection);
-    let is_plaintext = connection.is_plaintext();
-    let mut pending = PendingRequest {
-        is_complete: summary.body.is_some() && tape.stop().is_none() && !summary.is_malformed,
-        first_byte_at: connection
-            .latency
-            .wire
-            .on_message_complete(pdu.sender, pdu.frame.time, is_plaintext),
-        ..PendingRequest::default()
-    };
+    let mut pending = begin_pending(summary, pdu, tape, state);
     let body = summary.body.zip(summary.evidence(pdu.captured, tape));
+    let partitions = body.map(|(kind, view)| read_partitions(kind.id, &view));
+    let partitions = partitions.as_deref().unwrap_or_default();
     let message = body.map(|(kind, view)| MessageContext {
         summary,
         new_pdu,
@@ -70,6 +64,7 @@ pub(crate) fn diagnose(
         kind,
         version: summary.body_version,
         view,
+        partitions,
         forwarded: None,
     });
     let expects_response = message.is_none_or(|message| !expects_no_response(message.kind, || message.view));
@@ -104,6 +99,7 @@ pub(crate) fn diagnose(
         new_pdu,
         pdu,
         tape,
+        partitions,
     };
     decoded.check(&mut pending, state, journal);
     if !health.is_skipped {
@@ -112,6 +108,20 @@ pub(crate) fn diagnose(
     track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
     if let (Some(exchange), true) = (&new_pdu.exchange, journal.awaits_any()) {
         resolve::on_response(exchange, new_pdu.id, pdu, state, journal);
+    }
+}
+
+/// Records that a message has arrived in full, and returns the first data to keep if it is a request.
+fn begin_pending(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &mut State) -> PendingRequest {
+    let connection = state.connection_mut(pdu.connection);
+    let is_plaintext = connection.is_plaintext();
+    PendingRequest {
+        is_complete: summary.body.is_some() && tape.stop().is_none() && !summary.is_malformed,
+        first_byte_at: connection
+            .latency
+            .wire
+            .on_message_complete(pdu.sender, pdu.frame.time, is_plaintext),
+        ..PendingRequest::default()
     }
 }
 
@@ -186,6 +196,8 @@ struct MessageContext<'a> {
     kind: &'static MessageSpec,
     version: i16,
     view: StructView<'a>,
+    /// The partitions in a Produce or Fetch message, which are read once for all checks and updates.
+    partitions: &'a [PartitionEntry<'a>],
     /// The original sender, if the message is inside an Envelope.
     forwarded: Option<ForwardedClient>,
 }
@@ -198,10 +210,10 @@ impl<'a> MessageContext<'a> {
             self.record_forwarded_header(state);
             state.request_ids.on_request(id, self.kind, &self.view, &state.names);
             if self.kind.id == PRODUCE_REQUEST.id && expects_response {
-                state.appends.on_request(id, &self.view);
+                state.appends.on_request(id, self.partitions);
             }
         } else if let (Some(request), true) = (self.summary.request, self.kind.id == PRODUCE_RESPONSE.id) {
-            state.appends.on_response(request, &self.view);
+            state.appends.on_response(request, self.partitions);
         }
     }
 
@@ -239,8 +251,14 @@ impl<'a> MessageContext<'a> {
     fn process(&self, state: &mut State, journal: &mut Journal, health: &mut Health) -> RequestInfo {
         let kind = self.kind;
         if kind.id == PRODUCE_REQUEST.id {
-            health.on_produce_request(&self.as_message(state), state);
-            let info = ProduceInfo::read(&self.view, self.pdu.length, self.pdu.frame.time, &state.names);
+            self.update_accounts(state, health);
+            let info = ProduceInfo::read(
+                &self.view,
+                self.partitions,
+                self.pdu.length,
+                self.pdu.frame.time,
+                &state.names,
+            );
             return RequestInfo::Produce(info);
         }
         self.record_offsets(state);
@@ -259,6 +277,9 @@ impl<'a> MessageContext<'a> {
 
         if let (Some(exchange), false) = (&self.new_pdu.exchange, health.is_skipped) {
             health.on_response(&self.as_message(state), exchange, &errors, state);
+            if !exchange.fact.info.is_controller_request() {
+                self.update_accounts(state, health);
+            }
         }
 
         // Most messages have no errors and no rules, do not change the state, and cannot resolve a problem.
@@ -271,6 +292,34 @@ impl<'a> MessageContext<'a> {
             return RequestInfo::Other;
         }
         self.process_facts(&errors, state, journal, health)
+    }
+
+    /// Counts the records of each partition for a report, and checks what that has changed.
+    fn update_accounts(&self, state: &mut State, health: &mut Health) {
+        if health.is_skipped || self.partitions.is_empty() {
+            return;
+        }
+        let message = self.as_message(state);
+        let mut changes = accounts::ReaderChanges::new();
+        for partition in self.partitions {
+            match self.summary.request {
+                None => {
+                    if let Some(duplicates) = accounts::on_sent(partition, &message, state) {
+                        health.on_duplicates(duplicates, &message, state);
+                    }
+                }
+                Some(request) if self.kind.id == PRODUCE_RESPONSE.id => {
+                    accounts::on_result(partition, &message, request, state);
+                }
+                Some(_) if self.kind.id == FETCH_RESPONSE.id => {
+                    accounts::on_fetched(partition, &message, &mut changes, state);
+                }
+                Some(_) => accounts::on_acquired(partition, &message, &mut changes, state),
+            }
+            for (key, change) in changes.drain(..) {
+                health.on_reader_change(key, change, &message, state);
+            }
+        }
     }
 
     /// Reads the errors of a response, and its throttle time unless that may have been misread.
@@ -298,15 +347,13 @@ impl<'a> MessageContext<'a> {
         }
         let connection = state.connection(self.pdu.connection);
         let client = self.client(state);
-        let is_follower = connection.fetch_config.replica_id.is_some()
-            || client.id.is_some_and(|id| is_replica_fetcher(&state.names.bytes(id)));
         // A client that has to adapt to an old server may support newer versions, too.
         let has_adapted = connection
             .session
             .api_versions
             .as_ref()
             .is_some_and(|server| server.forces_removed_versions);
-        if is_follower || has_adapted {
+        if connection.is_follower(&state.names) || has_adapted {
             return;
         }
 
@@ -333,6 +380,7 @@ impl<'a> MessageContext<'a> {
         SeenMessage {
             kind: self.kind,
             view: &self.view,
+            partitions: self.partitions,
             is_complete: self.tape.stop().is_none(),
             is_forwarded: self.forwarded.is_some(),
             at: PduRef::new(self.new_pdu.id, self.pdu.frame),
@@ -405,7 +453,6 @@ impl<'a> MessageContext<'a> {
         }
 
         let connection = state.connection(pdu.connection);
-        let request = self.summary.request;
         let client = self.client(state);
         let user = self
             .forwarded
@@ -423,6 +470,7 @@ impl<'a> MessageContext<'a> {
         let facts = Facts {
             kind,
             message,
+            partitions: self.partitions,
             direction: self.summary.direction,
             version: self.version,
             id: self.new_pdu.id,
@@ -434,7 +482,7 @@ impl<'a> MessageContext<'a> {
             server: connection.endpoints[self.client_side.other() as usize],
             is_local: connection.is_local,
             is_complete: self.tape.stop().is_none(),
-            request,
+            request: self.summary.request,
             request_info,
             is_request_invalid: self
                 .new_pdu
@@ -455,13 +503,18 @@ impl<'a> MessageContext<'a> {
         if !health.is_skipped {
             health.on_facts(&RuleContext::new(&facts, state), identify_requester(&facts, state));
         }
-        apply_message(&facts, state)
+        apply_and_check(&facts, state, health)
     }
 
     /// Reads the content that both the rules and the state need. Returns `None` if the message has none.
-    fn read_content<'v>(&self, view: &StructView<'v>, client: ClientKey, state: &State) -> Option<MessageContent<'v>> {
+    fn read_content<'v>(
+        &'v self,
+        view: &StructView<'v>,
+        client: ClientKey,
+        state: &State,
+    ) -> Option<MessageContent<'v>> {
         let content = match self.kind.id {
-            id if id == FETCH_RESPONSE.id => MessageContent::Fetched(self.read_fetched_partitions(view, state)?),
+            id if id == FETCH_RESPONSE.id => MessageContent::Fetched(self.read_fetched_partitions(state)?),
             // This is a shortcut for a very common message.
             id if id == FETCH_REQUEST.id => return None,
             id if id == BROKER_HEARTBEAT_REQUEST.id => {
@@ -496,13 +549,14 @@ impl<'a> MessageContext<'a> {
     }
 
     /// Reads the partitions of a Fetch response whose fetch offset is known. Returns `None` if a replica gets them.
-    fn read_fetched_partitions<'v>(&self, view: &StructView<'v>, state: &State) -> Option<Vec<FetchedPartition<'v>>> {
-        let config = state.connection(self.pdu.connection).fetch_config;
-        if config.replica_id.is_some() {
+    fn read_fetched_partitions(&self, state: &State) -> Option<Vec<FetchedPartition<'a>>> {
+        let connection = state.connection(self.pdu.connection);
+        let config = connection.fetch_config;
+        if connection.is_follower(&state.names) {
             return None;
         }
 
-        let partitions = fetch::partitions(self.kind.id, view).filter_map(|partition| {
+        let partitions = self.partitions.iter().filter_map(|partition| {
             // `record_offsets` has already stored the lag of the partition.
             let fetch_offset = state
                 .lags
@@ -537,18 +591,18 @@ impl<'a> MessageContext<'a> {
             self.record_fetch_offsets(state);
         } else if id == FETCH_RESPONSE.id {
             self.record_lags(state);
-            latency::on_follower_response(&self.view, self.pdu.connection, state);
+            latency::on_follower_response(self.partitions, self.pdu.connection, state);
         } else if id == PRODUCE_RESPONSE.id {
             self.record_produced_offsets(state);
         }
     }
 
     fn record_fetch_offsets(&self, state: &mut State) {
-        latency::on_follower_fetch(&self.view, self.pdu.connection, self.pdu.frame.time, state);
+        latency::on_follower_fetch(self.partitions, self.pdu.connection, self.pdu.frame.time, state);
 
         let connection = state.connection_mut(self.pdu.connection);
-        for partition in fetch::partitions(self.kind.id, &self.view) {
-            connection.record_fetch_offset(&partition);
+        for partition in self.partitions {
+            connection.record_fetch_offset(partition);
         }
         for key in fetch::forgotten_partitions(&self.view) {
             connection.fetch_offsets.remove(&key);
@@ -556,8 +610,8 @@ impl<'a> MessageContext<'a> {
     }
 
     fn record_lags(&self, state: &mut State) {
-        for partition in fetch::partitions(self.kind.id, &self.view) {
-            if let Some(lag) = state.connection(self.pdu.connection).lag(&partition) {
+        for partition in self.partitions {
+            if let Some(lag) = state.connection(self.pdu.connection).lag(partition) {
                 state.lags.add(self.new_pdu.id, partition.range.at, lag);
             }
         }
@@ -571,11 +625,21 @@ impl<'a> MessageContext<'a> {
         let response = PduRef::new(self.new_pdu.id, self.pdu.frame);
         let request = exchange.fact.info.produce();
 
-        progress::on_produce_response(&self.view, response, client, server, request, state);
+        progress::on_produce_response(self.partitions, response, client, server, request, state);
         if request.is_some_and(|request| request.is_acks_all) {
-            latency::find_slowest_follower(&self.view, self.pdu.connection, exchange.sent_at, state);
+            latency::find_slowest_follower(self.partitions, self.pdu.connection, exchange.sent_at, state);
         }
     }
+}
+
+/// Applies a message to the state, and checks its transitions. For a request, returns the data to keep until its response.
+fn apply_and_check(facts: &Facts, state: &mut State, health: &mut Health) -> RequestInfo {
+    let info = apply_message(facts, state);
+    for transition in &state.transitions {
+        health.on_transition(transition, facts.pdu_ref(), state);
+    }
+    state.transitions.clear();
+    info
 }
 
 /// Reads the broker id of a message type that has one.

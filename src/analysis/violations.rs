@@ -5,7 +5,7 @@ use super::pdu::{Pdu, Summary, first_fatal_fault};
 use crate::bytes::fault::Fault;
 use crate::bytes::tape::{StructView, Tape};
 use crate::decode::records::BatchOrigin;
-use crate::facts::traffic::partition_entries;
+use crate::facts::partitions::PartitionEntry;
 use crate::findings::journal::Journal;
 use crate::findings::problem::Site;
 use crate::findings::reporter::{Reporter, Trigger};
@@ -34,6 +34,7 @@ pub(super) struct DecodedPdu<'a> {
     pub(super) new_pdu: &'a NewPdu,
     pub(super) pdu: &'a Pdu<'a>,
     pub(super) tape: &'a Tape,
+    pub(super) partitions: &'a [PartitionEntry<'a>],
 }
 
 impl DecodedPdu<'_> {
@@ -145,8 +146,12 @@ impl DecodedPdu<'_> {
         let (message, view) = self.complete_body()?;
         let mut requested = RequestedPartitions::new();
         let in_partitions = match message {
-            id if id == PRODUCE_REQUEST.id => partitions::check_produce_request(request, &view, &mut requested),
-            id if id == FETCH_REQUEST.id => partitions::check_fetch_request(request, &view, &mut requested),
+            id if id == PRODUCE_REQUEST.id => {
+                partitions::check_produce_request(request, &view, self.partitions, &mut requested)
+            }
+            id if id == FETCH_REQUEST.id => {
+                partitions::check_fetch_request(request, &view, self.partitions, &mut requested)
+            }
             id if id == SASL_AUTHENTICATE_REQUEST.id => return encoding::check_sasl_authenticate(request),
             _ => None,
         };
@@ -174,9 +179,13 @@ impl DecodedPdu<'_> {
         let (message, view) = self.complete_body()?;
         match message {
             _ if !response.connection.gaps.is_in_step() => None,
-            id if id == PRODUCE_RESPONSE.id => partitions::check_same_partitions(response, id, &view, requested),
-            id if id == FETCH_RESPONSE.id => partitions::check_same_partitions(response, id, &view, requested)
-                .or_else(|| partitions::check_fetched_records(response, &view)),
+            id if id == PRODUCE_RESPONSE.id => {
+                partitions::check_same_partitions(response, id, &view, self.partitions, requested)
+            }
+            id if id == FETCH_RESPONSE.id => {
+                partitions::check_same_partitions(response, id, &view, self.partitions, requested)
+                    .or_else(|| partitions::check_fetched_records(response, self.partitions))
+            }
             id if id == METADATA_RESPONSE.id => metadata::check(response, &view),
             _ => None,
         }
@@ -184,20 +193,19 @@ impl DecodedPdu<'_> {
 
     /// Checks the batches in the message, if it has any. Only a report needs this.
     pub(super) fn check_batches(&self, checker: &mut BatchChecker, state: &mut State, journal: &mut Journal) {
-        let Some((message, view)) = self.complete_body() else {
+        let Some((message, _)) = self.complete_body() else {
             return;
         };
         if message == PRODUCE_RESPONSE.id {
             // The next batches may have the mistake that the error is about.
-            if view.has_error_or_throttle() && partition_entries(message, &view).any(|partition| partition.has_error())
-            {
+            if self.partitions.iter().any(PartitionEntry::has_error) {
                 state.connection_mut(self.pdu.connection).sampled_bytes = 0;
             }
             return;
         }
 
         let origin = BatchOrigin::of(message, self.summary.body_version);
-        for partition in partition_entries(message, &view) {
+        for partition in self.partitions {
             let size = partition.batches().len() as u32;
             if size == 0 {
                 continue;
@@ -207,7 +215,7 @@ impl DecodedPdu<'_> {
             *sampled_bytes = sampled_bytes.saturating_add(size);
 
             let checked = self.context(state);
-            let verdict = checker.check(&checked, origin, &partition, in_sample);
+            let verdict = checker.check(&checked, origin, partition, in_sample);
             match verdict.violation {
                 Some(violation) if checked.connection.gaps.is_in_step() => self.report(violation, &checked, journal),
                 Some(_) => return state.coverage.count_doubtful_message(self.pdu.frame.frame),

@@ -49,8 +49,7 @@ pub(super) fn assess(health: &Health, state: &State) -> Vec<Assessment> {
         let has_worked = health.marks.has_worked(component);
         for history in &symptoms.0 {
             let judgment = judge(history, has_worked, state.now, &state.clock);
-            assessments
-                .extend(judgment.and_then(|judgment| Assessment::new(component, &judgment, &inspector, health, state)));
+            assessments.extend(judgment.and_then(|judgment| Assessment::new(component, &judgment, &inspector, state)));
         }
     }
     // Assessments are large, and this sort does not copy them to a buffer.
@@ -89,7 +88,6 @@ impl Assessment {
         component: Component,
         judgment: &Judgment,
         inspector: &RecordInspector,
-        health: &Health,
         state: &State,
     ) -> Option<Assessment> {
         let failure = &judgment.failure;
@@ -106,7 +104,7 @@ impl Assessment {
         let problem = |rule, text, remedy| to_problem(subject, judgment, rule, [text, remedy], state);
         let record_cause = inspector
             .explain(component, failure)
-            .or_else(|| data_causes::explain(component, failure, health, state));
+            .or_else(|| data_causes::explain(component, failure, state));
         let min_length = if failure.is_setback { LATE_RESPONSE } else { BRIEF };
         let is_lasting = judgment.length >= min_length || failure.persistence != Persistence::Transient;
         Some(Assessment {

@@ -4,6 +4,7 @@ use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::findings::sentence::{Argument, Sentence, say};
 use crate::rules::words::api_name;
+pub(crate) use crate::state::reader_account::ReaderId;
 use crate::util::name::{Endpoint, Name};
 
 /// The kinds of components. A failure spreads from earlier kinds to later ones, so the report has them in this order.
@@ -26,17 +27,6 @@ pub enum ComponentKind {
     Reader,
     /// A client and its requests.
     Client,
-}
-
-/// The party that reads a partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum ReaderId {
-    /// A consumer.
-    Consumer(ClientKey),
-    /// A follower, or a node that reads the metadata log, by its `node.id`.
-    Replica(i32),
-    /// A share group.
-    ShareGroup(Name),
 }
 
 /// Something that works or does not.

@@ -14,7 +14,7 @@ use crate::bytes::fault;
 use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, contains_hidden, payload};
 use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::decode::sasl;
-use crate::facts::fetch::HIGH_WATERMARK;
+use crate::facts::partitions::HIGH_WATERMARK;
 use crate::findings::problem::Finding;
 use crate::rules;
 use crate::schema::subject::{self, ErrorCodeSet, FieldSubject, subject_of};

@@ -29,6 +29,12 @@ pub struct TopicPartition {
 }
 
 impl TopicPartition {
+    /// The partition under the topic id by which it was known before a message named it. Returns `None` if it never was.
+    pub(crate) fn before_it_was_named(self, names: &NameTable) -> Option<TopicPartition> {
+        let topic = names.topic_alias(self.topic)?;
+        Some(TopicPartition { topic, ..self })
+    }
+
     /// The smallest value, for the start of a range.
     pub(crate) const FIRST: TopicPartition = TopicPartition::topic(Name::MIN);
 

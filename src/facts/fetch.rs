@@ -1,103 +1,15 @@
 //! Reads Fetch messages: the settings of a client, the offsets that it fetches from, and the records that it gets.
 
-use std::hash::BuildHasher;
-
-use foldhash::fast::FixedState;
-
 use super::errors::TopicPartition;
-use super::metadata::resolve_topic;
-use crate::bytes::tape::{ByteRange, FieldId, FoundValue, StructView};
+use super::partitions::{ABORTED, PartitionEntry, PartitionKey, partition_key};
+use crate::bytes::tape::{ByteRange, StructView};
 use crate::decode::records;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE};
 use crate::util::name::NameTable;
 use crate::util::time::TimeDelta;
 
-/// The field with the high watermark of a partition in a Fetch response.
-pub(crate) const HIGH_WATERMARK: FieldId =
-    FETCH_RESPONSE.id_of("Responses.Response.Partitions.Partition.HighWatermark");
-
-/// The ordinals of the fields that identify a partition in a Fetch message, and of its relevant offset.
-struct FetchFields {
-    topics: u16,
-    topic_name: u16,
-    topic_id: u16,
-    partitions: u16,
-    partition_index: u16,
-    offset: u16,
-}
-
-const REQUEST_FIELDS: FetchFields = FetchFields {
-    topics: FETCH_REQUEST.ord("Topics"),
-    topic_name: FETCH_REQUEST.ord("Topics.Topic.Topic"),
-    topic_id: FETCH_REQUEST.ord("Topics.Topic.TopicId"),
-    partitions: FETCH_REQUEST.ord("Topics.Topic.Partitions"),
-    partition_index: FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.Partition"),
-    offset: FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.FetchOffset"),
-};
-const RESPONSE_FIELDS: FetchFields = FetchFields {
-    topics: FETCH_RESPONSE.ord("Responses"),
-    topic_name: FETCH_RESPONSE.ord("Responses.Response.Topic"),
-    topic_id: FETCH_RESPONSE.ord("Responses.Response.TopicId"),
-    partitions: FETCH_RESPONSE.ord("Responses.Response.Partitions"),
-    partition_index: FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.PartitionIndex"),
-    offset: HIGH_WATERMARK.ord,
-};
-
-/// Identifies a partition on one connection: a hash of the topic's id or name, and the partition index.
-pub(crate) type PartitionKey = (u64, i64);
-
-/// The key of the partition with this index, in the topic that a field names.
-pub(crate) fn partition_key(topic: &FoundValue, index: i64) -> PartitionKey {
-    (FixedState::default().hash_one(topic.payload()), index)
-}
-
-/// A partition in a Fetch request or response.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct FetchPartition<'a> {
-    /// The topic id, or in old versions the topic name.
-    pub(crate) topic: FoundValue<'a>,
-    /// The partition index.
-    pub(crate) index: i64,
-    /// In a request, the fetch offset. In a response, the high watermark.
-    pub(crate) offset: i64,
-    /// The bytes of `offset` in the PDU.
-    pub(crate) range: ByteRange,
-    /// All fields of the partition.
-    pub(crate) view: StructView<'a>,
-}
-
-impl<'a> FetchPartition<'a> {
-    fn read(topic: FoundValue<'a>, view: StructView<'a>, fields: &FetchFields) -> Option<FetchPartition<'a>> {
-        let index = view.int(fields.partition_index)?;
-        let offset = view.find(fields.offset)?;
-        Some(FetchPartition {
-            topic,
-            index,
-            offset: offset.int()?,
-            range: offset.range(),
-            view,
-        })
-    }
-
-    /// The key of the partition on its connection.
-    pub(crate) fn key(&self) -> PartitionKey {
-        partition_key(&self.topic, self.index)
-    }
-
-    /// The topic and the partition index. Returns `None` if the index is out of range.
-    pub(crate) fn target(&self, names: &NameTable) -> Option<TopicPartition> {
-        Some(TopicPartition {
-            topic: resolve_topic(&self.topic, names)?,
-            partition: Some(self.index.try_into().ok()?),
-        })
-    }
-
-    /// The captured bytes of the record batches in a response.
-    pub(crate) fn batches(&self) -> &'a [u8] {
-        const RECORDS: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.Records");
-        self.view.content(RECORDS)
-    }
-
+/// The fields that only a Fetch or ShareFetch response has.
+impl<'a> PartitionEntry<'a> {
     /// The offset from which the log of a follower differs from the leader's, according to a response. Returns `None` if
     /// it does not.
     pub(crate) fn diverging_offset(&self) -> Option<i64> {
@@ -113,17 +25,15 @@ impl<'a> FetchPartition<'a> {
     ///
     /// Returns `None` if the partition has an error.
     pub(crate) fn to_fetched(
-        self,
+        &self,
         fetch_offset: i64,
         is_read_committed: bool,
         names: &NameTable,
     ) -> Option<FetchedPartition<'a>> {
-        const ERROR: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode");
         const LAST_STABLE: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LastStableOffset");
         const LOG_START: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LogStartOffset");
-        const ABORTED: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.AbortedTransactions");
 
-        if self.view.int(ERROR) != Some(0) {
+        if self.has_error() {
             return None;
         }
         let high_watermark = self.offset;
@@ -163,31 +73,14 @@ impl<'a> FetchPartition<'a> {
             range: self.range,
         })
     }
-}
 
-/// The partitions in a Fetch request or response. `message` is the id of the message type.
-pub(crate) fn partitions<'a>(
-    message: u16,
-    view: &StructView<'a>,
-) -> impl Iterator<Item = FetchPartition<'a>> + use<'a> {
-    let fields = if message == FETCH_REQUEST.id {
-        &REQUEST_FIELDS
-    } else {
-        &RESPONSE_FIELDS
-    };
-    view.structs(fields.topics).flat_map(move |topic| {
-        let id_or_name = topic.find(fields.topic_id).or_else(|| topic.find(fields.topic_name));
-        topic
-            .structs(fields.partitions)
-            .filter_map(move |partition| FetchPartition::read(id_or_name?, partition, fields))
-    })
-}
-
-/// The topic ids in a Fetch request. Versions before 13 have none.
-pub(crate) fn requested_topic_ids<'a>(request: &StructView<'a>) -> impl Iterator<Item = FoundValue<'a>> + use<'a> {
-    request
-        .structs(REQUEST_FIELDS.topics)
-        .filter_map(|topic| topic.find(REQUEST_FIELDS.topic_id))
+    /// The ranges of records that a ShareFetch response has acquired.
+    pub(crate) fn acquired_records(&self) -> impl Iterator<Item = AcquiredRecords> {
+        const RANGES: u16 = SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.AcquiredRecords");
+        self.view
+            .structs(RANGES)
+            .filter_map(|range| AcquiredRecords::read(&range))
+    }
 }
 
 /// The partitions that a request removes from its fetch session (KIP-227).
@@ -272,8 +165,10 @@ fn read_size(view: &StructView, ord: u16) -> Option<u32> {
 
 fn read_partition_max_bytes(request: &StructView) -> Option<u32> {
     const MAX_BYTES: u16 = FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.PartitionMaxBytes");
-    let topic = request.structs(REQUEST_FIELDS.topics).next()?;
-    let partition = topic.structs(REQUEST_FIELDS.partitions).next()?;
+    const TOPICS: u16 = FETCH_REQUEST.ord("Topics");
+    const PARTITIONS: u16 = FETCH_REQUEST.ord("Topics.Topic.Partitions");
+    let topic = request.structs(TOPICS).next()?;
+    let partition = topic.structs(PARTITIONS).next()?;
     read_size(&partition, MAX_BYTES)
 }
 
@@ -330,8 +225,6 @@ impl FetchedPartition<'_> {
 /// A range of offsets that a share consumer has acquired (KIP-932).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AcquiredRecords {
-    /// The topic and the partition index.
-    pub(crate) target: TopicPartition,
     /// The first offset of the range.
     pub(crate) first_offset: i64,
     /// The number of offsets in the range.
@@ -340,40 +233,8 @@ pub(crate) struct AcquiredRecords {
     pub(crate) delivery_count: i64,
 }
 
-/// Calls `visit` for each range of acquired records in a ShareFetch response.
-pub(crate) fn for_each_acquired(view: &StructView, names: &NameTable, mut visit: impl FnMut(AcquiredRecords)) {
-    const TOPICS: u16 = SHARE_FETCH_RESPONSE.ord("Responses");
-    const ID: u16 = SHARE_FETCH_RESPONSE.ord("Responses.Response.TopicId");
-    const PARTITIONS: u16 = SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions");
-    const INDEX: u16 = SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.PartitionIndex");
-
-    for topic_view in view.structs(TOPICS) {
-        let Some(id) = topic_view.uuid(ID) else { continue };
-        for partition in topic_view.structs(PARTITIONS) {
-            let target = TopicPartition {
-                topic: names.topic_name_or_id(id),
-                partition: partition.int(INDEX).and_then(|index| index.try_into().ok()),
-            };
-            for acquired in acquired_records(&partition, target) {
-                visit(acquired);
-            }
-        }
-    }
-}
-
-/// The ranges of acquired records in one partition of a ShareFetch response, which is that of `target`.
-pub(crate) fn acquired_records<'a>(
-    partition: &StructView<'a>,
-    target: TopicPartition,
-) -> impl Iterator<Item = AcquiredRecords> + use<'a> {
-    const RANGES: u16 = SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.AcquiredRecords");
-    partition
-        .structs(RANGES)
-        .filter_map(move |range| AcquiredRecords::read(&range, target))
-}
-
 impl AcquiredRecords {
-    fn read(range: &StructView, target: TopicPartition) -> Option<AcquiredRecords> {
+    fn read(range: &StructView) -> Option<AcquiredRecords> {
         const FIRST: u16 = SHARE_FETCH_RESPONSE
             .ord("Responses.Response.Partitions.Partition.AcquiredRecords.AcquiredRecord.FirstOffset");
         const LAST: u16 = SHARE_FETCH_RESPONSE
@@ -384,7 +245,6 @@ impl AcquiredRecords {
         let first_offset = range.int(FIRST)?;
         let last_offset = range.int(LAST).filter(|last| *last >= first_offset)?;
         Some(AcquiredRecords {
-            target,
             first_offset,
             count: last_offset.abs_diff(first_offset).saturating_add(1),
             delivery_count: range.int(COUNT)?,

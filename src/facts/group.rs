@@ -430,26 +430,6 @@ impl<'a> GroupResponse<'a> {
         members.filter_map(|member| MemberId::of(member.text(ID)?)).collect()
     }
 
-    /// The number of partitions that are assigned to the member, or `None` if the response has no consumer assignment.
-    pub(crate) fn assigned_partition_count(&self, message: &MessageSpec) -> Option<u32> {
-        const CLASSIC_ASSIGNMENT: u16 = SYNC_GROUP_RESPONSE.ord("Assignment");
-
-        let view = self.view;
-        if message.id == CONSUMER_GROUP_HEARTBEAT_RESPONSE.id {
-            let fields = CONSUMER_ASSIGNMENT;
-            let assignment = view.nested_struct(fields.assignment)?;
-            return Some(count_partitions(&assignment, fields.topics, fields.partitions));
-        }
-        if message.id != SYNC_GROUP_RESPONSE.id {
-            return None;
-        }
-        if view.find(CLASSIC_ASSIGNMENT).is_some_and(|bytes| bytes.size() == 0) {
-            return Some(0);
-        }
-        let assignment = StructView::nested(view.events(), view.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?;
-        Some(count_partitions(&assignment, ASSIGNED_TOPICS, ASSIGNED_PARTITIONS))
-    }
-
     /// The partitions that are assigned to the member, sorted. Returns `None` if the response has no such assignment.
     pub(crate) fn assigned_partitions(&self, message: &MessageSpec, names: &NameTable) -> Option<Rc<[TopicPartition]>> {
         const CLASSIC_ASSIGNMENT: u16 = SYNC_GROUP_RESPONSE.ord("Assignment");
@@ -549,15 +529,4 @@ fn sorted_partitions(
     all.sort_unstable();
     all.dedup();
     Some(all.into())
-}
-
-/// Counts the partitions of all topics in an assignment. `topics` and `partitions` are the ordinals of the two arrays.
-fn count_partitions(assignment: &StructView, topics: u16, partitions: u16) -> u32 {
-    let mut total: u32 = 0;
-    for topic in assignment.structs(topics) {
-        if let Some((count, _)) = topic.count(partitions) {
-            total = total.saturating_add(count);
-        }
-    }
-    total
 }

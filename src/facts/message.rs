@@ -6,6 +6,7 @@ use super::fetch::FetchedPartition;
 use super::group::{GroupRequest, GroupResponse, PendingGroupRequest};
 use super::log::LogEntry;
 use super::offsets::OffsetCommit;
+use super::partitions::PartitionEntry;
 use super::produce::ProduceInfo;
 use super::quorum::{PendingQuorumRequest, QuorumMessage};
 use super::registration::{HeartbeatRequest, HeartbeatResponse, Registration};
@@ -106,6 +107,29 @@ impl RequestInfo {
     }
 }
 
+/// A decoded message and its parties. Unlike [`Facts`], it is cheap enough for every message.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SeenMessage<'a> {
+    /// The type of the message.
+    pub(crate) kind: &'static MessageSpec,
+    /// The fields of the message.
+    pub(crate) view: &'a StructView<'a>,
+    /// The partitions in a Produce or Fetch message, or in a ShareFetch response.
+    pub(crate) partitions: &'a [PartitionEntry<'a>],
+    /// Whether the message was decoded completely.
+    pub(crate) is_complete: bool,
+    /// Whether the message is inside an Envelope.
+    pub(crate) is_forwarded: bool,
+    /// The PDU.
+    pub(crate) at: PduRef,
+    /// The connection.
+    pub(crate) connection: ConnectionId,
+    /// The sender of the request.
+    pub(crate) client: ClientKey,
+    /// The sender of the response.
+    pub(crate) server: Endpoint,
+}
+
 /// A decoded message, its position in the capture, and its parties.
 #[derive(Debug)]
 pub(crate) struct Facts<'a> {
@@ -113,6 +137,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) kind: &'static MessageSpec,
     /// The fields of the message.
     pub(crate) message: StructView<'a>,
+    /// The partitions in a Produce or Fetch message, or in a ShareFetch response.
+    pub(crate) partitions: &'a [PartitionEntry<'a>],
     /// Whether the message is a request or a response.
     pub(crate) direction: Direction,
     /// The API version.

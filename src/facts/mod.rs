@@ -11,6 +11,7 @@ pub(crate) mod log;
 pub(crate) mod message;
 pub(crate) mod metadata;
 pub(crate) mod offsets;
+pub(crate) mod partitions;
 pub(crate) mod produce;
 pub(crate) mod quorum;
 pub(crate) mod redirects;

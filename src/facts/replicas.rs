@@ -69,18 +69,18 @@ fn read_broker_ids(view: &StructView, ord: u16) -> Option<BrokerIds> {
 }
 
 impl IsrUpdate {
-    /// Calls `visit` for each PartitionChangeRecord in `batches` of the metadata log. Batches that end at or before
-    /// the offset `from` are skipped.
+    /// Calls `visit` for each PartitionChangeRecord in `batches` of the metadata log, with the offset after its batch.
+    /// Batches that end at or before the offset `from` are skipped.
     ///
     /// Returns the offset after the last batch, or `from` if all were skipped.
-    pub(crate) fn for_each_in_log(batches: &[u8], from: i64, mut visit: impl FnMut(IsrUpdate)) -> i64 {
+    pub(crate) fn for_each_in_log(batches: &[u8], from: i64, mut visit: impl FnMut(IsrUpdate, i64)) -> i64 {
         let mut tape = Tape::new();
         let mut next_offset = from;
         for batch in batch_headers(batches).filter(|batch| batch.next_offset > from) {
             next_offset = batch.next_offset;
             batch.visit_values(None, |_, value| {
                 if let Some(update) = IsrUpdate::from_record_value(value, &mut tape) {
-                    visit(update);
+                    visit(update, next_offset);
                 }
                 true
             });

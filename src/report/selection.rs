@@ -3,16 +3,14 @@
 //! The selection determines which rows the tables have and what is counted in them, and which problems and events are
 //! reported. The final state of a broker or a problem does not depend on it.
 
-use std::collections::VecDeque;
-
-use foldhash::{HashMap, HashSet};
+use foldhash::HashSet;
 
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::{StructView, Tape};
 use crate::diagnosis::correlate::Observations;
 use crate::facts::client::ClientKey;
 use crate::facts::group::is_member_api;
-use crate::facts::traffic::{MessageTraffic, TopicTraffic, TopicUse};
+use crate::facts::traffic::{MessageTraffic, TopicUse};
 use crate::findings::journal::Journal;
 use crate::findings::problem::{Finding, Problem, ProblemId, Site};
 use crate::net::pdus::{ForwardedHeader, PduKind};
@@ -97,7 +95,7 @@ impl TappedPdu {
             client: connection.client_key(client_side, summary.request.unwrap_or(id)),
             forwarded,
             server: connection.endpoints[client_side.other() as usize],
-            is_replica: connection.fetch_config.replica_id.is_some() || connection.requesters.at(id).is_some(),
+            is_replica: connection.is_follower(&state.names) || connection.requesters.at(id).is_some(),
             frame_ref: pdu.frame,
             timing,
             bytes: pdu.length,
@@ -228,83 +226,11 @@ fn read_traffic(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Opt
     if !summary.has_credible_throttle(tape, state.connection(pdu.connection)) {
         traffic.throttle = TimeDelta::ZERO;
     }
+    let has_failed = traffic.topics.iter().any(|topic| !topic.failed_partitions.is_empty());
+    if let (Some(request), true) = (summary.request, has_failed) {
+        state.appends.count_rejected(request, &mut traffic.topics);
+    }
     Some(traffic)
-}
-
-/// The records for one partition in a Produce request.
-#[derive(Debug)]
-struct ProducedRecords {
-    request: PduId,
-    topic: Option<Name>,
-    partition: i32,
-    count: u32,
-}
-
-/// The record counts of the latest Produce requests. Records count as produced until a response rejects them.
-#[derive(Debug, Default)]
-pub(crate) struct RecentProduces {
-    /// In capture order.
-    partitions: VecDeque<ProducedRecords>,
-    /// The last request whose response had errors.
-    indexed_request: Option<PduId>,
-    /// The record counts of that request by topic and partition, so that it is not searched again for each topic.
-    index: HashMap<(Option<Name>, i32), i64>,
-}
-
-impl RecentProduces {
-    const MAX_PARTITIONS: usize = 50_000;
-
-    /// The change in the number of records that were produced to one topic: positive for a request, and negative for a
-    /// response with errors.
-    pub(crate) fn produced_delta(&mut self, pdu: &TappedPdu, traffic: &TopicTraffic) -> i64 {
-        match pdu.request {
-            Some(request) => -self.rejected_records(request, traffic),
-            None => {
-                self.add_request(pdu.id, traffic);
-                traffic.records.into()
-            }
-        }
-    }
-
-    fn add_request(&mut self, request: PduId, traffic: &TopicTraffic) {
-        for &(partition, count) in &traffic.partitions {
-            self.partitions.push_back(ProducedRecords {
-                request,
-                topic: traffic.topic,
-                partition,
-                count,
-            });
-        }
-        let surplus = self.partitions.len().saturating_sub(RecentProduces::MAX_PARTITIONS);
-        self.partitions.drain(..surplus);
-    }
-
-    /// The number of records in the partitions that a response rejects for one topic.
-    fn rejected_records(&mut self, request: PduId, response: &TopicTraffic) -> i64 {
-        if response.failed_partitions.is_empty() {
-            return 0;
-        }
-        if self.indexed_request != Some(request) {
-            self.index_request(request);
-        }
-        let mut rejected = 0;
-        for &partition in &response.failed_partitions {
-            rejected += self.index.remove(&(response.topic, partition)).unwrap_or(0);
-        }
-        rejected
-    }
-
-    fn index_request(&mut self, request: PduId) {
-        self.indexed_request = Some(request);
-        self.index = HashMap::default();
-        let first = self.partitions.partition_point(|records| records.request < request);
-        for records in self.partitions.range(first..) {
-            if records.request != request {
-                break;
-            }
-            *self.index.entry((records.topic, records.partition)).or_default() += i64::from(records.count);
-        }
-    }
 }
 
 /// The PDUs and frames that have passed a filter, and their totals.
@@ -316,7 +242,6 @@ pub(crate) struct Selection {
     pdus: Vec<u64>,
     /// The frames with findings about connections.
     frames: HashSet<u32>,
-    recent_produces: RecentProduces,
     /// The number of PDUs, excluding stray bytes.
     pub(crate) messages: u64,
     /// The number of those PDUs that were decrypted from TLS.
@@ -356,8 +281,7 @@ impl Selection {
         for traffic in &pdu.traffic.topics {
             match traffic.usage {
                 TopicUse::Produce => {
-                    let delta = self.recent_produces.produced_delta(pdu, traffic);
-                    self.records_produced = self.records_produced.saturating_add_signed(delta);
+                    self.records_produced = self.records_produced.saturating_add_signed(traffic.produced_delta());
                 }
                 TopicUse::Consume if pdu.is_replica => {}
                 TopicUse::Consume => self.records_consumed += u64::from(traffic.records),

@@ -94,6 +94,16 @@ impl Tap {
     }
 
     fn count_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        // Records that the filter has kept from being counted cannot be subtracted.
+        let rejects_records = pdu.traffic.topics.iter().any(|topic| topic.rejected_records > 0);
+        if rejects_records && !self.selection.contains(pdu.request_id()) {
+            let mut response = pdu.clone();
+            for topic in &mut response.traffic.topics {
+                topic.rejected_records = 0;
+            }
+            return self.count_pdu(&response, analysis);
+        }
+
         let is_new = self.selection.add(pdu);
         if !is_new {
             return;

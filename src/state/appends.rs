@@ -4,11 +4,11 @@
 
 use std::ops::Range;
 
-use foldhash::HashSet;
+use foldhash::{HashMap, HashSet};
 
-use crate::bytes::tape::StructView;
-use crate::facts::fetch::PartitionKey;
-use crate::facts::produce::{base_offsets, sent_partitions};
+use crate::decode::records::RecordTally;
+use crate::facts::partitions::{PartitionEntry, PartitionKey};
+use crate::facts::traffic::TopicTraffic;
 use crate::util::cursor::SearchCursor;
 use crate::util::pdu::PduId;
 
@@ -20,8 +20,8 @@ pub(crate) struct Append {
     key: u32,
     /// The byte offset of the `records` field in the request.
     pub(crate) records_at: u32,
-    /// The number of records, or 0 if it is not known.
-    records: u32,
+    /// The number of records. It is negated if it does not tell their offsets, as for compressed messages of magic 0 or 1.
+    records: i32,
     /// The offset of the first record, or -1 if it is not known.
     base_offset: i64,
 }
@@ -41,7 +41,11 @@ impl Append {
     /// The number of records in a partition, if `appends` are those of a request that shows it.
     pub(crate) fn records_in(appends: &[Append], partition: PartitionKey) -> Option<u32> {
         let records = appends[position_of(appends, partition)?].records;
-        if records > 0 { Some(records) } else { None }
+        if records > 0 {
+            Some(records.unsigned_abs())
+        } else {
+            None
+        }
     }
 }
 
@@ -74,14 +78,18 @@ pub(crate) struct Appends {
 
 impl Appends {
     /// Adds the partitions of a Produce request, which must be the newest PDU.
-    pub(crate) fn on_request(&mut self, request: PduId, view: &StructView) {
+    pub(crate) fn on_request(&mut self, request: PduId, partitions: &[PartitionEntry]) {
         let first = self.entries.len();
-        for sent in sent_partitions(view) {
+        for sent in partitions.iter().filter(|sent| !sent.batches().is_empty()) {
+            let records = i32::try_from(sent.record_count()).unwrap_or(i32::MAX);
+            let is_exact =
+                RecordTally::from_headers(sent.batches()).is_some_and(|tally| tally.records == records as u64);
             self.entries.push(Append {
                 request,
-                key: short_key(sent.key),
-                records_at: sent.records_at,
-                records: sent.records.unwrap_or(0),
+                key: short_key(sent.key()),
+                // The records follow the index.
+                records_at: sent.range.at + sent.range.len,
+                records: if is_exact { records } else { -records },
                 base_offset: -1,
             });
         }
@@ -89,13 +97,25 @@ impl Appends {
     }
 
     /// Adds the offsets in the response to `request`.
-    pub(crate) fn on_response(&mut self, request: PduId, response: &StructView) {
+    pub(crate) fn on_response(&mut self, request: PduId, partitions: &[PartitionEntry]) {
         let range = self.range_of(request);
         let appends = &mut self.entries[range];
-        for (partition, base_offset) in base_offsets(response) {
-            if let Some(position) = position_of(appends, partition) {
-                appends[position].base_offset = base_offset;
+        for partition in partitions {
+            if let (Some(position), Some(offset)) = (position_of(appends, partition.key()), partition.base_offset()) {
+                appends[position].base_offset = offset;
             }
+        }
+    }
+
+    /// Fills in the number of records that the response to `request` rejects in each of its `topics`.
+    pub(crate) fn count_rejected(&self, request: PduId, topics: &mut [TopicTraffic]) {
+        let mut sent = HashMap::<u32, i64>::default();
+        for append in self.of_request(request) {
+            *sent.entry(append.key).or_default() += i64::from(append.records.abs());
+        }
+        for topic in topics {
+            let failed = topic.failed_partitions.iter();
+            topic.rejected_records = failed.filter_map(|key| sent.remove(&short_key(*key))).sum();
         }
     }
 

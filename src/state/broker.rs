@@ -79,6 +79,8 @@ pub struct Broker {
     pub(crate) accepted: Option<AcceptedRegistration>,
     /// The last attempt to register.
     pub(crate) last_attempt: Option<RegistrationAttempt>,
+    /// The error in the last response to a registration, which may precede `last_attempt`.
+    pub(crate) registration_error: Option<i64>,
     /// The last attempt of the previous incarnation that tried to register.
     pub(crate) previous_incarnation: Option<RegistrationAttempt>,
     /// The client that sends the heartbeats.

@@ -9,10 +9,11 @@ use super::copies::ProxyLeg;
 use super::latency::tracker::LatencyTracker;
 use super::process::ProcessId;
 use super::quorum_node::QuorumNodeId;
-use crate::facts::client::{ClientKey, ForwardedClient};
-use crate::facts::fetch::{FetchConfig, FetchPartition, PartitionKey};
+use crate::facts::client::{ClientKey, ForwardedClient, is_replica_fetcher};
+use crate::facts::fetch::FetchConfig;
+use crate::facts::partitions::{PartitionEntry, PartitionKey};
 use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name};
+use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::numbered::NumberedList;
 use crate::util::pdu::{ConnectionId, PduId};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -278,6 +279,8 @@ pub struct Connection {
     pub(crate) fetch_config: FetchConfig,
     /// Whether the last request gets no response (Produce with `acks=0`).
     pub(crate) is_one_way: bool,
+    /// The group that a member has left on this connection, until the next request to join.
+    pub(crate) left_group: Option<Name>,
     /// The violation of the protocol that the connection has not recovered from.
     pub(crate) last_violation: Option<LastViolation>,
     /// Whether throttle times count although their response has trailing bytes.
@@ -328,6 +331,7 @@ impl Connection {
             latency: LatencyTracker::default(),
             fetch_config: FetchConfig::default(),
             is_one_way: false,
+            left_group: None,
             last_violation: None,
             throttle_doubt: ThrottleDoubt::Unconfirmed,
             sampled_bytes: 0,
@@ -468,8 +472,15 @@ impl Connection {
         }
     }
 
+    /// Whether the client replicates partitions. Newer Fetch requests have the replica id at their end, which a snap
+    /// length may cut off, so the client id counts, too.
+    pub(crate) fn is_follower(&self, names: &NameTable) -> bool {
+        let client_id = self.client_ids.last().flatten();
+        self.fetch_config.replica_id.is_some() || client_id.is_some_and(|id| is_replica_fetcher(&names.bytes(id)))
+    }
+
     /// Records the fetch offset of a partition in a Fetch request.
-    pub(crate) fn record_fetch_offset(&mut self, partition: &FetchPartition) {
+    pub(crate) fn record_fetch_offset(&mut self, partition: &PartitionEntry) {
         *self.fetch_offsets.entry(partition.key()) = partition.offset;
     }
 
@@ -488,7 +499,7 @@ impl Connection {
     /// The high watermark of a partition in a Fetch response, minus the offset that the client fetched from.
     ///
     /// Returns `None` if either of them is unknown.
-    pub(crate) fn lag(&self, partition: &FetchPartition) -> Option<i64> {
+    pub(crate) fn lag(&self, partition: &PartitionEntry) -> Option<i64> {
         let high_watermark = partition.offset;
         if high_watermark < 0 {
             return None;
@@ -565,6 +576,13 @@ pub(crate) struct Connections {
     pub(crate) all: NumberedList<Connection>,
     /// The stand-in for any evicted connection: closed, and with nothing else known.
     pub(crate) evicted: Connection,
+}
+
+impl Connections {
+    /// The connection with this id, or the stand-in if it was evicted.
+    pub(super) fn get(&self, id: ConnectionId) -> &Connection {
+        self.all.get(id.0).unwrap_or(&self.evicted)
+    }
 }
 
 impl Default for Connections {

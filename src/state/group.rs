@@ -8,9 +8,10 @@ use foldhash::HashSet;
 use super::occurrences::{Occurrences, RepeatedOffset};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::facts::fetch::{FetchedPartition, PartitionKey};
+use crate::facts::fetch::FetchedPartition;
 use crate::facts::group::{MemberId, MemberTimeouts};
-use crate::thresholds::{ADDED_LAG, LARGE_LAG, SHORTEST_BREAKDOWN, STALE};
+use crate::facts::partitions::PartitionKey;
+use crate::thresholds::{ADDED_LAG, LARGE_LAG, REPEATED, SHORTEST_BREAKDOWN, STALE};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
@@ -46,7 +47,7 @@ pub(crate) struct GroupMember {
     pub(crate) last_request: PduRef,
     /// The connection of `last_request`.
     pub(crate) connection: ConnectionId,
-    /// The number of assigned partitions, and the response with the assignment.
+    /// The number of assigned partitions, and the response with the assignment. `None` in a share group.
     pub(crate) assigned: Option<(u32, PduRef)>,
     /// The partitions of the member's latest assignment, sorted; `None` if that was not captured. A topic may be the
     /// placeholder of an id, whose name `InferredTopics::latest_name` finds.
@@ -109,16 +110,18 @@ impl GroupMembers {
         true
     }
 
-    /// Records the response that assigns `count` partitions to a member, if the member is known.
-    pub(crate) fn record_assignment(&mut self, id: MemberId, count: u32, response: PduRef) {
+    /// Records an assignment, if the member is known. `response` is `None` if the partitions are shared with others.
+    pub(crate) fn record_assignment(
+        &mut self,
+        id: MemberId,
+        partitions: Option<Rc<[TopicPartition]>>,
+        response: Option<PduRef>,
+    ) {
         if let Some(member) = self.by_id.get_mut(&id) {
-            member.assigned = Some((count, response));
-        }
-    }
-
-    /// Records the partitions that are assigned to a member, if the member is known.
-    pub(crate) fn record_partitions(&mut self, id: MemberId, partitions: Option<Rc<[TopicPartition]>>) {
-        if let Some(member) = self.by_id.get_mut(&id) {
+            member.assigned = partitions
+                .as_ref()
+                .map(|partitions| partitions.len() as u32)
+                .zip(response);
             member.partitions = partitions;
         }
     }
@@ -259,7 +262,7 @@ pub(crate) struct ClientOccurrences {
 
 impl ClientOccurrences {
     /// Returns `previous` with one more message, or starts a series if `previous` is `None`.
-    fn after(previous: Option<ClientOccurrences>, client: ClientKey, pdu: PduRef) -> ClientOccurrences {
+    pub(super) fn after(previous: Option<ClientOccurrences>, client: ClientKey, pdu: PduRef) -> ClientOccurrences {
         let earlier = previous.map(|previous| previous.occurrences);
         ClientOccurrences {
             occurrences: Occurrences::after(earlier, pdu),
@@ -325,9 +328,47 @@ pub(crate) struct GroupProgress {
     pub(crate) backward_commits: Option<Box<Occurrences<PduRef>>>,
     /// The consumers that have started at an offset beyond which nothing was committed yet.
     pub(crate) restarts: Option<Box<Restarts>>,
+    /// Whether the committed offset was that of the last delivered record, instead of the next one.
+    pub(super) is_commit_short: bool,
+    /// The number of offsets that were committed like that.
+    short_commits: u8,
+    /// Whether any commit has covered all records that had been delivered.
+    has_caught_up: bool,
+}
+
+/// The number of records from a `committed` offset to `log_end`. Returns `None` without a commit, unless the partition
+/// has never had records.
+pub(crate) fn consumer_lag(log_end: i64, committed: Option<i64>) -> Option<i64> {
+    match committed {
+        Some(offset) => Some(log_end.saturating_sub(offset).max(0)),
+        None if log_end == 0 => Some(0),
+        None => None,
+    }
 }
 
 impl GroupProgress {
+    /// Compares the `offset` that was just committed with that of the last record that the consumer has received.
+    pub(super) fn compare_commit(&mut self, offset: i64, last_record: i64) {
+        self.has_caught_up |= offset > last_record;
+        if offset == last_record && !self.is_commit_short {
+            self.is_commit_short = true;
+            self.short_commits = self.short_commits.saturating_add(1);
+        }
+    }
+
+    /// Whether the group has several times committed the offset of the last delivered record, and never one beyond it.
+    pub(crate) fn commits_one_short(&self) -> bool {
+        !self.has_caught_up && u32::from(self.short_commits) >= REPEATED
+    }
+
+    /// The committed offset, if it is one short and the group [always commits so](GroupProgress::commits_one_short).
+    pub(crate) fn habitual_short_commit(&self) -> Option<i64> {
+        if !self.is_commit_short || !self.commits_one_short() {
+            return None;
+        }
+        Some(self.committed?.offset)
+    }
+
     /// Records how far the group has fetched.
     pub(crate) fn record_fetch_position(&mut self, sample: LagSample) {
         self.fetch_trend = Some(LagTrend::after(self.fetch_trend, sample));
@@ -340,6 +381,7 @@ impl GroupProgress {
         let previous = self.committed.replace(commit);
 
         if previous.is_none_or(|previous| previous.offset != commit.offset) {
+            self.is_commit_short = false;
             self.stalled_commits = None;
         }
         if has_backlog && commit.by.is_some() {
@@ -431,12 +473,7 @@ impl GroupProgress {
     /// Returns `None` if no Fetch response was captured, or no commit although the partition has had records. A consumer
     /// may fetch far ahead of its application, so its position does not show the lag.
     pub(crate) fn lag(&self) -> Option<i64> {
-        let log_end = self.log_end()?;
-        match self.committed {
-            Some(committed) => Some(log_end.saturating_sub(committed.offset).max(0)),
-            None if log_end == 0 => Some(0),
-            None => None,
-        }
+        consumer_lag(self.log_end()?, self.committed.map(|committed| committed.offset))
     }
 }
 
@@ -546,24 +583,25 @@ pub(crate) struct GroupHistory {
 /// The state of one consumer group.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ConsumerGroup {
-    /// The latest generation. In the consumer protocol of KIP-848, this is the highest member epoch.
-    pub(crate) generation: Option<i64>,
     /// The group protocol: `classic`, `consumer`, `share` or `streams`; `None` if only commits were captured.
     pub(crate) protocol: Option<&'static str>,
     /// The assignor; `None` if it was not captured, or if the coordinator uses its default, which no message names.
     pub(crate) assignor: Option<Name>,
     /// The client that joined last.
     pub(crate) last_joined: Option<ClientKey>,
-    /// The messages of the current rebalance; `None` if the group is not rebalancing.
+    /// The messages since a client has begun to wait for an assignment; `None` if none waits. Unlike the history of
+    /// rebalances, this includes rejected joins, and lasts until a SyncGroup response.
     pub(crate) rebalance: Option<ClientOccurrences>,
-    /// The latest run of rebalances that existing members had to go through, without long pauses.
-    pub(crate) rebalances: Option<ClientOccurrences>,
+    /// The last client whose JoinGroup request was rejected, and the error code, until that client is accepted.
+    pub(crate) rejected_join: Option<(ClientKey, i64)>,
     /// The last assignment of the group leader, if it was captured.
     pub(crate) assignment: Option<Box<Assignment>>,
     /// The topics that members have subscribed to since the last rebalance began.
     pub(crate) subscribed: BoundedMap<Name, (), MAX_PARTITIONS>,
     /// The time of the last commit that advanced an offset.
     pub(crate) advanced_at: Option<Timestamp>,
+    /// Whether the group has sent a commit, whether or not it has succeeded.
+    pub(crate) has_tried_commit: bool,
     /// Whether the group is a streams application whose source topics are missing.
     pub(crate) lacks_topics: bool,
     /// The members.
@@ -575,13 +613,6 @@ pub(crate) struct ConsumerGroup {
 }
 
 impl ConsumerGroup {
-    /// Records a generation. Returns whether it is higher than a previously known one, which means a rebalance.
-    pub(crate) fn record_generation(&mut self, generation: i64) -> bool {
-        let is_newer = self.generation.is_some_and(|known| generation > known);
-        self.generation = self.generation.max(Some(generation));
-        is_newer
-    }
-
     /// Records the protocol that a response proves. An assignor belongs to one protocol.
     pub(crate) fn record_protocol(&mut self, protocol: &'static str) {
         if self.protocol.replace(protocol) != Some(protocol) {
@@ -592,16 +623,6 @@ impl ConsumerGroup {
     /// Records a message that shows that the group is rebalancing.
     pub(crate) fn record_rebalancing(&mut self, client: ClientKey, pdu: PduRef) {
         self.rebalance = Some(ClientOccurrences::after(self.rebalance, client, pdu));
-    }
-
-    /// Counts a completed rebalance: an existing member has received a new generation.
-    pub(crate) fn count_rebalance(&mut self, client: ClientKey, response: PduRef) {
-        /// A group without a rebalance for this long is stable.
-        const MAX_GAP: TimeDelta = TimeDelta::from_secs(30);
-        let recent = self
-            .rebalances
-            .filter(|earlier| response.time - earlier.occurrences.last.time < MAX_GAP);
-        self.rebalances = Some(ClientOccurrences::after(recent, client, response));
     }
 
     /// The members that are missing from the coordinator's member list. An empty `listed` means that it sent no list.
@@ -705,18 +726,4 @@ fn group_with_history(groups: &mut Groups, name: Name) -> Option<&mut ConsumerGr
         group.history = Some(Box::default());
     }
     Some(group)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_first_generation_in_a_capture_is_not_a_rebalance() {
-        let mut group = ConsumerGroup::default();
-        assert_eq!(
-            [5, 5, 7, 6].map(|generation| group.record_generation(generation)),
-            [false, false, true, false]
-        );
-    }
 }

@@ -92,6 +92,12 @@ pub struct MetadataLog {
     pub(crate) progress: LogProgress,
     /// The offset from which ISR changes have not been applied yet.
     pub(crate) next_isr_offset: i64,
+    /// The first captured high watermark. The records before it are the state at that time, and not events.
+    pub(super) live_from: Option<i64>,
+    /// Whether any record was applied.
+    pub(super) has_records: bool,
+    /// Whether a broker has begun a controlled shutdown during the capture, and none was unfenced since.
+    pub(super) has_shutdown: bool,
     /// The registered brokers, by id.
     pub brokers: BoundedMap<i32, BrokerRecord, MAX_BROKERS>,
     /// The finalized level of each feature, and the PDU with the record.
@@ -103,6 +109,7 @@ pub struct MetadataLog {
 impl MetadataLog {
     /// Applies a record in `pdu`. A record that is not new only fills in a broker or feature that is still unknown.
     pub(crate) fn apply(&mut self, entry: &LogEntry, connection: ConnectionId, pdu: PduId) {
+        self.has_records = true;
         let is_new = self.progress.advance(entry, connection);
         match entry.record {
             LogRecord::Registered {

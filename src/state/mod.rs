@@ -21,13 +21,16 @@ pub(crate) mod group;
 pub(crate) mod heartbeat;
 pub(crate) mod lags;
 pub(crate) mod latency;
+pub(crate) mod life_cycle;
 pub(crate) mod log;
 pub mod occurrences;
 pub(crate) mod partition;
 pub(crate) mod process;
+pub(crate) mod producer_account;
 pub mod quorum;
 pub(crate) mod quorum_node;
 pub(crate) mod raft;
+pub(crate) mod reader_account;
 pub(crate) mod rebalance;
 pub(crate) mod replicas;
 pub(crate) mod request_ids;
@@ -41,6 +44,7 @@ use std::net::SocketAddr;
 
 use crate::decode::echoed_secrets::EchoedSecrets;
 use crate::facts::client::ClientKey;
+use crate::facts::group::MemberId;
 use crate::facts::library::Library;
 use crate::net::clock::CaptureClock;
 use crate::net::pdus::PduIndex;
@@ -59,24 +63,27 @@ use crate::state::connection::{Activity, Connection, Connections, Requester};
 use crate::state::copies::{Copies, CopyStatus, SuspectedPdu};
 use crate::state::coverage::{CaptureDefects, Coverage};
 use crate::state::encrypted::EncryptedClients;
-use crate::state::group::Groups;
+use crate::state::group::{GroupMember, Groups};
 use crate::state::heartbeat::{HeartbeatHistory, SessionEnd, SessionTimeoutBounds};
 use crate::state::lags::FetchLags;
 use crate::state::latency::LatencyState;
 use crate::state::latency::breakdown::{BreakdownKey, ConnectionRole};
+use crate::state::life_cycle::{LifeCycle, LifeCycleSteps, LifeCycles};
 use crate::state::log::MetadataLog;
 use crate::state::partition::{ConsumedPartitions, ProducedPartitions, Truncations};
 use crate::state::process::BrokerProcesses;
+use crate::state::producer_account::ProducerAccounts;
 use crate::state::quorum::{Leader, Quorums};
 use crate::state::quorum_node::QuorumNodes;
+use crate::state::reader_account::ReaderAccounts;
 use crate::state::rebalance::Rebalances;
-use crate::state::replicas::ReplicaSets;
+use crate::state::replicas::{PartitionChange, ReplicaSets};
 use crate::state::request_ids::RequestIds;
 use crate::state::server::Servers;
-use crate::state::topic::{ConsumedTopics, FailingTopics, InferredTopics};
+use crate::state::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name, NameKind, NameTable};
-use crate::util::pdu::ConnectionId;
+use crate::util::pdu::{ConnectionId, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of brokers that are stored. The largest clusters have some hundreds, and each takes much memory.
@@ -87,6 +94,16 @@ const MAX_CLUSTERS: usize = 10_000;
 
 /// Kafka's default of `broker.session.timeout.ms`.
 pub(crate) const DEFAULT_SESSION_TIMEOUT: TimeDelta = TimeDelta::from_secs(9);
+
+/// Something that a message has changed. A response may have many records about one broker or partition, so the state
+/// before the message does not tell this.
+#[derive(Debug)]
+pub(crate) enum Transition {
+    /// A broker, given by its cluster and id, has gone on in its life cycle.
+    Broker(Name, i32, LifeCycleSteps),
+    /// The leader or the ISR of a partition has changed.
+    Partition(PartitionChange),
+}
 
 /// The last known state of all clusters, brokers, clients and connections.
 #[derive(Debug, Default)]
@@ -139,10 +156,16 @@ pub struct State {
     pub(crate) consumed: ConsumedPartitions,
     /// The partitions that each client produces to.
     pub(crate) produced: ProducedPartitions,
+    /// The delivery counts of consumers, followers and share groups. They are only kept for a report.
+    pub(crate) reader_accounts: ReaderAccounts,
+    /// The delivery counts of producers. They are only kept for a report.
+    pub(crate) producer_accounts: ProducerAccounts,
     /// The partitions whose log was truncated.
     pub(crate) truncations: Truncations,
     /// The replicas and the ISR of each partition.
     pub(crate) replicas: ReplicaSets,
+    /// The number of partitions of each topic.
+    pub(crate) topic_sizes: TopicSizes,
     /// The topics that have a persistent error in Metadata responses.
     pub(crate) failing_topics: FailingTopics,
     /// The topics that any consumer has fetched.
@@ -155,6 +178,10 @@ pub struct State {
     pub(crate) processes: BrokerProcesses,
     /// The brokers, by cluster and broker id.
     pub brokers: BoundedMap<(Name, i32), Broker, MAX_BROKERS>,
+    /// The life cycle of each broker id.
+    pub(crate) life_cycles: LifeCycles,
+    /// The transitions in the current message. The analysis hands them to the checks, and clears them.
+    pub(crate) transitions: Vec<Transition>,
     /// The placeholder clusters of brokers whose heartbeats do not reveal their cluster, by broker id.
     placeholder_clusters: BoundedMap<i32, PlaceholderClusters, MAX_BROKERS>,
     /// The nodes that fetch the metadata log, by `node.id`. The value is `None` once a node is known to be a broker or
@@ -196,7 +223,7 @@ impl State {
 
     /// The connection with this id. For an evicted connection, this is a closed stand-in.
     pub fn connection(&self, id: ConnectionId) -> &Connection {
-        self.connections.all.get(id.0).unwrap_or(&self.connections.evicted)
+        self.connections.get(id)
     }
 
     /// The connection with this id, for updating.
@@ -269,6 +296,11 @@ impl State {
         ids.iter()
             .map(|id| self.connection(*id))
             .filter(|connection| !connection.is_copy())
+    }
+
+    /// The member of a group that has this id, if there is one.
+    pub(crate) fn member(&self, group: Name, id: Option<MemberId>) -> Option<&GroupMember> {
+        self.groups.get(&group)?.members.all().get(&id?)
     }
 
     /// The library of a client. An unknown client counts as the Java client.
@@ -505,6 +537,20 @@ impl State {
         None
     }
 
+    /// Updates the life cycle of a broker, and records the steps that `update` returns.
+    fn update_life_cycle(
+        &mut self,
+        cluster: Name,
+        id: i32,
+        at: PduRef,
+        update: impl FnOnce(&mut LifeCycle) -> Option<LifeCycleSteps>,
+    ) {
+        let key = (self.distinct_cluster(cluster), id);
+        if let Some(steps) = update(self.life_cycles.get_or_insert_with(key, || LifeCycle::new(at))) {
+            self.transitions.push(Transition::Broker(cluster, id, steps));
+        }
+    }
+
     /// The best estimate of a cluster's `broker.session.timeout.ms`.
     pub(crate) fn session_timeout_of(&self, cluster: Name) -> TimeDelta {
         self.timeout_bounds(cluster).estimate(self.assumed_session_timeout())
@@ -585,6 +631,15 @@ impl State {
         }
     }
 
+    /// Returns `cluster` if it is a real cluster id, and is needed to tell the brokers of several clusters apart.
+    pub(crate) fn distinct_cluster(&self, cluster: Name) -> Option<Name> {
+        if self.has_several_clusters() {
+            self.known_cluster_id(cluster)
+        } else {
+            None
+        }
+    }
+
     /// Whether two different cluster names may mean the same cluster, because one of them is a placeholder.
     fn may_be_same_cluster(&self, one: Name, other: Name) -> bool {
         self.is_placeholder(one) || self.is_placeholder(other)
@@ -632,7 +687,7 @@ impl State {
 
     /// The metadata log of a cluster, or `None` if none of it was captured.
     pub fn log(&self, cluster: Name) -> Option<&MetadataLog> {
-        self.logs.get(&cluster)
+        self.logs.get(&cluster).filter(|log| log.has_records)
     }
 
     /// The cluster of a message without a cluster id: that of an earlier message on the connection, or else the cluster

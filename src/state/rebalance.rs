@@ -6,12 +6,14 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
+use super::group::ClientOccurrences;
+use super::occurrences::Occurrences;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::group::MemberId;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::Name;
-use crate::util::pdu::PduId;
+use crate::util::pdu::{PduId, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of rebalances that are stored, of all groups together.
@@ -161,12 +163,22 @@ struct Joiner {
     id: Option<MemberId>,
 }
 
+/// Consecutive rebalances of a group, without long pauses. Each is represented by the first response with its generation.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RebalanceSeries {
+    /// All rebalances, including the one that forms the group.
+    pub(crate) all: Occurrences<PduRef>,
+    /// The rebalances whose response went to a client that was a member before.
+    pub(crate) of_members: Option<ClientOccurrences>,
+}
+
 /// The progress of one group.
 #[derive(Debug, Default)]
 struct GroupRebalances {
     /// The latest generation or member epoch.
     generation: Option<i64>,
     pending: Option<PendingRebalance>,
+    series: Option<RebalanceSeries>,
     /// The numbers of the latest rebalances, the newest one first.
     recent: VecDeque<u64>,
 }
@@ -180,6 +192,8 @@ pub(crate) enum JoinStage {
     KeepsPartitions,
     /// The member has kept partitions that are no longer assigned to it. It revokes them and joins again.
     MustRevoke,
+    /// The member is a consumer that has its assignment, and no reason to join again.
+    Settled,
 }
 
 /// The rebalances of all groups. The oldest ones are evicted first.
@@ -191,7 +205,7 @@ pub(crate) struct Rebalances {
     /// The total size of the assignees in `stored`.
     size: usize,
     groups: BoundedMap<Name, GroupRebalances, MAX_GROUPS>,
-    /// The stage of the members that are in the middle of joining.
+    /// The stage of each member of a classic group.
     pub(crate) join_stages: BoundedMap<MemberId, JoinStage, MAX_MEMBERS>,
 }
 
@@ -217,6 +231,16 @@ impl Rebalances {
     /// The latest generation or member epoch of a group; `None` if no message has shown one.
     pub(crate) fn generation(&self, group: Name) -> Option<i64> {
         self.groups.get(&group)?.generation
+    }
+
+    /// The latest series of rebalances of a group; `None` if none has led to a new generation.
+    pub(crate) fn series(&self, group: Name) -> Option<RebalanceSeries> {
+        self.groups.get(&group)?.series
+    }
+
+    /// Whether a member has no reason to join again.
+    pub(crate) fn is_settled(&self, id: MemberId) -> bool {
+        self.join_stages.get(&id) == Some(&JoinStage::Settled)
     }
 
     /// Records the generation that a group had when the capture began. Does nothing if a generation is known.
@@ -291,10 +315,32 @@ impl Rebalances {
         Some(pending.start)
     }
 
-    /// Adds the rebalance that has led to a new generation.
-    pub(crate) fn add(&mut self, group: Name, generation: i64, start: RebalanceStart) {
+    /// Adds the rebalance that has led to the new generation in `response`. `member` is the receiver, unless it is new.
+    pub(crate) fn add(
+        &mut self,
+        group: Name,
+        generation: i64,
+        start: RebalanceStart,
+        response: PduRef,
+        member: Option<ClientKey>,
+    ) {
+        /// A group without a rebalance for this long is stable.
+        const MAX_GAP: TimeDelta = TimeDelta::from_secs(30);
+
         let number = self.evicted + self.stored.len() as u64;
         let progress = self.groups.entry(group);
+        progress
+            .series
+            .take_if(|series| response.time - series.all.last.time >= MAX_GAP);
+        let series = progress.series.get_or_insert(RebalanceSeries {
+            all: Occurrences::empty_at(response),
+            of_members: None,
+        });
+        series.all.record(response);
+        if let Some(client) = member {
+            series.of_members = Some(ClientOccurrences::after(series.of_members, client, response));
+        }
+
         progress.generation = Some(generation);
         progress.recent.truncate(MAX_OVERLAPPING - 1);
         progress.recent.push_front(number);
@@ -394,11 +440,16 @@ mod tests {
             member: MemberLabel::Listed(None),
             partitions: Some(vec![TopicPartition::FIRST; MAX_SIZE / 3].into()),
         };
+        let response = PduRef {
+            pdu: start.pdu,
+            frame: 1,
+            time: start.time,
+        };
         let id = MemberId::of(b"a").expect("the id is not empty");
 
         let mut rebalances = Rebalances::default();
         for generation in 1..=5 {
-            rebalances.add(group, generation, start);
+            rebalances.add(group, generation, start, response, None);
             rebalances.assign(group, generation, (id, assignee.clone()), (start.pdu, start.time));
         }
         let generations: Vec<_> = rebalances.past().map(|rebalance| rebalance.generation).collect();

@@ -1,14 +1,19 @@
-//! The in-sync replicas (ISR) of each partition, and since when the other replicas have been out of sync.
+//! The in-sync replicas (ISR) of each partition, since when the other replicas have been out of sync, and unclean elections.
+
+use std::ops::Range;
 
 use super::occurrences::Occurrences;
-use crate::facts::replicas::{BrokerIds, IsrUpdate};
+use crate::facts::errors::TopicPartition;
+use crate::facts::replicas::{BrokerIds, IsrUpdate, NO_LEADER};
 use crate::util::bounded::BoundedMap;
-use crate::util::name::Name;
+use crate::util::name::{Name, NameTable};
 use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
 
 /// The maximum number of replicated partitions that are stored, and of deleted topics.
 const MAX_PARTITIONS: usize = 200_000;
+/// The maximum number of partitions whose last unclean election is stored.
+const MAX_ELECTIONS: usize = 20_000;
 /// The maximum number of out-of-sync replicas that are tracked per partition.
 const MAX_OUT_OF_SYNC: usize = 4;
 
@@ -73,12 +78,14 @@ impl OutOfSyncReplica {
 /// The replicas of one partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PartitionReplicas {
-    /// The name of the topic, if a Metadata response has had it.
+    /// The name of the topic, or the placeholder of its id if the partition has changed before the name was known.
     pub(crate) topic: Option<Name>,
     replicas: BrokerIds,
     isr: BrokerIds,
     /// Whether the capture has the ISR changes themselves. A Metadata response may then be older than this state.
     has_change_feed: bool,
+    /// Whether a change during the capture has listed the ISR. An earlier ISR may be out of date.
+    has_isr_changed: bool,
     /// The replicas that are not in the ISR.
     pub(crate) out_of_sync: Vec<OutOfSyncReplica>,
 }
@@ -111,11 +118,39 @@ impl PartitionReplicas {
     }
 }
 
+/// The election of a leader from outside the ISR.
+#[derive(Clone, Debug)]
+pub(crate) struct UncleanElection {
+    /// The id of the elected broker.
+    pub(crate) leader: i32,
+    /// The ISR before the election. Empty if the capture does not show it.
+    pub(crate) previous_isr: BrokerIds,
+    /// The frames from the election until another broker became the leader.
+    frames: Range<u32>,
+}
+
+/// A change of a partition during the capture.
+#[derive(Debug)]
+pub(crate) struct PartitionChange {
+    /// The partition.
+    pub(crate) target: TopicPartition,
+    /// The new leader and ISR.
+    pub(crate) update: IsrUpdate,
+    /// Whether a broker is in controlled shutdown, or has not returned from it.
+    pub(crate) is_during_shutdown: bool,
+    /// The brokers by which the ISR has grown.
+    pub(crate) returned: BrokerIds,
+}
+
 /// The replicas of all partitions that have more than one.
 #[derive(Debug, Default)]
 pub(crate) struct ReplicaSets {
     /// The partitions, by topic id and partition index.
     all: BoundedMap<([u8; 16], i32), PartitionReplicas, MAX_PARTITIONS>,
+    /// Whether there is a source other than the metadata log, whose changes do not say which replicas there should be.
+    pub(super) knows_replicas: bool,
+    /// The last unclean election of each partition.
+    pub(crate) elections: BoundedMap<TopicPartition, UncleanElection, MAX_ELECTIONS>,
     /// The ids of the topics that were deleted.
     pub(crate) deleted: BoundedMap<[u8; 16], (), MAX_PARTITIONS>,
 }
@@ -141,8 +176,91 @@ impl ReplicaSets {
         if source == IsrSource::Metadata && partition.has_change_feed {
             return None;
         }
-        partition.apply(update, source, pdu, is_down);
+        self.knows_replicas |= source != IsrSource::Log;
+        if self.knows_replicas {
+            partition.apply(update, source, pdu, is_down);
+        } else if let Some(isr) = &update.isr {
+            partition.isr.clone_from(isr);
+        }
         Some(partition)
+    }
+
+    /// Applies an update that the controller has made during the capture, and returns what it changes.
+    pub(super) fn apply_change(
+        &mut self,
+        update: IsrUpdate,
+        source: IsrSource,
+        at: PduRef,
+        names: &NameTable,
+    ) -> PartitionChange {
+        let partition = self.all.entry((update.topic, update.partition));
+        let target = TopicPartition {
+            topic: *partition
+                .topic
+                .get_or_insert_with(|| names.topic_name_or_id(update.topic)),
+            partition: Some(update.partition),
+        };
+        let previous_isr = if partition.has_isr_changed {
+            partition.isr.clone()
+        } else {
+            BrokerIds::new()
+        };
+        partition.has_isr_changed |= update.isr.is_some();
+        self.apply(&update, source, at, |_| false);
+
+        let isr = update.isr.as_deref().unwrap_or_default();
+        let mut returned = BrokerIds::new();
+        if !previous_isr.is_empty() && isr.len() > previous_isr.len() {
+            returned.extend(isr.iter().copied().filter(|broker| !previous_isr.contains(broker)));
+        }
+
+        if let Some(leader) = update.leader.filter(|leader| *leader != NO_LEADER) {
+            let key = self.election_key(target, names);
+            if update.is_unclean {
+                let frames = at.frame..u32::MAX;
+                self.elections.insert(
+                    key,
+                    UncleanElection {
+                        leader,
+                        previous_isr,
+                        frames,
+                    },
+                );
+            } else if let Some(election) = self
+                .elections
+                .get_mut(&key)
+                .filter(|election| election.leader != leader)
+            {
+                election.frames.end = election.frames.end.min(at.frame);
+            }
+        }
+        PartitionChange {
+            target,
+            update,
+            is_during_shutdown: false,
+            returned,
+        }
+    }
+
+    /// The key of a partition in `elections`. Its topic may have had no name at the time of the election.
+    fn election_key(&self, target: TopicPartition, names: &NameTable) -> TopicPartition {
+        let alias = names
+            .topic_alias(target.topic)
+            .map(|topic| TopicPartition { topic, ..target });
+        alias
+            .filter(|alias| self.elections.get(alias).is_some())
+            .unwrap_or(target)
+    }
+
+    /// The unclean election whose winner was the leader of a partition in this frame.
+    pub(crate) fn unclean_election_before(
+        &self,
+        target: TopicPartition,
+        frame: u32,
+        names: &NameTable,
+    ) -> Option<&UncleanElection> {
+        let election = self.elections.get(&self.election_key(target, names));
+        election.filter(|election| election.frames.contains(&frame))
     }
 
     /// The under-replicated partitions of topics that still exist, each with its topic id and partition index.
@@ -150,11 +268,6 @@ impl ReplicaSets {
         self.all
             .iter()
             .filter(|((topic, _), partition)| !partition.out_of_sync.is_empty() && self.deleted.get(topic).is_none())
-    }
-
-    /// Whether no partition is known.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.all.is_empty()
     }
 
     /// The number of partitions that were evicted.

@@ -1,4 +1,4 @@
-//! The topics that consumers have fetched, those that clients cannot use, and the names that are inferred.
+//! The sizes of topics, the topics that consumers have fetched, those that clients cannot use, and the names that are inferred.
 
 use foldhash::HashMap;
 use smallvec::SmallVec;
@@ -8,11 +8,13 @@ use crate::facts::errors::TopicPartition;
 use crate::schema::error_codes::code;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Name, NameKind, NameTable};
-use crate::util::pdu::PduId;
+use crate::util::pdu::{PduId, PduRef};
 use crate::util::time::Timestamp;
 
 /// The maximum number of topics that are stored.
 const MAX_TOPICS: usize = 100_000;
+/// The maximum number of topics whose size is stored.
+const MAX_SIZES: usize = 10_000;
 
 /// The error for a topic that does not exist.
 pub(crate) const UNKNOWN_TOPIC: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
@@ -29,6 +31,30 @@ pub(crate) type ConsumedTopics = BoundedMap<Name, (), MAX_TOPICS>;
 
 /// For each topic and each of its [`PERSISTENT_ERRORS`]: the time and the PDU of the first response with that error.
 pub(crate) type FailingTopics = BoundedMap<(Name, i64), (Timestamp, PduId), MAX_TOPICS>;
+
+/// The size of each topic.
+pub(crate) type TopicSizes = BoundedMap<Name, TopicSize, MAX_SIZES>;
+
+/// The size of a topic, according to Metadata responses.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TopicSize {
+    /// The number of partitions.
+    pub(crate) partitions: i32,
+    /// The first response with that number.
+    pub(crate) since: PduRef,
+    /// The number before that response.
+    pub(crate) before: Option<i32>,
+}
+
+impl TopicSize {
+    /// The partitions from an index on, each with the response since which it is known.
+    pub(crate) fn partitions_from(self, first: i32, topic: Name) -> impl Iterator<Item = (TopicPartition, PduRef)> {
+        (first..self.partitions).map(move |index| {
+            let partition = Some(index);
+            (TopicPartition { topic, partition }, self.since)
+        })
+    }
+}
 
 /// The maximum number of topic ids without a name that are compared with the commits of one client.
 const MAX_UNNAMED_IDS: usize = 8;

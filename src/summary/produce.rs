@@ -7,7 +7,7 @@ use super::partitions::{PartitionFields, PartitionList, PartitionView};
 use super::phrases;
 use crate::bytes::tape::StructView;
 use crate::decode::records::OffsetRange;
-use crate::facts::fetch::partition_key;
+use crate::facts::partitions::partition_key;
 use crate::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
 use crate::schema::values::{ACKS, ValueNames};
 use crate::state::appends::Append;

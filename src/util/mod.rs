@@ -5,6 +5,7 @@ pub(crate) mod cursor;
 pub mod name;
 pub(crate) mod numbered;
 pub mod pdu;
+pub(crate) mod ranges;
 pub(crate) mod series;
 pub mod text;
 pub mod time;

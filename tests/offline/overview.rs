@@ -69,9 +69,10 @@ fn every_overview_fits_120_columns_and_agrees_with_its_report() {
             "{}",
             name(capture)
         );
+        let generations = report.tables["rebalances"].iter().map(|row| &row["generation"]);
         assert_eq!(
             sum(&report, "groups", "rebalances"),
-            report.tables["rebalances"].len() as u64,
+            generations.filter(|cell| **cell != kraft::Cell::Unknown).count() as u64,
             "{}",
             name(capture)
         );

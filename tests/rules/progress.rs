@@ -334,6 +334,31 @@ fn a_group_has_to_become_stable() {
 }
 
 #[test]
+fn the_timeline_the_storm_and_the_table_count_the_same_rebalances() {
+    let mut scenario = Scenario::new();
+    Consumer::join(&mut scenario, 1).repeat(8, 6, |consumer, round| consumer.rejoin(1).commit(round));
+    let report = report(&scenario);
+    let event = report
+        .events
+        .iter()
+        .find(|event| event.text == "Group billing rebalanced");
+    assert_eq!(event.expect("the timeline has the rebalances").count, 9);
+    assert!(report.notes[0].text.starts_with("Group billing has rebalanced 9 times"));
+    assert_eq!(first_cell(&scenario, "groups", "Rebalances"), "9");
+}
+
+#[test]
+fn the_first_join_does_not_count_toward_a_storm() {
+    let is_storm = |rejoins, seconds| {
+        let rules = rules_after(|consumer| consumer.repeat(rejoins, seconds, |consumer, _| consumer.rejoin(1)));
+        rules.iter().any(|rule| rule.contains("rebalance_storm"))
+    };
+    assert!(is_storm(5, 12));
+    assert!(!is_storm(4, 12), "too few");
+    assert!(!is_storm(5, 7), "too short");
+}
+
+#[test]
 fn an_open_transaction_blocks_read_committed_consumers() {
     let scene = |reads_committed, times| {
         let mut scenario = Scenario::new();

@@ -9,7 +9,6 @@ mod unclean_election;
 
 use super::causes::RecordCause;
 use super::component::Component;
-use super::health::Health;
 use super::marks::Failure;
 use crate::findings::rule::Rule;
 use crate::state::State;
@@ -24,10 +23,10 @@ pub static DATA_CAUSES: [&Rule; 5] = [
 ];
 
 /// Finds the cause of a symptom. Returns `None` if it is none of these.
-pub(super) fn explain(component: Component, failure: &Failure, health: &Health, state: &State) -> Option<RecordCause> {
-    unclean_election::explain(component, failure, health, state)
+pub(super) fn explain(component: Component, failure: &Failure, state: &State) -> Option<RecordCause> {
+    unclean_election::explain(component, failure, state)
         .or_else(|| no_idempotence::explain(component, failure))
         .or_else(|| read_uncommitted::explain(component, failure))
-        .or_else(|| never_commits::explain(component, failure, health))
-        .or_else(|| one_short::explain(component, failure, health))
+        .or_else(|| never_commits::explain(component, failure, state))
+        .or_else(|| one_short::explain(component, failure, state))
 }

@@ -2,7 +2,6 @@
 
 use crate::diagnosis::causes::{RecordCause, record_cause};
 use crate::diagnosis::component::Component;
-use crate::diagnosis::health::Health;
 use crate::diagnosis::marks::Failure;
 use crate::diagnosis::symptom::Symptom;
 use crate::findings::rule::Rule;
@@ -12,16 +11,16 @@ use crate::state::State;
 pub(super) static RULE: Rule = record_cause("lost_in_unclean_election", "Records were lost in an unclean election");
 
 /// Explains a truncated log if the last change of its leader before that was an unclean election.
-pub(super) fn explain(component: Component, failure: &Failure, health: &Health, state: &State) -> Option<RecordCause> {
+pub(super) fn explain(component: Component, failure: &Failure, state: &State) -> Option<RecordCause> {
     let Component::Partition(target) = component else {
         return None;
     };
     let Symptom::LogTruncated { to, .. } = failure.symptom else {
         return None;
     };
-    let election = health
-        .partitions
-        .unclean_election_before(target, failure.last.at.frame, state)?;
+    let election = state
+        .replicas
+        .unclean_election_before(target, failure.last.at.frame, &state.names)?;
     let text = say!(
         "Broker {leader} became the leader of {target} in an unclean election, and lacked the records from offset {to} on",
         leader = election.leader,

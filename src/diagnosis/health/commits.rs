@@ -1,8 +1,8 @@
 //! A group works in a partition if its owner fetches the partition, and the committed offset follows what was fetched.
 
 use super::MarksAtEnd;
-use super::reader::{Readers, is_still_repeated};
-use crate::diagnosis::component::Component;
+use super::reader::is_still_repeated;
+use crate::diagnosis::component::{Component, ReaderId};
 use crate::diagnosis::marks::{Failure, Persistence};
 use crate::diagnosis::symptom::Symptom;
 use crate::facts::client::ClientKey;
@@ -27,7 +27,7 @@ struct Progress<'a> {
 }
 
 /// Adds the partitions in which a group does not advance.
-pub(super) fn at_end(end: &mut MarksAtEnd, readers: &Readers) {
+pub(super) fn at_end(end: &mut MarksAtEnd) {
     let state = end.state;
     for (name, group) in state.groups.iter() {
         // A group that was stuck until its members fell silent has not recovered.
@@ -52,7 +52,7 @@ pub(super) fn at_end(end: &mut MarksAtEnd, readers: &Readers) {
         }
     }
     for ((client, target), _) in state.consumed.iter() {
-        if let Some((group, failure)) = not_fetched(client, target, readers, state) {
+        if let Some((group, failure)) = not_fetched(client, target, state) {
             end.failure(Component::GroupPartition(group, target), failure);
         }
     }
@@ -138,11 +138,12 @@ impl Progress<'_> {
 }
 
 /// The mark for a partition that its owner has dropped from its Fetch requests, while it goes on fetching others.
-fn not_fetched(client: ClientKey, target: TopicPartition, readers: &Readers, state: &State) -> Option<(Name, Failure)> {
+fn not_fetched(client: ClientKey, target: TopicPartition, state: &State) -> Option<(Name, Failure)> {
     let last = state.consumed.get(&(client, target))?.last?;
     let known = state.clients.get(client)?;
+    let account = state.reader_accounts.get(&(ReaderId::Consumer(client), target))?;
     let latest = known.fetches?.last;
-    if state.clock.observed_time(last.response.time, latest.time) < PATIENCE || readers.has_error(client, target) {
+    if state.clock.observed_time(last.response.time, latest.time) < PATIENCE || account.cursor?.has_error() {
         return None;
     }
 

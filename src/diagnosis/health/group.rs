@@ -4,302 +4,203 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::{HashMap, HashSet};
 
-use super::{MarksAtEnd, SeenMessage, pdu_ref};
+use super::{MarksAtEnd, pdu_ref};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
 use crate::diagnosis::symptom::Symptom;
-use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchedPartition;
 use crate::facts::group::{GroupRequest, GroupResponse, MemberAction, MemberId, PendingGroupRequest};
 use crate::facts::message::{Facts, MessageContent};
-use crate::facts::metadata;
 use crate::findings::check::RuleContext;
 use crate::net::correlation::Exchange;
 use crate::rules::group::leaving::timed_out_members;
 use crate::schema::Direction;
-use crate::schema::error_codes::code;
 use crate::schema::messages::{
-    FETCH_REQUEST, JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, LIST_OFFSETS_REQUEST, SYNC_GROUP_RESPONSE,
+    FETCH_REQUEST, JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, LIST_OFFSETS_REQUEST, SHARE_GROUP_HEARTBEAT_RESPONSE,
 };
 use crate::state::State;
 use crate::state::client::Client;
 use crate::state::connection::Connection;
 use crate::state::group::{Assignment, ClientOccurrences, ConsumerGroup, GroupMember};
 use crate::thresholds::{LONG, MANY_REBALANCES, PATIENCE, REPEATED, STALE};
-use crate::util::bounded::BoundedMap;
 use crate::util::name::{Name, NameKind};
-use crate::util::pdu::{ConnectionId, PduId, PduRef};
+use crate::util::pdu::PduRef;
 use crate::util::time::Timestamp;
 
-/// The maximum number of members, connections and topics that are remembered.
-const MAX_ENTRIES: usize = 10_000;
 /// The maximum number of unassigned partitions that are reported for one topic of a group.
 const MAX_UNASSIGNED: usize = 10;
 
-/// The codes in a JoinGroup response of a coordinator that goes on with the rebalance.
-const REBALANCE_CODES: [i64; 4] = [
-    code("NONE"),
-    code("MEMBER_ID_REQUIRED"),
-    code("REBALANCE_IN_PROGRESS"),
-    code("UNKNOWN_MEMBER_ID"),
-];
-
-/// The facts about groups that only health needs.
-#[derive(Debug, Default)]
-pub(super) struct GroupWatcher {
-    /// The members of classic consumer groups that have no reason to rejoin.
-    settled: BoundedMap<MemberId, (), MAX_ENTRIES>,
-    /// The number of partitions in the last assignment of each member.
-    partition_counts: BoundedMap<MemberId, u32, MAX_ENTRIES>,
-    /// The group that was last left on each connection.
-    left: BoundedMap<ConnectionId, Name, MAX_ENTRIES>,
-    /// The number of partitions of each topic.
-    topic_sizes: BoundedMap<Name, TopicSize, MAX_ENTRIES>,
-    /// The last response with which a member of each group has joined or got a new generation.
-    rebalanced_at: BoundedMap<Name, PduId, MAX_ENTRIES>,
-    /// The error in the last JoinGroup response to each client of a group, unless that belongs to a normal rebalance.
-    join_errors: BoundedMap<(Name, ClientKey), i64, MAX_ENTRIES>,
-}
-
-/// The number of partitions of a topic, according to Metadata responses.
-#[derive(Clone, Copy, Debug)]
-struct TopicSize {
-    partitions: i32,
-    /// The first response with that number.
-    since: PduRef,
-    /// The number before that response, if it was lower.
-    before: Option<i32>,
-}
-
-impl GroupWatcher {
-    /// Records the sizes of the topics in a Metadata response.
-    pub(super) fn on_metadata_response(&mut self, response: &SeenMessage, state: &State) {
-        for (topic, size) in metadata::partition_counts(response.view, &state.names) {
-            let previous = self.topic_sizes.get(&topic).map(|known| known.partitions);
-            if previous != Some(size) {
-                let before = previous.filter(|previous| *previous < size);
-                self.topic_sizes.insert(
-                    topic,
-                    TopicSize {
-                        partitions: size,
-                        since: response.at,
-                        before,
-                    },
-                );
-            }
-        }
+/// Processes a message of a member.
+pub(super) fn on_message(facts: &RuleContext, marks: &mut Marks, state: &State) {
+    for (group, client) in timed_out_members(facts) {
+        let failure = Failure::new(Symptom::MemberTimedOut { client }, facts.pdu_ref()).of_client(client);
+        marks.episode(
+            Component::Group(group),
+            failure.lasting(Persistence::Final).setback(),
+            &state.clock,
+        );
     }
-
-    /// The number of partitions of a topic, or `None` if it is unknown.
-    pub(super) fn partition_count(&self, topic: Name) -> Option<i32> {
-        Some(self.topic_sizes.get(&topic)?.partitions)
-    }
-
-    /// Processes a message of a member.
-    pub(super) fn on_message(&mut self, facts: &RuleContext, marks: &mut Marks, state: &State) {
-        for (group, client) in timed_out_members(facts) {
-            let failure = Failure::new(Symptom::MemberTimedOut { client }, facts.pdu_ref()).of_client(client);
-            marks.episode(
-                Component::Group(group),
-                failure.lasting(Persistence::Final).setback(),
-                &state.clock,
-            );
+    match (facts.content, facts.request_info.group_request()) {
+        (MessageContent::GroupRequest(request), _) => on_request(facts, request, marks, state),
+        (MessageContent::GroupResponse(response), Some(request)) => {
+            on_response(facts, request, response, marks, state);
         }
-        match (facts.content, facts.request_info.group_request()) {
-            (MessageContent::GroupRequest(request), _) => self.on_request(facts, request, marks, state),
-            (MessageContent::GroupResponse(response), Some(request)) => {
-                self.on_response(facts, request, response, marks, state);
-            }
-            (MessageContent::Fetched(partitions), _) => {
-                for fetched in partitions {
-                    if let Some((group, failure)) = read_again(facts, fetched, state) {
-                        marks.failure(Component::GroupPartition(group, fetched.target), failure, &state.clock);
-                    }
+        (MessageContent::Fetched(partitions), _) => {
+            for fetched in partitions {
+                if let Some((group, failure)) = read_again(facts, fetched, state) {
+                    marks.failure(Component::GroupPartition(group, fetched.target), failure, &state.clock);
                 }
             }
-            _ => {}
+        }
+        _ => {}
+    }
+}
+
+/// Records a consumer that joins again although nothing has asked it to.
+fn on_request(facts: &Facts, request: &GroupRequest, marks: &mut Marks, state: &State) {
+    if request.action != MemberAction::Join {
+        return;
+    }
+    let group = state.names.intern(NameKind::Group, request.group);
+    let connection = state.connection(facts.connection);
+    let was_settled = MemberId::of(request.member_id).is_some_and(|id| state.rebalances.is_settled(id));
+    let has_left = connection.left_group == Some(group);
+    let is_consumer = facts.kind.id != JOIN_GROUP_REQUEST.id || request.subscription().is_some();
+    if (was_settled || has_left) && is_consumer && connection.is_complete() {
+        let failure = Failure::new(Symptom::UnpromptedRejoin, facts.pdu_ref()).of_client(facts.client);
+        marks.episode(Component::Group(group), failure.setback(), &state.clock);
+    }
+}
+
+fn on_response(
+    facts: &Facts,
+    request: &PendingGroupRequest,
+    response: &GroupResponse,
+    marks: &mut Marks,
+    state: &State,
+) {
+    let group = Component::Group(request.group);
+    let (error, _) = response.error;
+    if error != 0 {
+        return;
+    }
+    if facts.kind.id == JOIN_GROUP_RESPONSE.id {
+        on_joined(facts, request, response, marks, state);
+        return;
+    }
+    marks.success(group);
+
+    let Some(member) = state.member(request.group, request.member) else {
+        return;
+    };
+    if facts.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id || !facts.is_complete {
+        return;
+    }
+    let assigned = response.assigned_partitions(facts.kind, &state.names);
+    let new_count = assigned.map(|partitions| partitions.len() as u32);
+    let is_of_member = |episode: Failure| episode.client == Some(facts.client);
+    if new_count > Some(0) && marks.current(group).any(is_of_member) {
+        marks.recovery(group, facts.pdu_ref(), &state.clock, |symptom| {
+            symptom == Symptom::MemberWithoutPartition
+        });
+    }
+    if new_count.or(member.assigned.map(|(count, _)| count)) == Some(0) {
+        let failure = Failure::new(Symptom::MemberWithoutPartition, facts.pdu_ref()).of_client(facts.client);
+        marks.failure(group, failure.normal_for(STALE).may_be_intended(true), &state.clock);
+    }
+}
+
+/// Adds the groups that do not come to rest, and those that leave records waiting.
+pub(super) fn at_end(end: &mut MarksAtEnd) {
+    let state = end.state;
+    reopen_timeouts(end);
+    let written = WrittenPartitions::new(state);
+    for (name, group) in state.groups.iter() {
+        let failures = [
+            stuck_rebalance(group, state),
+            rebalance_storm(name, group, state),
+            abandoned(group, &written, state),
+        ];
+        for failure in failures.into_iter().flatten() {
+            end.failure(Component::Group(name), failure);
+        }
+        if group.rebalance.is_some() {
+            continue;
+        }
+        if let Some(failure) = group
+            .live_members(state.now)
+            .find_map(|member| idle_member(member, state))
+        {
+            end.failure(Component::Group(name), failure);
+        }
+        let unassigned = match &group.assignment {
+            Some(assignment) => unassigned(group, assignment, &written, state),
+            None => added_since_rebalance(name, group, state),
+        };
+        for (target, failure) in unassigned.unwrap_or_default() {
+            end.failure(Component::GroupPartition(name, target), failure);
         }
     }
+}
 
-    fn on_request(&mut self, facts: &Facts, request: &GroupRequest, marks: &mut Marks, state: &State) {
-        if request.action == MemberAction::Stay {
-            return;
-        }
-        let group = state.names.intern(NameKind::Group, request.group);
-        let was_settled = MemberId::of(request.member_id).is_some_and(|id| self.settled.remove(&id).is_some());
-        if request.action == MemberAction::Leave {
-            self.left.insert(facts.connection, group);
-            return;
-        }
+/// The partitions of subscribed topics that the leader of a group has given to nobody. Returns `None` if the group
+/// has no members.
+fn unassigned(
+    group: &ConsumerGroup,
+    assignment: &Assignment,
+    written: &WrittenPartitions,
+    state: &State,
+) -> Option<Vec<(TopicPartition, Failure)>> {
+    let member = group.last_active_member()?;
+    let (_, assigned_at) = assignment.by;
+    let assigned_topics: HashSet<Name> = assignment.partitions.iter().map(|target| target.topic).collect();
+    let is_left_out = |(target, _): &(TopicPartition, PduRef)| !assignment.partitions.contains(target);
 
-        let has_left = self.left.remove(&facts.connection) == Some(group);
-        let is_consumer = facts.kind.id != JOIN_GROUP_REQUEST.id || request.subscription().is_some();
-        if (was_settled || has_left) && is_consumer && state.connection(facts.connection).is_complete() {
-            let failure = Failure::new(Symptom::UnpromptedRejoin, facts.pdu_ref()).of_client(facts.client);
-            marks.episode(Component::Group(group), failure.setback(), &state.clock);
+    let mut failures = Vec::new();
+    for (topic, ()) in group.subscribed.iter() {
+        let is_topic_assigned = assigned_topics.contains(&topic);
+        let mut left_out: BTreeMap<_, _> = written
+            .of_topic(topic)
+            .filter(is_left_out)
+            .take(MAX_UNASSIGNED)
+            .collect();
+        if let (true, Some(size)) = (is_topic_assigned, state.topic_sizes.get(&topic)) {
+            left_out.extend(size.partitions_from(0, topic).filter(is_left_out).take(MAX_UNASSIGNED));
+        }
+        for (target, known_since) in left_out {
+            let since = std::cmp::max_by_key(assigned_at, known_since, |pdu| pdu.pdu);
+            failures.push((target, unassigned_since(since, is_topic_assigned, member)));
         }
     }
+    Some(failures)
+}
 
-    fn on_response(
-        &mut self,
-        facts: &Facts,
-        request: &PendingGroupRequest,
-        response: &GroupResponse,
-        marks: &mut Marks,
-        state: &State,
-    ) {
-        let group = Component::Group(request.group);
-        let (error, _) = response.error;
-        let generation = state.groups.get(&request.group).and_then(|known| known.generation);
-        if request.is_join || error != 0 || (generation.is_some() && response.generation > generation) {
-            self.rebalanced_at.insert(request.group, facts.id);
-        }
-        if facts.kind.id == JOIN_GROUP_RESPONSE.id {
-            if REBALANCE_CODES.contains(&error) {
-                self.join_errors.remove(&(request.group, facts.client));
-            } else {
-                self.join_errors.insert((request.group, facts.client), error);
-            }
-        }
-        if error != 0 {
-            if let Some(member) = request.member {
-                self.settled.remove(&member);
-            }
-            return;
-        }
-        if facts.kind.id == JOIN_GROUP_RESPONSE.id {
-            on_joined(facts, request, response, marks, state);
-            return;
-        }
-        marks.success(group);
+/// The partitions that were added to the topics of a group after its last rebalance, so that no member can have
+/// them. Returns `None` if the group has no members.
+fn added_since_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<Vec<(TopicPartition, Failure)>> {
+    let member = group.last_active_member()?;
+    let rebalanced = state.rebalances.series(name).map(|series| series.all.last.pdu);
+    let assigned = member.assigned.map(|(_, response)| response.pdu);
+    let known_since = member.first_request.max(rebalanced.max(assigned).unwrap_or_default());
+    let consumed = group.partitions.all();
+    let topics: BTreeSet<Name> = consumed.iter().map(|(target, _)| target.topic).collect();
 
-        let Some(id) = request.member else { return };
-        if let Some(count) = response.assigned_partition_count(facts.kind) {
-            let previous = std::mem::replace(self.partition_counts.entry(id), count);
-            // In a cooperative rebalance, a member that gives up partitions joins a second time (KIP-429).
-            if facts.kind.id == SYNC_GROUP_RESPONSE.id && count >= previous {
-                self.settled.insert(id, ());
-            }
-            let is_of_member = |episode: Failure| episode.client == Some(facts.client);
-            if count > 0 && marks.current(group).any(is_of_member) {
-                marks.recovery(group, facts.pdu_ref(), &state.clock, |symptom| {
-                    symptom == Symptom::MemberWithoutPartition
-                });
-            }
-        }
-        if self.partition_counts.get(&id) == Some(&0) {
-            let failure = Failure::new(Symptom::MemberWithoutPartition, facts.pdu_ref()).of_client(facts.client);
-            marks.failure(group, failure.normal_for(STALE).may_be_intended(true), &state.clock);
+    let mut failures = Vec::new();
+    for topic in topics {
+        let size = state
+            .topic_sizes
+            .get(&topic)
+            .filter(|size| size.since.pdu > known_since);
+        let Some((size, before)) = size.and_then(|size| Some((size, size.before?))) else {
+            continue;
+        };
+        let added = size.partitions_from(before, topic).take(MAX_UNASSIGNED);
+        for (target, since) in added.filter(|(target, _)| consumed.get(target).is_none()) {
+            failures.push((target, unassigned_since(since, true, member)));
         }
     }
-
-    /// Corrects the mark for a stuck rebalance if its client does not get into the group in the first place.
-    fn unless_join_is_rejected(&self, group: Name, mut failure: Failure) -> Failure {
-        let error = failure.client.and_then(|client| self.join_errors.get(&(group, client)));
-        if let Some(&code) = error {
-            failure.symptom = Symptom::JoinRejected { code };
-        }
-        failure
-    }
-
-    /// Adds the groups that do not come to rest, and those that leave records waiting.
-    pub(super) fn at_end(&self, end: &mut MarksAtEnd) {
-        let state = end.state;
-        reopen_timeouts(end);
-        let written = WrittenPartitions::new(state);
-        for (name, group) in state.groups.iter() {
-            let failures = [
-                stuck_rebalance(group, state).map(|failure| self.unless_join_is_rejected(name, failure)),
-                rebalance_storm(group, state),
-                abandoned(group, &written, state),
-            ];
-            for failure in failures.into_iter().flatten() {
-                end.failure(Component::Group(name), failure);
-            }
-            if group.rebalance.is_some() {
-                continue;
-            }
-            if let Some(failure) = group
-                .live_members(state.now)
-                .find_map(|member| idle_member(member, state))
-            {
-                end.failure(Component::Group(name), failure);
-            }
-            let unassigned = match &group.assignment {
-                Some(assignment) => self.unassigned(group, assignment, &written, state),
-                None => self.added_since_rebalance(name, group, state),
-            };
-            for (target, failure) in unassigned.unwrap_or_default() {
-                end.failure(Component::GroupPartition(name, target), failure);
-            }
-        }
-    }
-
-    /// The partitions of subscribed topics that the leader of a group has given to nobody. Returns `None` if the group
-    /// has no members.
-    fn unassigned(
-        &self,
-        group: &ConsumerGroup,
-        assignment: &Assignment,
-        written: &WrittenPartitions,
-        _state: &State,
-    ) -> Option<Vec<(TopicPartition, Failure)>> {
-        let member = group.last_active_member()?;
-        let (_, assigned_at) = assignment.by;
-        let assigned_topics: HashSet<Name> = assignment.partitions.iter().map(|target| target.topic).collect();
-        let is_left_out = |(target, _): &(TopicPartition, PduRef)| !assignment.partitions.contains(target);
-
-        let mut failures = Vec::new();
-        for (topic, ()) in group.subscribed.iter() {
-            let is_topic_assigned = assigned_topics.contains(&topic);
-            let mut left_out: BTreeMap<_, _> = written
-                .of_topic(topic)
-                .filter(is_left_out)
-                .take(MAX_UNASSIGNED)
-                .collect();
-            if let (true, Some(size)) = (is_topic_assigned, self.topic_sizes.get(&topic)) {
-                left_out.extend(size.partitions_from(0, topic).filter(is_left_out).take(MAX_UNASSIGNED));
-            }
-            for (target, known_since) in left_out {
-                let since = std::cmp::max_by_key(assigned_at, known_since, |pdu| pdu.pdu);
-                failures.push((target, unassigned_since(since, is_topic_assigned, member)));
-            }
-        }
-        Some(failures)
-    }
-
-    /// The partitions that were added to the topics of a group after its last rebalance, so that no member can have
-    /// them. Returns `None` if the group has no members.
-    fn added_since_rebalance(
-        &self,
-        name: Name,
-        group: &ConsumerGroup,
-        _state: &State,
-    ) -> Option<Vec<(TopicPartition, Failure)>> {
-        let member = group.last_active_member()?;
-        let known_since = self
-            .rebalanced_at
-            .get(&name)
-            .copied()
-            .unwrap_or_default()
-            .max(member.first_request);
-        let consumed = group.partitions.all();
-        let topics: BTreeSet<Name> = consumed.iter().map(|(target, _)| target.topic).collect();
-
-        let mut failures = Vec::new();
-        for topic in topics {
-            let size = self.topic_sizes.get(&topic).filter(|size| size.since.pdu > known_since);
-            let Some((size, before)) = size.and_then(|size| Some((size, size.before?))) else {
-                continue;
-            };
-            let added = size.partitions_from(before, topic).take(MAX_UNASSIGNED);
-            for (target, since) in added.filter(|(target, _)| consumed.get(target).is_none()) {
-                failures.push((target, unassigned_since(since, true, member)));
-            }
-        }
-        Some(failures)
-    }
+    Some(failures)
 }
 
 /// Reopens the episodes of the consumers that have timed out, and have not been a stable member since.
@@ -313,21 +214,6 @@ fn reopen_timeouts(end: &mut MarksAtEnd) {
         if !membership.is_some_and(|membership| membership.is_stable(state.now)) {
             history.reopen();
         }
-    }
-}
-
-impl TopicSize {
-    /// The partitions from an index on, each with the response since which it is known.
-    fn partitions_from(self, first: i32, topic: Name) -> impl Iterator<Item = (TopicPartition, PduRef)> {
-        (first..self.partitions).map(move |index| {
-            (
-                TopicPartition {
-                    topic,
-                    partition: Some(index),
-                },
-                self.since,
-            )
-        })
     }
 }
 
@@ -384,7 +270,7 @@ fn read_again(facts: &Facts, fetched: &FetchedPartition, state: &State) -> Optio
     ))
 }
 
-/// The mark for a rebalance that has not ended.
+/// The mark for a rebalance that has not ended, or for a client that does not get into the group in the first place.
 fn stuck_rebalance(group: &ConsumerGroup, state: &State) -> Option<Failure> {
     let ClientOccurrences { occurrences, client } = group.rebalance?;
     if !state.connections_of(client).all(Connection::is_complete) {
@@ -397,8 +283,11 @@ fn stuck_rebalance(group: &ConsumerGroup, state: &State) -> Option<Failure> {
                 .next_expected()
                 .is_some_and(Exchange::waits_for_group)
     });
-    let symptom = Symptom::RebalanceStuck {
-        is_waiting: has_open_join && occurrences.duration() < STALE,
+    let symptom = match group.rejected_join {
+        Some((rejected, code)) if rejected == client => Symptom::JoinRejected { code },
+        _ => Symptom::RebalanceStuck {
+            is_waiting: has_open_join && occurrences.duration() < STALE,
+        },
     };
     let persistence = if has_open_join {
         Persistence::Held
@@ -410,8 +299,10 @@ fn stuck_rebalance(group: &ConsumerGroup, state: &State) -> Option<Failure> {
 }
 
 /// The mark for a group that rebalances until the end. While it advances, its consumers may just be deployed.
-fn rebalance_storm(group: &ConsumerGroup, state: &State) -> Option<Failure> {
-    let ClientOccurrences { occurrences, client } = group.rebalances?;
+fn rebalance_storm(name: Name, group: &ConsumerGroup, state: &State) -> Option<Failure> {
+    let series = state.rebalances.series(name)?;
+    // First joins do not make a storm, but the sentence counts them, as the tables do.
+    let ClientOccurrences { occurrences, client } = series.of_members?;
     if occurrences.count < MANY_REBALANCES || !occurrences.is_ongoing(state.now) {
         return None;
     }
@@ -421,11 +312,12 @@ fn rebalance_storm(group: &ConsumerGroup, state: &State) -> Option<Failure> {
         .last_joined
         .and_then(|client| state.clients.get(client)?.membership);
     let keeps_returning = membership.is_some_and(|membership| membership.join_count > REPEATED);
-    let failure = Failure::repeated(Symptom::RebalanceStorm, occurrences).of_client(client);
+    let failure = Failure::repeated(Symptom::RebalanceStorm, series.all).of_client(client);
+    let time_of_first_joins = series.all.duration() - occurrences.duration();
     Some(
         failure
             .lasting(Persistence::Final)
-            .normal_for(PATIENCE)
+            .normal_for(PATIENCE + time_of_first_joins)
             .uncertain(advances && !keeps_returning),
     )
 }

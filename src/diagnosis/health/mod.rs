@@ -12,53 +12,31 @@ mod endpoint;
 mod group;
 pub(super) mod latency;
 mod partition;
-pub(crate) mod producer;
+mod producer;
 mod quorum;
-mod ranges;
-pub(crate) mod reader;
+mod reader;
 mod transactions;
 
 use std::collections::BTreeMap;
 
 use super::component::Component;
 use super::marks::{Failure, Marks, Symptoms};
-use crate::bytes::tape::StructView;
-use crate::facts::client::ClientKey;
-use crate::facts::errors::{ResponseErrors, TopicPartition};
+use crate::facts::errors::ResponseErrors;
+use crate::facts::message::SeenMessage;
 use crate::findings::check::{EventContext, RuleContext};
 use crate::findings::subject::Who;
 use crate::net::correlation::Exchange;
 use crate::rules::protocol::batches::BatchChecker;
-use crate::schema::MessageSpec;
-use crate::schema::messages::{FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_RESPONSE, SHARE_FETCH_RESPONSE};
-use crate::state::State;
+use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_RESPONSE};
 use crate::state::connection::PendingRequest;
+use crate::state::producer_account::Duplicates;
+use crate::state::reader_account::{ReaderChange, ReaderKey};
+use crate::state::{State, Transition};
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{ConnectionId, FrameRef, PduId, PduRef};
 
 pub(super) use broker::component as broker_component;
 pub(crate) use client::outstanding_request;
-
-/// A decoded message and its parties. Unlike [`Facts`](crate::facts::message::Facts), it is cheap enough for every message.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct SeenMessage<'a> {
-    /// The type of the message.
-    pub(crate) kind: &'static MessageSpec,
-    /// The fields of the message.
-    pub(crate) view: &'a StructView<'a>,
-    /// Whether the message was decoded completely.
-    pub(crate) is_complete: bool,
-    /// Whether the message is inside an Envelope.
-    pub(crate) is_forwarded: bool,
-    /// The PDU.
-    pub(crate) at: PduRef,
-    /// The connection.
-    pub(crate) connection: ConnectionId,
-    /// The sender of the request.
-    pub(crate) client: ClientKey,
-    /// The sender of the response.
-    pub(crate) server: Endpoint,
-}
 
 /// The marks of all components, and what is needed to record further ones. Only reports and tables read it.
 #[derive(Debug, Default)]
@@ -71,25 +49,23 @@ pub struct Health {
     /// The frames without a PDU in which a connection has failed, in capture order.
     failed_frames: Vec<u32>,
     errors: client::OpenErrors,
-    /// The delivery account of each producer.
-    pub(crate) producers: producer::Producers,
-    /// The delivery account of each reader.
-    pub(crate) readers: reader::Readers,
-    groups: group::GroupWatcher,
-    brokers: broker::BrokerWatcher,
-    /// The leaders and the ISR of each partition.
-    pub(super) partitions: partition::PartitionWatcher,
-    /// The commits of each group.
-    pub(super) commits: commit_habits::CommitHabits,
-    log: quorum::LogPositions,
 }
 
 impl Health {
-    /// Processes a Produce request.
-    pub(crate) fn on_produce_request(&mut self, request: &SeenMessage, state: &State) {
-        if !self.is_skipped {
-            self.producers.on_request(request, &mut self.marks, state);
-        }
+    /// Processes the records that a Produce request may write for the second time.
+    pub(crate) fn on_duplicates(&mut self, duplicates: Duplicates, request: &SeenMessage, state: &State) {
+        producer::on_duplicates(duplicates, request, &mut self.marks, state);
+    }
+
+    /// Processes something that a response has changed in the account of a reader.
+    pub(crate) fn on_reader_change(
+        &mut self,
+        key: ReaderKey,
+        change: ReaderChange,
+        response: &SeenMessage,
+        state: &State,
+    ) {
+        reader::on_change(key, change, response, &mut self.marks, state);
     }
 
     /// Processes a response whose request was captured.
@@ -114,13 +90,9 @@ impl Health {
         client::on_response(response, exchange, errors, marks, state);
         self.errors.on_response(response, exchange, errors, marks, state);
         match response.kind.id {
-            id if id == PRODUCE_RESPONSE.id => self.producers.on_response(response, exchange.request, marks, state),
-            id if id == FETCH_RESPONSE.id => {
-                self.readers.on_fetch_response(response, marks, state);
-                self.partitions.on_fetch_response(response, marks, state);
-            }
-            id if id == SHARE_FETCH_RESPONSE.id => self.readers.on_share_fetch_response(response, marks, state),
-            id if id == METADATA_RESPONSE.id => self.groups.on_metadata_response(response, state),
+            id if id == PRODUCE_RESPONSE.id => producer::on_response(response, marks, state),
+            id if id == FETCH_RESPONSE.id => partition::on_fetch_response(response, marks, state),
+
             _ => {}
         }
     }
@@ -132,13 +104,21 @@ impl Health {
         let marks = &mut self.marks;
         control::on_response(facts, requester, marks);
         client::on_metadata(facts, marks);
-        self.groups.on_message(facts, marks, state);
-        self.commits.on_message(facts, marks, state);
-        self.brokers.on_message(facts, marks, state);
+        group::on_message(facts, marks, state);
+        commit_habits::on_message(facts, marks, state);
+        broker::on_message(facts, marks, state);
         quorum::on_message(facts, marks, state);
-        if let Some(news) = self.log.advance(facts) {
-            self.brokers.on_log_records(facts, news, marks, state);
-            self.partitions.on_log_records(facts, news, marks, state);
+    }
+
+    /// Processes something that the message `at` has changed in the state.
+    pub(crate) fn on_transition(&mut self, transition: &Transition, at: PduRef, state: &State) {
+        match transition {
+            _ if self.is_skipped => {}
+            Transition::Broker(cluster, id, steps) => {
+                let broker = broker::component(Some(*cluster), *id, state);
+                broker::on_steps(broker, steps, at, &mut self.marks, state);
+            }
+            Transition::Partition(change) => partition::on_change(change, at, &mut self.marks, state),
         }
     }
 
@@ -165,11 +145,6 @@ impl Health {
         let server = Endpoint::host_only(name);
         self.marks
             .recovery(Component::Endpoint { client_host, server }, at, &state.clock, |_| true);
-    }
-
-    /// The number of partitions of a topic, or `None` unless a Metadata response has listed them.
-    pub(crate) fn partition_count(&self, topic: Name) -> Option<i32> {
-        self.groups.partition_count(topic)
     }
 
     /// Whether a connection has failed in this frame.
@@ -201,20 +176,14 @@ impl Health {
         latency::at_end(&mut end);
         transactions::at_end(&mut end);
         quorum::at_end(&mut end);
-        self.producers.at_end(&mut end);
+        producer::at_end(&mut end);
         reader::at_end(&mut end);
-        self.groups.at_end(&mut end);
-        commits::at_end(&mut end, &self.readers);
-        self.brokers.at_end(&mut end);
-        self.partitions.at_end(&mut end);
+        group::at_end(&mut end);
+        commits::at_end(&mut end);
+        broker::at_end(&mut end);
+        partition::at_end(&mut end);
         end.symptoms
     }
-}
-
-/// The partition under the topic id by which it was known before a message named it. Returns `None` if it never was.
-fn before_it_was_named(target: TopicPartition, state: &State) -> Option<TopicPartition> {
-    let topic = state.names.topic_alias(target.topic)?;
-    Some(TopicPartition { topic, ..target })
 }
 
 /// A PDU with its frame and time. Returns `None` if they were evicted.

@@ -1,12 +1,10 @@
 //! A quorum works if it has a leader, and the nodes get the metadata log from it.
 
 use super::{MarksAtEnd, control, pdu_ref};
-use crate::decode::records::batch_headers;
 use crate::diagnosis::component::{Component, ReaderId};
 use crate::diagnosis::marks::{Failure, Marks, Persistence};
 use crate::diagnosis::symptom::Symptom;
 use crate::facts::errors::TopicPartition;
-use crate::facts::fetch;
 use crate::facts::message::Facts;
 use crate::facts::quorum::QuorumContent;
 use crate::findings::check::RuleContext;
@@ -16,11 +14,7 @@ use crate::schema::messages::FETCH_RESPONSE;
 use crate::state::State;
 use crate::state::raft::lost_leader;
 use crate::thresholds::{BRIEF, PATIENCE, REGISTRATION};
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Name, NameKind};
-
-/// The maximum number of clusters whose position in the metadata log is stored.
-const MAX_CLUSTERS: usize = 1000;
+use crate::util::name::NameKind;
 
 /// Processes a message of a quorum.
 pub(super) fn on_message(facts: &RuleContext, marks: &mut Marks, state: &State) {
@@ -128,42 +122,5 @@ pub(super) fn at_end(end: &mut MarksAtEnd) {
         if quorum.is_some_and(|quorum| quorum.leaderless().is_none()) {
             end.end_episodes(Component::Quorum(cluster), |_| true);
         }
-    }
-}
-
-/// The records in a response that no earlier response has had.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct NewRecords {
-    /// The cluster of the log, or a placeholder for it.
-    pub(super) cluster: Name,
-    /// The offset of the first new record.
-    pub(super) from: i64,
-    /// The high watermark when the capture began. The records before it are the state at that time, and not events.
-    pub(super) live_from: i64,
-}
-
-/// How far the metadata log of each cluster was read.
-#[derive(Debug, Default)]
-pub(super) struct LogPositions(BoundedMap<Name, NewRecords, MAX_CLUSTERS>);
-
-impl LogPositions {
-    /// Processes a message. Returns `None` unless it has new records of the metadata log.
-    pub(super) fn advance(&mut self, facts: &Facts) -> Option<NewRecords> {
-        let (message, cluster) = facts.quorum_message?;
-        if facts.kind.id != FETCH_RESPONSE.id || message.error != 0 {
-            return None;
-        }
-        let partition = fetch::partitions(facts.kind.id, &facts.message).next()?;
-        let high_watermark = Some(partition.offset).filter(|offset| *offset >= 0)?;
-        let position = self.0.get_or_insert_with(cluster, || NewRecords {
-            cluster,
-            from: 0,
-            live_from: high_watermark,
-        });
-
-        let end = batch_headers(partition.batches()).last()?.next_offset;
-        let news = *position;
-        position.from = position.from.max(end);
-        if end > news.from { Some(news) } else { None }
     }
 }

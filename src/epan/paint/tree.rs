@@ -12,7 +12,7 @@ use crate::bytes::tape::{
 };
 use crate::decode::records::{DELTAS, OFFSET_DELTA, RECORD_BATCH};
 use crate::epan::sys;
-use crate::facts::fetch::HIGH_WATERMARK;
+use crate::facts::partitions::HIGH_WATERMARK;
 use crate::schema::generated::is_secret_text;
 use crate::schema::messages::{FRAME, TAGS};
 use crate::schema::{self, FIELDS, FieldSpec, FieldStyle, FieldType};

@@ -8,13 +8,12 @@ use foldhash::HashMap;
 use super::avro::AvroExport;
 use super::queue::RecordQueue;
 use super::record::Record;
-use super::transfer::{Delivery, RecordFilter, RecordMessage, Transfer, is_replica, record_direction};
+use super::transfer::{Delivery, RecordFilter, RecordMessage, Transfer, record_direction};
 use super::unread::UnreadRecords;
 use crate::analysis::{Pdu, Summary};
 use crate::bytes::tape::{StructView, Tape};
 use crate::decode::records::{RECORDS_AT, batch_headers};
-use crate::facts::produce::Acknowledgment;
-use crate::facts::traffic::partition_entries;
+use crate::facts::partitions::read_partitions;
 use crate::net::pdus::PduKind;
 use crate::report::{NotRead, NotReadReason};
 use crate::schema::Direction;
@@ -172,7 +171,7 @@ impl RecordExport {
         for connection in state.connections() {
             // A message that its sender has broken off has not reached anybody.
             let is_broken_off = connection.is_closed() && connection.gaps.is_in_step();
-            let is_relevant = !is_broken_off && !connection.is_copy() && !is_replica(connection, state);
+            let is_relevant = !is_broken_off && !connection.is_copy() && !connection.is_follower(&state.names);
             let mut unfinished = connection.flows.iter().filter_map(|flow| flow.partial_pdu_progress(0));
             if is_relevant && unfinished.any(|pdu| pdu.size as usize > RECORDS_AT) {
                 self.unread.unfinished_messages += 1;
@@ -236,12 +235,12 @@ fn is_abandoned(request: &Transfer, state: &State) -> bool {
 /// Gives each partition of a Produce request its result from the response.
 fn acknowledge(request: &mut Transfer, response: &StructView) {
     let mut results = HashMap::default();
-    for entry in partition_entries(PRODUCE_RESPONSE.id, response) {
-        results.insert(entry.key(), Acknowledgment::read(&entry.view));
+    for entry in read_partitions(PRODUCE_RESPONSE.id, response) {
+        results.insert(entry.key(), entry.acknowledgment());
     }
     // If a request names a partition twice, Kafka takes the last records.
     for partition in request.partitions.iter_mut().rev() {
-        let mut result = results.remove(&partition.key).flatten();
+        let mut result = results.remove(&partition.key);
         if let Some(result) = &mut result {
             let is_append_time = |millis: &i64| !is_echoed_time(*millis, &partition.bytes, request.time);
             result.log_append_time = result.log_append_time.filter(is_append_time);

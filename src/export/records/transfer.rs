@@ -8,14 +8,10 @@ use super::record::RecordDirection;
 use crate::analysis::{Pdu, Summary};
 use crate::bytes::tape::StructView;
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
-use crate::facts::client::is_replica_fetcher;
-use crate::facts::errors::TopicPartition;
-use crate::facts::fetch::{HIGH_WATERMARK, PartitionKey, acquired_records};
+use crate::facts::partitions::{PartitionEntry, PartitionKey, read_partitions};
 use crate::facts::produce::{Acknowledgment, expects_response};
-use crate::facts::traffic::{PartitionEntry, partition_entries};
 use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_RESPONSE};
 use crate::state::State;
-use crate::state::connection::Connection;
 use crate::util::name::{Name, NameKind};
 use crate::util::pdu::{ConnectionId, PduId};
 use crate::util::text::kafka_uuid;
@@ -106,18 +102,10 @@ pub(super) fn record_direction(summary: &Summary, pdu: &Pdu, state: &State) -> O
         return Some(RecordDirection::Fetch);
     }
     let is_fetch_response = key == FETCH_RESPONSE.key && is_response;
-    if is_fetch_response && !is_replica(state.connection(pdu.connection), state) {
+    if is_fetch_response && !state.connection(pdu.connection).is_follower(&state.names) {
         return Some(RecordDirection::Fetch);
     }
     None
-}
-
-/// Whether the client of a connection replicates partitions. Newer requests have the replica id at their end, which a
-/// snap length may cut off, so the client id counts, too.
-pub(super) fn is_replica(connection: &Connection, state: &State) -> bool {
-    let client_id = connection.client_ids.last().flatten();
-    connection.fetch_config.replica_id.is_some()
-        || client_id.is_some_and(|id| is_replica_fetcher(&state.names.bytes(id)))
 }
 
 /// A message with records in a known direction, and its body.
@@ -151,7 +139,7 @@ impl RecordMessage<'_> {
             partitions: Vec::new(),
             skipped_ids: Vec::new(),
         };
-        for entry in partition_entries(self.kind, &self.body) {
+        for entry in read_partitions(self.kind, &self.body) {
             // Consumers ignore the records of a partition with an error.
             if !entry.batches().is_empty() && !entry.has_error() {
                 self.add_partition(&entry, filter, state, &mut transfer);
@@ -161,7 +149,7 @@ impl RecordMessage<'_> {
     }
 
     fn add_partition(&self, entry: &PartitionEntry, filter: &RecordFilter, state: &State, transfer: &mut Transfer) {
-        let (Some(target), Some(index)) = (entry.target(&state.names), entry.index()) else {
+        let Some(target) = entry.target(&state.names) else {
             return;
         };
         let id = entry.topic.uuid();
@@ -183,25 +171,25 @@ impl RecordMessage<'_> {
         transfer.partitions.push(PartitionBatches {
             topic,
             is_unnamed,
-            index,
+            index: entry.index,
             key: entry.key(),
             bytes: entry.batches().to_vec(),
-            delivery: self.delivery(entry, target, state),
+            delivery: self.delivery(entry, state),
         });
     }
 
-    fn delivery(&self, entry: &PartitionEntry, target: TopicPartition, state: &State) -> Delivery {
+    fn delivery(&self, entry: &PartitionEntry, state: &State) -> Delivery {
         if self.direction == RecordDirection::Produce {
             return Delivery::Produced(None);
         }
         if self.kind == FETCH_RESPONSE.id {
-            let high_watermark = entry.view.find(HIGH_WATERMARK.ord);
             return Delivery::Fetched {
-                fetch_offset: high_watermark.and_then(|field| state.lags.fetch_offset(self.id, field.at, field.int()?)),
+                fetch_offset: state.lags.fetch_offset(self.id, entry.range.at, entry.offset),
                 aborted: entry.aborted_transactions(),
             };
         }
-        let mut ranges: Vec<Range<i64>> = acquired_records(&entry.view, target)
+        let mut ranges: Vec<Range<i64>> = entry
+            .acquired_records()
             .map(|range| range.first_offset..range.first_offset.saturating_add_unsigned(range.count))
             .collect();
         ranges.sort_unstable_by_key(|range| range.start);

@@ -5,7 +5,6 @@ use std::fmt::Write;
 use super::failures;
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::facts::traffic::MessageDetail;
 use crate::findings::sentence::Argument;
 use crate::report::filter;
 use crate::report::row_entries::RowOwner;
@@ -154,7 +153,7 @@ impl BrokerRow {
         if pdu.direction == Direction::Request {
             self.last_request_at = Some(pdu.frame_ref.time);
         }
-        if let MessageDetail::MetadataOffset(offset) = pdu.traffic.detail {
+        if let Some(offset) = pdu.traffic.metadata_offset {
             self.metadata_offset = Some(offset).filter(|offset| *offset >= 0);
         }
         self.host = Some(pdu.client.host);

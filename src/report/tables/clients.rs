@@ -9,7 +9,6 @@ use crate::decode::compression::{Codec, DecompressLimits};
 use crate::facts::client::ClientKey;
 use crate::facts::client::is_node_client_id;
 use crate::facts::produce::ProducerSettings;
-use crate::facts::traffic::MessageDetail;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, optional_seconds, problem, status, text, to_total,
@@ -112,8 +111,8 @@ impl ProducerProfile {
         self.is_transactional |= settings.is_transactional;
         for traffic in &request.traffic.topics {
             // A request has one batch for each partition.
-            if traffic.batch_checksums.len() == traffic.partitions.len() {
-                self.batches += traffic.partitions.len() as u64;
+            if traffic.batch_checksums.len() == traffic.partitions {
+                self.batches += traffic.partitions as u64;
                 self.records += u64::from(traffic.records);
             }
         }
@@ -424,7 +423,7 @@ impl Table for ClientTable {
             return;
         };
         row.add_pdu(pdu, analysis);
-        if let MessageDetail::Produce(settings) = &pdu.traffic.detail {
+        if let Some(settings) = &pdu.traffic.producer {
             row.producer
                 .get_or_insert_default()
                 .add(settings, pdu, &mut self.budget);

@@ -8,11 +8,9 @@ use super::replication::ReaderPosition;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::diagnosis::component::ReaderId;
-use crate::diagnosis::health::reader::ReaderAccount;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchConfig;
-use crate::facts::traffic::MessageDetail;
 use crate::findings::sentence::Argument;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
@@ -21,6 +19,7 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
+use crate::state::reader_account::ReaderAccount;
 use crate::util::name::Name;
 use crate::util::pdu::Direction;
 use crate::util::time::Timestamp;
@@ -197,7 +196,7 @@ impl ConsumerTable {
 /// The accounts of consumers and share groups by topic. Returns none if any was evicted, because the others may then
 /// lack their beginning.
 fn accounts_by_topic<'a>(context: &TableContext<'a>) -> BTreeMap<(ReaderId, Name), TopicAccounts<'a>> {
-    let all = &context.analysis.health.readers.accounts;
+    let all = &context.analysis.state.reader_accounts;
     let mut by_topic = BTreeMap::<_, TopicAccounts>::new();
     if all.evictions() > 0 {
         return by_topic;
@@ -233,7 +232,7 @@ impl Table for ConsumerTable {
         };
         if pdu.direction == Direction::Request {
             consumer.last_request_at = Some(pdu.frame_ref.time);
-            if let MessageDetail::Fetch(config) = pdu.traffic.detail {
+            if let Some(config) = pdu.traffic.fetch_config {
                 consumer.config = Some(config);
             }
             return;

@@ -16,14 +16,13 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::state::group::ConsumerGroup;
-use crate::state::rebalance::Rebalance;
 use crate::util::name::{Name, RedactableText};
 
 /// A group.
 #[derive(Debug)]
 pub(crate) struct GroupRow {
     group: Name,
-    /// The number of its rows in the rebalances table. `None` if some may have been evicted.
+    /// The number of rebalances that have led to a new generation. `None` if some may have been evicted.
     rebalances: Option<i64>,
 }
 
@@ -45,7 +44,9 @@ impl Row for GroupRow {
         text("Assignor", |row, analysis, out| {
             write_name(row.group(analysis).and_then(|group| group.assignor), analysis, out);
         }),
-        total("Generation", |row, analysis| row.group(analysis)?.generation),
+        total("Generation", |row, analysis| {
+            analysis.state.rebalances.generation(row.group)
+        }),
         number("Members", |row, analysis| {
             let members = row.group(analysis)?.live_members(analysis.state.now).count();
             Some(members.try_into().unwrap_or(i32::MAX))
@@ -125,9 +126,8 @@ impl Table for GroupTable {
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let rebalances = &context.analysis.state.rebalances;
-        let under_way: Vec<Rebalance> = rebalances.under_way().collect();
         let mut counts = HashMap::<Name, i64>::default();
-        for rebalance in selected_rebalances(context, &under_way) {
+        for rebalance in selected_rebalances(context, &[]).filter(|rebalance| rebalance.generation.is_some()) {
             *counts.entry(rebalance.group).or_default() += 1;
         }
 

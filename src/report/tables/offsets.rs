@@ -15,7 +15,7 @@ use crate::report::rows::{
     write_filter, write_name,
 };
 use crate::report::selection::TappedPdu;
-use crate::state::group::{ConsumerGroup, GroupProgress};
+use crate::state::group::{ConsumerGroup, GroupProgress, consumer_lag};
 use crate::util::name::Name;
 use crate::util::time::Timestamp;
 
@@ -103,11 +103,7 @@ impl OffsetRow {
         if !self.is_log_end_recent {
             return None;
         }
-        match (self.log_end?, self.committed) {
-            (log_end, Some(committed)) => Some(log_end.saturating_sub(committed).max(0)),
-            (0, None) => Some(0),
-            (_, None) => None,
-        }
+        consumer_lag(self.log_end?, self.committed)
     }
 }
 
@@ -132,7 +128,7 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analys
     // Share groups and streams groups assign partitions in other ways.
     if !matches!(group.protocol, Some("share" | "streams")) {
         for topic in subscribed {
-            let size = analysis.health.partition_count(topic).unwrap_or(0);
+            let size = analysis.state.topic_sizes.get(&topic).map_or(0, |size| size.partitions);
             for index in (0..size).take(MAX_ROWS.saturating_sub(rows.len())) {
                 let target = TopicPartition {
                     topic,

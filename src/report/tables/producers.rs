@@ -7,10 +7,8 @@ use super::counters::sum_of;
 use super::counters::{ClientTimes, Durations, TopicCounters, TopicsByClient, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::diagnosis::health::producer::ProducerAccount;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::facts::traffic::MessageDetail;
 use crate::findings::sentence::Argument;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
@@ -19,6 +17,7 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::PRODUCE_REQUEST;
+use crate::state::producer_account::ProducerAccount;
 use crate::util::name::Name;
 use crate::util::pdu::Direction;
 
@@ -136,7 +135,7 @@ impl ProducerTable {
         for traffic in &request.traffic.topics {
             self.topics.add(request, traffic);
         }
-        let MessageDetail::Produce(settings) = &request.traffic.detail else {
+        let Some(settings) = &request.traffic.producer else {
             return;
         };
         let Some(producer) = self.producers.get_or_insert_with(request.client, Producer::default) else {
@@ -205,7 +204,7 @@ impl Table for ProducerTable {
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let analysis = context.analysis;
         let mut accounts = HashMap::<_, Vec<_>>::default();
-        for ((client, target), account) in analysis.health.producers.accounts.iter() {
+        for ((client, target), account) in analysis.state.producer_accounts.iter() {
             let target = latest_name(target, analysis);
             accounts
                 .entry((client, target.topic))

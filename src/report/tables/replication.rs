@@ -8,7 +8,6 @@ use super::counters::{is_recent, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::diagnosis::component::ReaderId;
-use crate::diagnosis::health::reader::ReaderAccount;
 use crate::facts::errors::TopicPartition;
 use crate::findings::sentence::Argument;
 use crate::report::row_entries::RowOwner;
@@ -16,6 +15,7 @@ use crate::report::rows::{
     Column, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, to_total, total,
 };
 use crate::report::selection::TappedPdu;
+use crate::state::reader_account::ReaderAccount;
 use crate::util::name::Endpoint;
 use crate::util::time::Timestamp;
 
@@ -134,7 +134,7 @@ impl Table for ReplicationTable {
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let analysis = context.analysis;
         let mut rows = BTreeMap::new();
-        for ((reader, target), account) in analysis.health.readers.accounts.iter() {
+        for ((reader, target), account) in analysis.state.reader_accounts.iter() {
             let ReaderId::Replica(follower) = reader else { continue };
             let Some(position) = ReaderPosition::of(reader, account, analysis) else {
                 continue;

@@ -9,13 +9,13 @@ use super::table::Table;
 use crate::analysis::Analysis;
 use crate::facts::errors::TopicPartition;
 use crate::facts::metadata::TopicLayout;
-use crate::facts::traffic::{MessageDetail, TopicTraffic, TopicUse};
+use crate::facts::traffic::{TopicTraffic, TopicUse};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, DisplayDuration, Row, TableContext, TableSection, count, observed, optional_timestamp,
     problem, status, text, total, write_filter, write_list,
 };
-use crate::report::selection::{RecentProduces, TappedPdu};
+use crate::report::selection::TappedPdu;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Name, NameKind, RedactableText, TextSink};
 use crate::util::pdu::FrameRef;
@@ -185,7 +185,6 @@ impl TopicRow {
 #[derive(Debug, Default)]
 pub(crate) struct TopicTable {
     topics: CountedRows<Name, TopicRow>,
-    recent_produces: RecentProduces,
     /// When each batch that has not been consumed yet was produced, by topic and checksum.
     unconsumed: BoundedMap<(Name, u32), Timestamp, MAX_UNCONSUMED_BATCHES>,
 }
@@ -205,9 +204,7 @@ impl Table for TopicTable {
             return;
         }
         let now = pdu.frame_ref.time;
-        if let MessageDetail::Topics(layouts) = &pdu.traffic.detail {
-            self.add_layouts(layouts, now);
-        }
+        self.add_layouts(&pdu.traffic.layouts, now);
         for traffic in &pdu.traffic.topics {
             let Some(topic) = traffic.topic else {
                 continue;
@@ -221,7 +218,7 @@ impl Table for TopicTable {
             row.errors = row.errors.saturating_add(traffic.failed_partitions.len() as u32);
             match traffic.usage {
                 TopicUse::Produce => {
-                    let records = self.recent_produces.produced_delta(pdu, traffic);
+                    let records = traffic.produced_delta();
                     row.produced.add(traffic, records, pdu.client.id, pdu.frame_ref);
                     for checksum in &traffic.batch_checksums {
                         self.unconsumed.get_or_insert_with((topic, *checksum), || now);

@@ -3,7 +3,6 @@
 use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::Warn;
 use crate::bytes::tape::ByteRange;
-use crate::facts::client::is_replica_fetcher;
 use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
@@ -93,9 +92,9 @@ fn out_of_range(context: &RuleContext, report: &mut Reporter) {
     // A broker that copies a partition begins at offset 0, and learns like this where the log begins.
     let is_broker = || {
         context
-            .client
-            .id
-            .is_some_and(|name| is_replica_fetcher(&context.state.names.bytes(name)))
+            .state
+            .connection(context.connection)
+            .is_follower(&context.state.names)
     };
     // A topic that was created anew starts at offset 0, too.
     if context.kind.id != FETCH_RESPONSE.id

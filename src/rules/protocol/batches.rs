@@ -9,7 +9,7 @@ use crate::bytes::fault::{BatchDefect, Fault};
 use crate::bytes::tape::Tape;
 use crate::decode::message::check_batches;
 use crate::decode::records::{BatchDepth, BatchHeader, BatchOrigin, batch_headers};
-use crate::facts::traffic::PartitionEntry;
+use crate::facts::partitions::PartitionEntry;
 use crate::findings::rule::{PeerReaction, Rule, Shown};
 use crate::findings::sentence::{Argument, Sentence, say};
 use crate::findings::violation::Violation;

@@ -8,14 +8,13 @@ use super::values;
 use crate::bytes::tape::{ByteRange, FieldValue, StructView};
 use crate::decode::records::batch_headers;
 use crate::facts::errors::TopicPartition;
-use crate::facts::fetch::{self, PartitionKey};
 use crate::facts::library::Library;
+use crate::facts::partitions::{PartitionEntry, PartitionKey};
 use crate::facts::produce;
-use crate::facts::traffic::{PartitionEntry, partition_entries};
 use crate::findings::rule::{PeerReaction, Rule, Shown, Tier};
 use crate::findings::sentence::{Argument, say};
 use crate::findings::violation::Violation;
-use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_REQUEST};
+use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE};
 use crate::state::connection::RequestedPartitions;
 
 /// The rule for null records in a Produce request.
@@ -54,16 +53,13 @@ pub(super) static BEFORE_FETCH_OFFSET: Rule = Rule::violation(
 pub(crate) fn check_produce_request(
     request: &CheckedPdu,
     view: &StructView,
+    partitions: &[PartitionEntry],
     requested: &mut RequestedPartitions,
 ) -> Option<Violation> {
-    let mut violation = None;
-    for partition in partition_entries(PRODUCE_REQUEST.id, view) {
-        requested.push(partition.key());
-        if violation.is_none() {
-            violation = check_produced_partition(request, view, &partition);
-        }
-    }
-    violation
+    requested.extend(partitions.iter().map(PartitionEntry::key));
+    partitions
+        .iter()
+        .find_map(|partition| check_produced_partition(request, view, partition))
 }
 
 fn check_produced_partition(request: &CheckedPdu, view: &StructView, partition: &PartitionEntry) -> Option<Violation> {
@@ -113,6 +109,7 @@ fn check_produced_partition(request: &CheckedPdu, view: &StructView, partition: 
 pub(crate) fn check_fetch_request(
     request: &CheckedPdu,
     view: &StructView,
+    partitions: &[PartitionEntry],
     requested: &mut RequestedPartitions,
 ) -> Option<Violation> {
     const SESSION_EPOCH: u16 = FETCH_REQUEST.ord("SessionEpoch");
@@ -121,9 +118,11 @@ pub(crate) fn check_fetch_request(
         return None;
     }
     if view.int(SESSION_EPOCH).is_none_or(|epoch| epoch <= 0) {
-        requested.extend(fetch::partitions(FETCH_REQUEST.id, view).map(|partition| partition.key()));
+        requested.extend(partitions.iter().map(PartitionEntry::key));
     }
-    fetch::requested_topic_ids(view).find_map(|id| values::check_topic_id(request, id))
+    partitions
+        .iter()
+        .find_map(|partition| values::check_topic_id(request, partition.topic))
 }
 
 /// Checks that a Produce or Fetch response has exactly the `requested` partitions. `message` is the id of its type.
@@ -131,18 +130,14 @@ pub(crate) fn check_same_partitions(
     response: &CheckedPdu,
     message: u16,
     view: &StructView,
+    partitions: &[PartitionEntry],
     requested: &[PartitionKey],
 ) -> Option<Violation> {
-    let partitions = || partition_entries(message, view);
-    if requested.is_empty()
-        || partitions()
-            .map(|partition| partition.key())
-            .eq(requested.iter().copied())
-    {
+    if requested.is_empty() || partitions.iter().map(PartitionEntry::key).eq(requested.iter().copied()) {
         return None;
     }
     // A Fetch response has no partitions if it fails as a whole, or if it throttles the client (KIP-219).
-    if message == FETCH_RESPONSE.id && view.has_error_or_throttle() && partitions().next().is_none() {
+    if message == FETCH_RESPONSE.id && view.has_error_or_throttle() && partitions.is_empty() {
         return None;
     }
 
@@ -154,7 +149,7 @@ pub(crate) fn check_same_partitions(
         "The Java client needs one result for each partition of the request, or its records never complete"
     };
     let wanted: HashSet<PartitionKey> = requested.iter().copied().collect();
-    if let Some(extra) = partitions().find(|partition| !wanted.contains(&partition.key())) {
+    if let Some(extra) = partitions.iter().find(|partition| !wanted.contains(&partition.key())) {
         let cause = say!(
             "{sent} with partition {target}, which was not requested",
             sent,
@@ -163,10 +158,10 @@ pub(crate) fn check_same_partitions(
         return Some(Violation::new(&MISMATCH, extra.view.range(), cause, remedy));
     }
 
-    let present: HashSet<PartitionKey> = partitions().map(|partition| partition.key()).collect();
+    let present: HashSet<PartitionKey> = partitions.iter().map(PartitionEntry::key).collect();
     let &(topic, index) = requested.iter().find(|key| !present.contains(key))?;
     // Only a hash of the topic is kept, so its name has to come from the response.
-    let sibling = partitions().find(|partition| partition.key().0 == topic);
+    let sibling = partitions.iter().find(|partition| partition.key().0 == topic);
     let target = sibling
         .and_then(|sibling| sibling.target(names))
         .map(|sibling| TopicPartition {
@@ -181,12 +176,12 @@ pub(crate) fn check_same_partitions(
 }
 
 /// Checks the records of each partition without an error in a Fetch response.
-pub(crate) fn check_fetched_records(response: &CheckedPdu, view: &StructView) -> Option<Violation> {
-    partition_entries(FETCH_RESPONSE.id, view).find_map(|partition| {
+pub(crate) fn check_fetched_records(response: &CheckedPdu, partitions: &[PartitionEntry]) -> Option<Violation> {
+    partitions.iter().find_map(|partition| {
         if partition.batches().is_empty() {
-            check_null_records(response, &partition)
+            check_null_records(response, partition)
         } else {
-            check_fetch_offset(response, &partition)
+            check_fetch_offset(response, partition)
         }
     })
 }

@@ -112,6 +112,7 @@ pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
     infer_session_timeout(facts, registration, state);
 
     let broker = state.brokers.entry((registration.cluster, registration.broker));
+    broker.registration_error = facts.error_code().filter(|error| *error != NONE);
     if let Some(attempt) = broker
         .last_attempt
         .as_mut()
@@ -186,6 +187,9 @@ fn record_acceptance(registration: &Registration, accepted: AcceptedRegistration
     broker.offline_directories.clear();
     let previous_directories = std::mem::replace(&mut broker.directories, registration.directories.clone());
 
+    state.update_life_cycle(registration.cluster, registration.broker, response, |life| {
+        life.on_registration(registration.incarnation, response)
+    });
     state.last_registered_cluster = Some(registration.cluster);
 
     let cluster = state.clusters.entry(registration.cluster);
@@ -288,13 +292,7 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
     broker.offline_directories = offline_directories(&facts.message).map(|(id, _)| id).collect();
 
     if request.wants_shutdown {
-        broker.fenced = None;
-        broker.shutting_down.get_or_insert((facts.id, facts.now));
-        if broker.status != BrokerStatus::Gone {
-            if let Some(change) = broker.set_status(BrokerStatus::ShuttingDown) {
-                state.changes.record(facts.id, Change::Broker(id, change));
-            }
-        }
+        on_shutdown_request(cluster, id, facts.pdu_ref(), state);
     }
     *state.timeouts.entry(cluster) = bounds;
 
@@ -305,6 +303,26 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, request: &HeartbeatRequest, st
     {
         set_requester(facts, id, process, state);
     }
+}
+
+/// Applies a heartbeat that requests a controlled shutdown.
+fn on_shutdown_request(cluster: Name, id: i32, at: PduRef, state: &mut State) {
+    let broker = state.brokers.entry((cluster, id));
+    broker.fenced = None;
+    broker.shutting_down.get_or_insert((at.pdu, at.time));
+    if broker.status != BrokerStatus::Gone {
+        if let Some(change) = broker.set_status(BrokerStatus::ShuttingDown) {
+            state.changes.record(at.pdu, Change::Broker(id, change));
+        }
+    }
+    // The record that fences the broker may come before the response.
+    state.update_life_cycle(cluster, id, at, |life| {
+        if life.is_just_unfenced(at) {
+            life.on_status(BrokerStatus::ShuttingDown, at)
+        } else {
+            None
+        }
+    });
 }
 
 /// The series of evenly late heartbeats that ends with this one. Returns `None` unless the broker was running after its
@@ -399,5 +417,11 @@ pub(crate) fn on_heartbeat_response(facts: &Facts, response: &HeartbeatResponse,
     };
     if let Some(change) = broker.set_status(status) {
         state.changes.record(facts.id, Change::Broker(request.broker, change));
+    }
+    if response.is_fenced.is_some() || status.is_stopping() {
+        state.update_life_cycle(request.cluster, request.broker, facts.pdu_ref(), |life| {
+            life.reached_offset = request.offset;
+            life.on_status(status, facts.pdu_ref())
+        });
     }
 }

@@ -12,7 +12,7 @@ use crate::schema::messages::{CREATE_TOPICS_RESPONSE, FIND_COORDINATOR_REQUEST, 
 use crate::state::State;
 use crate::state::client::{BootstrapAttempts, RejectedForward, TransactionalProducer};
 use crate::state::replicas::IsrSource;
-use crate::state::topic::{PERSISTENT_ERRORS, UNKNOWN_TOPIC};
+use crate::state::topic::{PERSISTENT_ERRORS, TopicSize, UNKNOWN_TOPIC};
 use crate::util::name::{Name, NameKind};
 use crate::util::time::TimeDelta;
 
@@ -68,6 +68,7 @@ pub(crate) fn on_metadata_response(facts: &Facts, state: &mut State) {
     count_bootstrap_attempt(facts, state);
     if facts.is_complete {
         record_cluster(facts, state);
+        record_topic_sizes(facts, state);
         record_isrs(facts, state);
     }
     update_failing_topics(facts, state);
@@ -107,6 +108,24 @@ fn record_cluster(facts: &Facts, state: &mut State) {
     client.record_cluster_id(cluster, facts.pdu_ref());
     state.clients.has_two_clusters |= client.other_cluster.is_some();
     state.servers.all.entry(facts.server).metadata_cluster = Some(cluster);
+}
+
+/// Records the number of partitions of each topic in a Metadata response.
+fn record_topic_sizes(facts: &Facts, state: &mut State) {
+    let since = facts.pdu_ref();
+    for (topic, partitions) in metadata::partition_counts(&facts.message, &state.names) {
+        let before = state.topic_sizes.get(&topic).map(|known| known.partitions);
+        if before != Some(partitions) {
+            state.topic_sizes.insert(
+                topic,
+                TopicSize {
+                    partitions,
+                    since,
+                    before,
+                },
+            );
+        }
+    }
 }
 
 /// Records the replicas and the ISR of each partition in a Metadata response.

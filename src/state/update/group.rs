@@ -6,13 +6,24 @@ use crate::facts::group::{
     PendingGroupRequest, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
 };
 use crate::facts::message::Facts;
-use crate::schema::messages::{JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, SYNC_GROUP_RESPONSE};
+use crate::schema::error_codes::code;
+use crate::schema::messages::{
+    JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, SHARE_GROUP_HEARTBEAT_RESPONSE, SYNC_GROUP_RESPONSE,
+};
 use crate::state::State;
 use crate::state::changes::{Change, GroupChange};
 use crate::state::client::Membership;
 use crate::state::group::{Assignment, GroupMember, record_state};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Name, NameKind};
+
+/// The codes in a JoinGroup response of a coordinator that goes on with the rebalance.
+const REBALANCE_CODES: [i64; 4] = [
+    code("NONE"),
+    code("MEMBER_ID_REQUIRED"),
+    code("REBALANCE_IN_PROGRESS"),
+    code("UNKNOWN_MEMBER_ID"),
+];
 
 /// Applies a request of a member. Returns the data to keep for its response.
 pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {
@@ -42,7 +53,7 @@ pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut Stat
 fn to_pending(facts: &Facts, request: &GroupRequest, state: &State) -> PendingGroupRequest {
     let group = state.names.intern(NameKind::Group, request.group);
     let member_id = MemberId::of(request.member_id);
-    let member = member_id.and_then(|id| state.groups.get(&group)?.members.all().get(&id));
+    let member = state.member(group, member_id);
 
     let instance_id = match request.instance_id {
         Some(id) => Some(state.names.intern(NameKind::Id, id)),
@@ -76,6 +87,7 @@ fn to_pending(facts: &Facts, request: &GroupRequest, state: &State) -> PendingGr
 
 /// Adds the group if it is new. In the classic protocol, a JoinGroup request also starts or continues a rebalance.
 fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mut State) {
+    state.connection_mut(facts.connection).left_group = None;
     let group = state.groups.entry(name);
     if facts.kind.id != JOIN_GROUP_REQUEST.id {
         return;
@@ -128,6 +140,7 @@ fn new_member(request: &PendingGroupRequest, facts: &Facts) -> GroupMember {
 }
 
 fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mut State) {
+    state.connection_mut(facts.connection).left_group = Some(name);
     for leaving in request.leaving_members() {
         let member = match (state.groups.get_mut(&name), MemberId::of(leaving.member_id)) {
             (Some(group), Some(id)) => group.members.remove(id),
@@ -161,6 +174,14 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
         return;
     };
     let (error, _) = response.error;
+    if facts.kind.id == JOIN_GROUP_RESPONSE.id {
+        let rejected = &mut state.groups.entry(request.group).rejected_join;
+        if REBALANCE_CODES.contains(&error) {
+            rejected.take_if(|(client, _)| *client == facts.client);
+        } else {
+            *rejected = Some((facts.client, error));
+        }
+    }
     if error == 0 {
         let assigned = response.assigned_partitions(facts.kind, &state.names);
         let has_assignment = assigned.is_some();
@@ -171,11 +192,10 @@ pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut S
         record_protocol(facts, request, response, state);
         if has_assignment {
             if let Some(id) = request.member.or_else(|| MemberId::of(response.member_id)) {
-                state
-                    .groups
-                    .entry(request.group)
-                    .members
-                    .record_partitions(id, assigned);
+                let is_shared = facts.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id;
+                let at = if is_shared { None } else { Some(facts.pdu_ref()) };
+                let group = state.groups.entry(request.group);
+                group.members.record_assignment(id, assigned, at);
             }
         }
     } else {
@@ -275,18 +295,9 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
     if facts.kind.id == SYNC_GROUP_RESPONSE.id {
         group.rebalance = None;
     }
-    if let Some(count) = response.assigned_partition_count(facts.kind) {
-        if let Some(id) = request.member.or(joined_id) {
-            group.members.record_assignment(id, count, facts.pdu_ref());
-        }
-    }
 
-    let Some(generation) = response.generation else { return };
-    let has_rebalanced = group.record_generation(generation);
-    if has_rebalanced {
-        if !is_new_member {
-            group.count_rebalance(facts.client, facts.pdu_ref());
-        }
+    let series = state.rebalances.series(request.group);
+    if series.is_some_and(|series| series.all.last.pdu == facts.id) {
         state
             .changes
             .record(facts.id, Change::Group(request.group, GroupChange::Rebalanced));

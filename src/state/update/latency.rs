@@ -2,12 +2,9 @@
 
 use std::ops::Range;
 
-use smallvec::SmallVec;
-
-use crate::bytes::tape::StructView;
 use crate::decode::records::batch_headers;
-use crate::facts::fetch::{self, FetchConfig};
-use crate::facts::produce;
+use crate::facts::fetch::FetchConfig;
+use crate::facts::partitions::PartitionEntry;
 use crate::net::correlation::Exchange;
 use crate::net::recognize::Side;
 use crate::net::tcp::WindowScale;
@@ -88,7 +85,7 @@ pub(crate) fn on_request(api: i16, times: MessageTimes, connection: &mut Connect
 /// Records the offsets that a Fetch request acknowledges, if a follower has sent it.
 ///
 /// The connection must still have the fetch offsets of the previous request.
-pub(crate) fn on_follower_fetch(request: &StructView, id: ConnectionId, now: Timestamp, state: &mut State) {
+pub(crate) fn on_follower_fetch(partitions: &[PartitionEntry], id: ConnectionId, now: Timestamp, state: &mut State) {
     if state.latency.is_skipped {
         return;
     }
@@ -98,14 +95,14 @@ pub(crate) fn on_follower_fetch(request: &StructView, id: ConnectionId, now: Tim
     };
     let Some(leader) = connection.server() else { return };
 
-    for partition in fetch::partitions(FETCH_REQUEST.id, request) {
+    for partition in partitions {
         let Some(&previous_offset) = connection.fetch_offsets.get(&partition.key()) else {
             continue;
         };
         if previous_offset < partition.offset {
             let ack = FollowerAck {
                 follower,
-                partition: partition.index,
+                partition: partition.index.into(),
                 offsets: previous_offset..partition.offset,
                 time: now,
             };
@@ -115,7 +112,7 @@ pub(crate) fn on_follower_fetch(request: &StructView, id: ConnectionId, now: Tim
 }
 
 /// Stores the totals of a Fetch response in its outcome, if a follower gets it. So a follower that is behind is not idle.
-pub(crate) fn on_follower_response(response: &StructView, id: ConnectionId, state: &mut State) {
+pub(crate) fn on_follower_response(partitions: &[PartitionEntry], id: ConnectionId, state: &mut State) {
     if state.latency.is_skipped {
         return;
     }
@@ -124,7 +121,7 @@ pub(crate) fn on_follower_response(response: &StructView, id: ConnectionId, stat
         return;
     }
     let mut stats = FetchStats::default();
-    for partition in fetch::partitions(FETCH_RESPONSE.id, response) {
+    for partition in partitions {
         let Some(&fetch_offset) = connection.fetch_offsets.get(&partition.key()) else {
             continue;
         };
@@ -139,7 +136,12 @@ pub(crate) fn on_follower_response(response: &StructView, id: ConnectionId, stat
 }
 
 /// Finds the follower that a Produce request with `acks=all` had to wait for, and stores it in the response's outcome.
-pub(crate) fn find_slowest_follower(response: &StructView, id: ConnectionId, sent_at: Timestamp, state: &mut State) {
+pub(crate) fn find_slowest_follower(
+    partitions: &[PartitionEntry],
+    id: ConnectionId,
+    sent_at: Timestamp,
+    state: &mut State,
+) {
     /// The number of partitions that are checked. A request has either a few large partitions, or many similar ones.
     const MAX_PARTITIONS: usize = 16;
 
@@ -149,26 +151,16 @@ pub(crate) fn find_slowest_follower(response: &StructView, id: ConnectionId, sen
         return;
     };
 
-    let mut appends = SmallVec::<[(i32, i64); MAX_PARTITIONS]>::new();
-    produce::for_each_result(response, &state.names, |append| {
-        if append.error != 0 {
-            return;
-        }
-        if let Some(partition) = append.target.partition {
-            if appends.len() < MAX_PARTITIONS {
-                appends.push((partition, append.base_offset));
-            }
-        }
-    });
-
     // The broker cannot have appended the records before it had finished the previous request.
     let since = connection
         .latency
         .accounted_until
         .map_or(sent_at, |previous_end| previous_end.max(sent_at));
-    let slowest = appends
-        .into_iter()
-        .filter_map(|(partition, offset)| acks.slowest_follower(partition.into(), offset, since))
+    let slowest = partitions
+        .iter()
+        .filter(|partition| !partition.has_error())
+        .take(MAX_PARTITIONS)
+        .filter_map(|partition| acks.slowest_follower(partition.index.into(), partition.base_offset()?, since))
         .max_by_key(|follower| follower.to);
     state.connection_mut(id).latency.outcome.slowest_follower = slowest;
 }

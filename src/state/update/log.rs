@@ -1,17 +1,38 @@
 //! Updates the state from the records of the metadata log.
 
-use crate::facts::fetch;
 use crate::facts::log::{LogEntry, LogRecord};
 use crate::facts::message::Facts;
 use crate::facts::replicas::IsrUpdate;
-use crate::state::State;
+use crate::schema::messages::FETCH_RESPONSE;
 use crate::state::broker::BrokerStatus;
 use crate::state::changes::{BrokerChange, Change};
 use crate::state::replicas::IsrSource;
+use crate::state::{State, Transition};
 use crate::util::name::Name;
 
-/// Applies the metadata records in a Fetch or FetchSnapshot response.
-pub(crate) fn apply_records(facts: &Facts, state: &mut State) {
+/// Applies the part of the metadata log that a message contains, if any.
+pub(super) fn on_message(facts: &Facts, state: &mut State) {
+    let (message, cluster) = match facts.quorum_message {
+        Some(response) if facts.kind.id == FETCH_RESPONSE.id => response,
+        _ => return apply_records(facts, i64::MAX, state),
+    };
+    let Some(partition) = facts.partitions.first() else {
+        return;
+    };
+    let log = state.logs.entry(cluster);
+    if message.error == 0 && partition.offset >= 0 {
+        log.live_from.get_or_insert(partition.offset);
+    }
+    let live_from = log.live_from.unwrap_or(i64::MAX);
+    apply_records(facts, live_from, state);
+    apply_partition_changes(facts, partition.batches(), cluster, state);
+}
+
+/// Applies the metadata records in a response. Those from the offset `live_from` on were written during the capture.
+fn apply_records(facts: &Facts, live_from: i64, state: &mut State) {
+    if facts.log.is_empty() {
+        return;
+    }
     let cluster = state.cluster_of_log(facts.connection);
     for entry in facts.log {
         update_cluster(facts, entry, cluster, state);
@@ -21,7 +42,7 @@ pub(crate) fn apply_records(facts: &Facts, state: &mut State) {
             .is_none_or(|log| log.progress.is_new(entry, facts.connection));
         if is_new {
             infer_session_timeout(facts, entry, cluster, state);
-            update_broker_status(facts, entry, cluster, state);
+            update_broker_status(facts, entry, cluster, live_from, state);
         }
 
         update_process(facts, entry, cluster, state);
@@ -57,7 +78,7 @@ fn update_cluster(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut St
 }
 
 /// Applies a new record to the status of the broker that it names.
-fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut State) {
+fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, live_from: i64, state: &mut State) {
     let offset = entry.offset;
     let (id, change) = match entry.record {
         LogRecord::Registered { broker, .. } => (broker, BrokerChange::RegisteredInLog { offset }),
@@ -75,6 +96,20 @@ fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, state: &
         LogRecord::Unregistered { .. } => BrokerStatus::Gone,
         _ => BrokerStatus::Running,
     };
+
+    if offset >= live_from {
+        let at = facts.pdu_ref();
+        state.update_life_cycle(cluster, id, at, |life| match entry.record {
+            // A node may fetch a record late, when heartbeats have already shown a later status.
+            _ if offset <= life.reached_offset => None,
+            LogRecord::Registered { incarnation, .. } => life.on_registration(incarnation, at),
+            LogRecord::Fenced { fenced: true, .. } => life.on_fencing_record(at),
+            _ => life.on_status(status, at),
+        });
+        if matches!(status, BrokerStatus::ShuttingDown | BrokerStatus::Running) {
+            state.logs.entry(cluster).has_shutdown = status == BrokerStatus::ShuttingDown;
+        }
+    }
 
     let broker = state
         .broker_key_for_log(cluster, id)
@@ -141,24 +176,26 @@ fn infer_session_timeout(facts: &Facts, entry: &LogEntry, cluster: Name, state: 
     *state.timeouts.entry(stored_cluster) = bounds;
 }
 
-/// Applies the ISR changes in a Fetch response for the metadata log.
-///
-/// A change record does not say which replicas a partition should have. So nothing is read unless other messages have
-/// listed replicas.
-pub(crate) fn apply_isr_changes(facts: &Facts, cluster: Name, state: &mut State) {
-    if state.replicas.is_empty() {
+/// Applies the changes of leaders and ISRs in `batches` of the metadata log.
+fn apply_partition_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State) {
+    if batches.is_empty() {
         return;
     }
-    for partition in fetch::partitions(facts.kind.id, &facts.message) {
-        let batches = partition.batches();
-        if batches.is_empty() {
-            continue;
-        }
-        let log = state.logs.entry(cluster);
-        log.next_isr_offset = IsrUpdate::for_each_in_log(batches, log.next_isr_offset, |update| {
-            state
-                .replicas
-                .apply(&update, IsrSource::Log, facts.pdu_ref(), |_| false);
-        });
+    let at = facts.pdu_ref();
+    let log = state.logs.entry(cluster);
+    let mut from = log.next_isr_offset;
+    if !state.replicas.knows_replicas {
+        // Older changes could only show which replicas are out of sync.
+        let Some(live_from) = log.live_from else { return };
+        from = from.max(live_from);
     }
+    log.next_isr_offset = IsrUpdate::for_each_in_log(batches, from, |update, batch_end| {
+        if log.live_from.is_none_or(|live_from| batch_end <= live_from) {
+            state.replicas.apply(&update, IsrSource::Log, at, |_| false);
+            return;
+        }
+        let mut change = state.replicas.apply_change(update, IsrSource::Log, at, &state.names);
+        change.is_during_shutdown = log.has_shutdown;
+        state.transitions.push(Transition::Partition(change));
+    });
 }

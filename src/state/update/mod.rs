@@ -1,5 +1,6 @@
 //! Updates the state from a message, after the rules have seen it.
 
+pub(crate) mod accounts;
 mod broker;
 mod client;
 mod group;
@@ -10,9 +11,9 @@ mod quorum;
 mod rebalance;
 mod session;
 
-use super::State;
 use super::replicas::IsrSource;
 use super::topic::DELETED_TOPIC_ERRORS;
+use super::{State, Transition};
 use crate::facts::message::{Facts, MessageContent, PendingCommit, RequestInfo};
 use crate::facts::offsets::OffsetCommit;
 use crate::facts::replicas::IsrUpdate;
@@ -62,6 +63,9 @@ pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     let mut info = apply_content(facts, state);
 
     if let Some(commit) = OffsetCommit::read(facts.kind, &facts.message, &state.names) {
+        if let Some(group) = state.groups.get_mut(&commit.group) {
+            group.has_tried_commit = true;
+        }
         let member = info.group_request().cloned();
         info = RequestInfo::Commit(Box::new(PendingCommit { commit, member }));
     } else if let RequestInfo::Commit(pending) = facts.request_info {
@@ -72,17 +76,12 @@ pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
 
     if let Some((message, cluster)) = facts.quorum_message {
         info = quorum::on_message(facts, message, cluster, state);
-        if facts.kind.id == FETCH_RESPONSE.id {
-            log::apply_isr_changes(facts, cluster, state);
-        }
     }
     if is_from_active_controller(facts) {
         let connection = state.connection_mut(facts.connection);
         connection.first_leader_response.get_or_insert(facts.id);
     }
-    if !facts.log.is_empty() {
-        log::apply_records(facts, state);
-    }
+    log::on_message(facts, state);
     info
 }
 
@@ -144,8 +143,9 @@ fn apply_other(facts: &Facts, state: &mut State) {
 
 fn on_alter_partition_response(facts: &Facts, state: &mut State) {
     for update in IsrUpdate::from_alter_partition(&facts.message) {
-        state
+        let change = state
             .replicas
-            .apply(&update, IsrSource::AlterPartition, facts.pdu_ref(), |_| false);
+            .apply_change(update, IsrSource::AlterPartition, facts.pdu_ref(), &state.names);
+        state.transitions.push(Transition::Partition(change));
     }
 }

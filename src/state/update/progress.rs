@@ -3,13 +3,13 @@
 use foldhash::HashSet;
 use smallvec::SmallVec;
 
-use crate::bytes::tape::StructView;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::{ResponseError, TopicPartition};
 use crate::facts::fetch::FetchedPartition;
 use crate::facts::message::{Facts, PendingCommit, RequestInfo};
 use crate::facts::offsets;
-use crate::facts::produce::{self, ProduceInfo};
+use crate::facts::partitions::PartitionEntry;
+use crate::facts::produce::ProduceInfo;
 use crate::state::State;
 use crate::state::client::FetchHistory;
 use crate::state::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, record_lag};
@@ -195,6 +195,7 @@ fn record_start(
     if let Some(offset) = resuming.committed {
         if progress.committed.is_none_or(|known| known.offset != offset) {
             progress.committed = Some(CommittedOffset { offset, by: None });
+            progress.is_commit_short = false;
             progress.stalled_commits = None;
         }
     }
@@ -257,6 +258,7 @@ pub(super) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: 
     };
 
     let group = state.groups.entry(commit.group);
+    group.has_tried_commit = true;
     let mut advanced = SmallVec::<[(TopicPartition, i64); 8]>::new();
     let mut total = CommitProgress::default();
     for &(target, offset) in &commit.offsets {
@@ -265,9 +267,11 @@ pub(super) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: 
         }
 
         let mut has_backlog = false;
+        let mut last_record = None;
         if let Some(consumed) = state.consumed.get_mut(&(facts.client, target)) {
             consumed.record_commit(offset);
             has_backlog = consumed.has_records_from(offset);
+            last_record = consumed.last_record();
         }
 
         total.has_backlog |= has_backlog;
@@ -278,6 +282,9 @@ pub(super) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: 
             }
             if progress.record_commit(CommittedOffset { offset, by }, has_backlog, response) {
                 advanced.push((target, offset));
+            }
+            if let Some(last_record) = last_record {
+                progress.compare_commit(offset, last_record);
             }
         });
     }
@@ -298,7 +305,7 @@ pub(super) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: 
 ///
 /// This is the most common message, so it is applied directly from its fields, without building [`Facts`].
 pub(crate) fn on_produce_response(
-    view: &StructView,
+    partitions: &[PartitionEntry],
     response: PduRef,
     client: ClientKey,
     server: Endpoint,
@@ -308,11 +315,10 @@ pub(crate) fn on_produce_response(
     let expired_timestamp = request.and_then(|request| request.expired_timestamp);
     let transactional_id = request.and_then(|request| request.transactional_id);
 
-    produce::for_each_result(view, &state.names, |appended| {
-        if appended.error != 0 {
-            return;
-        }
-        let offset = appended.base_offset;
+    for partition in partitions {
+        let (Some(target), Some(offset)) = (partition.target(&state.names), partition.base_offset()) else {
+            continue;
+        };
         let append = LastAppend {
             offset,
             server,
@@ -320,7 +326,7 @@ pub(crate) fn on_produce_response(
         };
         let produced = state
             .produced
-            .get_or_insert_with((client, appended.target), || ProducedPartition {
+            .get_or_insert_with((client, target), || ProducedPartition {
                 first_offset: offset,
                 first_response: response,
                 expired_timestamp,
@@ -338,14 +344,14 @@ pub(crate) fn on_produce_response(
                 servers: Some([produced.last.server, server]),
                 has_two_logs: false,
             };
-            state.truncations.get_or_insert_with(appended.target, || truncation);
+            state.truncations.get_or_insert_with(target, || truncation);
         } else if !state.truncations.is_empty() {
-            if let Some(truncation) = state.truncations.get_mut(&appended.target) {
+            if let Some(truncation) = state.truncations.get_mut(&target) {
                 truncation.record_append(append);
             }
         }
         produced.last = append;
-        produced.log_start_offset = appended.log_start_offset;
+        produced.log_start_offset = partition.log_start_after_append();
 
         if let Some(transactional_id) = transactional_id {
             let last_end = state.clients.get(client).map(|client| client.transaction_end);
@@ -360,8 +366,8 @@ pub(crate) fn on_produce_response(
         if state.clients.has_two_clusters {
             let cluster = state.servers.get(server).metadata_cluster;
             if let Some(client) = state.clients.all.get_mut(&client) {
-                client.record_produce(appended.target.topic, cluster);
+                client.record_produce(target.topic, cluster);
             }
         }
-    });
+    }
 }

@@ -10,7 +10,6 @@ use crate::facts::group::{
 use crate::facts::message::Facts;
 use crate::schema::messages::{HEARTBEAT_RESPONSE, JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, SYNC_GROUP_RESPONSE};
 use crate::state::State;
-use crate::state::group::GroupMember;
 use crate::state::rebalance::{Assignee, JoinStage, MemberLabel, RebalanceStart, RebalanceTrigger, TriggerKind};
 use crate::util::name::Name;
 use crate::util::time::{TimeDelta, Timestamp};
@@ -40,14 +39,12 @@ pub(super) fn on_request(facts: &Facts, request: &GroupRequest, pending: &Pendin
     }
 }
 
-fn member(group: Name, id: Option<MemberId>, state: &State) -> Option<&GroupMember> {
-    state.groups.get(&group)?.members.all().get(&id?)
-}
-
 /// Whether a request has a subscription that differs from the member's last one.
 fn is_resubscribing(request: &PendingGroupRequest, state: &State) -> bool {
     let Some(new) = &request.subscription else { return false };
-    let old = member(request.group, request.member, state).and_then(|member| member.subscription.as_ref());
+    let old = state
+        .member(request.group, request.member)
+        .and_then(|member| member.subscription.as_ref());
     old.is_some_and(|old| old != new)
 }
 
@@ -80,7 +77,7 @@ fn started_by(facts: &Facts, kind: TriggerKind) -> RebalanceStart {
 
 fn on_join_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
     let stage = pending.member.and_then(|id| state.rebalances.join_stages.remove(&id));
-    let is_known = member(pending.group, pending.member, state).is_some();
+    let is_known = state.member(pending.group, pending.member).is_some();
     let start = if pending.member.is_none() || stage == Some(JoinStage::GotMemberId) {
         started_by(facts, TriggerKind::Joined)
     } else if is_resubscribing(pending, state) {
@@ -118,7 +115,7 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, pending: &PendingGrou
     }
 
     // An admin client can remove a member, too.
-    let known = member(pending.group, id, state);
+    let known = state.member(pending.group, id);
     let label = match known {
         Some(member) => MemberLabel::Client(member.client),
         None if pending.member.is_some() => MemberLabel::Client(facts.client),
@@ -151,7 +148,7 @@ fn on_proposal(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequ
         let Some(id) = MemberId::of(proposed.member_id) else {
             continue;
         };
-        let member = match member(pending.group, Some(id), state) {
+        let member = match state.member(pending.group, Some(id)) {
             Some(member) => MemberLabel::Client(member.client),
             None => MemberLabel::Listed(MemberId::prefix(proposed.member_id, &state.names)),
         };
@@ -166,6 +163,9 @@ fn on_proposal(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequ
 /// Applies a response with an error code.
 pub(super) fn on_error(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
     let (error, _) = response.error;
+    if let Some(id) = request.member.filter(|id| state.rebalances.is_settled(*id)) {
+        state.rebalances.join_stages.remove(&id);
+    }
     // A commit also fails with this error while the members fetch the assignments of a finished rebalance.
     let is_of_membership = [HEARTBEAT_RESPONSE.id, SYNC_GROUP_RESPONSE.id].contains(&facts.kind.id);
     if error == REBALANCE_IN_PROGRESS && is_of_membership {
@@ -186,7 +186,9 @@ fn confirm(facts: &Facts, request: &PendingGroupRequest, state: &mut State) {
     if request.generation.map(i64::from) < state.rebalances.generation(request.group) {
         return;
     }
-    let timeouts = member(request.group, request.member, state).map_or(request.timeouts, |member| member.timeouts);
+    let timeouts = state
+        .member(request.group, request.member)
+        .map_or(request.timeouts, |member| member.timeouts);
     let timeout = timeouts.max_poll_interval() + timeouts.session();
     state.rebalances.confirm(request.group, noticed_at(facts), timeout);
 }
@@ -224,13 +226,21 @@ fn is_new_generation(generation: i64, facts: &Facts, request: &PendingGroupReque
     }
 }
 
+/// Adds the rebalance that has led to the new `generation` in a response.
+fn add(facts: &Facts, request: &PendingGroupRequest, generation: i64, start: RebalanceStart, state: &mut State) {
+    let member = state.member(request.group, request.member).map(|member| member.client);
+    state
+        .rebalances
+        .add(request.group, generation, start, facts.pdu_ref(), member);
+}
+
 fn on_join_response(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
     let Some(generation) = response.generation else { return };
     if is_new_generation(generation, facts, request, state) {
         let pending = state.rebalances.take_pending(request.group, facts.now);
         // Nothing is pending if the member has left while it waited for this response.
         let start = pending.unwrap_or_else(|| noticed_at_request(facts, request));
-        state.rebalances.add(request.group, generation, start);
+        add(facts, request, generation, start, state);
     } else {
         state.rebalances.record_initial_generation(request.group, generation);
         state.rebalances.withdraw(request.group, facts.request);
@@ -255,15 +265,18 @@ fn on_sync_response(
     assigned: Option<&Rc<[TopicPartition]>>,
     state: &mut State,
 ) {
-    let (Some(id), Some(generation)) = (request.member, request.generation) else {
-        return;
-    };
+    let Some(id) = request.member else { return };
     let has_kept_partitions = state.rebalances.join_stages.remove(&id) == Some(JoinStage::KeepsPartitions);
-    let previous = member(request.group, Some(id), state).and_then(|member| member.partitions.as_ref());
+    let member = state.member(request.group, Some(id));
+    let previous = member.and_then(|member| member.partitions.as_ref());
     if has_kept_partitions && has_more(previous, assigned) {
         state.rebalances.join_stages.insert(id, JoinStage::MustRevoke);
+    } else if assigned.is_some_and(|new| previous.is_none_or(|old| new.len() >= old.len())) {
+        state.rebalances.join_stages.insert(id, JoinStage::Settled);
     }
-    assign(facts, request.group, generation.into(), id, assigned.cloned(), state);
+    if let Some(generation) = request.generation {
+        assign(facts, request.group, generation.into(), id, assigned.cloned(), state);
+    }
 }
 
 /// Applies a heartbeat response of a protocol in which the coordinator assigns the partitions (KIP-848, KIP-932 and
@@ -289,9 +302,7 @@ fn on_epoch(
     if is_new_generation(epoch, facts, request, state) {
         let pending = state.rebalances.take_pending(request.group, facts.now);
         let start = if request.is_join { Some(joined) } else { pending };
-        state
-            .rebalances
-            .add(request.group, epoch, start.unwrap_or_else(|| noticed_at(facts)));
+        add(facts, request, epoch, start.unwrap_or_else(|| noticed_at(facts)), state);
     } else if is_dynamic_join && state.rebalances.generation(request.group) == Some(epoch) {
         // The coordinator has put off the next assignment.
         state
@@ -303,7 +314,9 @@ fn on_epoch(
         return;
     }
 
-    let previous = member(request.group, Some(id), state).and_then(|member| member.partitions.clone());
+    let previous = state
+        .member(request.group, Some(id))
+        .and_then(|member| member.partitions.clone());
     let has_new_epoch = request.generation.map(i64::from) != Some(epoch);
     if has_new_epoch || has_more(assigned, previous.as_ref()) {
         assign(facts, request.group, epoch, id, assigned.cloned().or(previous), state);
