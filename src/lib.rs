@@ -53,14 +53,14 @@
 // ```text
 // Wireshark (epan) ─┐  segments, PDUs, and what                 ┌─► Tape + Summary ─► protocol tree, columns, `Message`
 //                   ├─ TCP, TLS and DNS show ─────► Analysis ───┤
-// files (offline) ──┘                                           └─► facts ─► state, rules, health ─► Report ─► text, JSON, HTML, windows
+// files (offline) ──┘                                           └─► facts ─► checks, state, engine ─► Report ─► text, JSON, HTML, windows
 // ```
 //
 // All unsafe code is in `epan`, behind the feature `plugin`. The rest has no global state but the lists of fields of each version, which
 // never change once they are made. Values in a message never determine how much memory is allocated.
 //
 // The modules are layers. Each one imports only modules to its left: `util` < `bytes` < `thresholds` < `schema` < `decode` < `net` <
-// `facts` < `state` < `findings` < `rules` < `diagnosis` < `summary` < `analysis` < `report` < `export` < `epan` < `offline` < `bin`.
+// `facts` < `state` < `diagnosis` < `checks` < `summary` < `analysis` < `report` < `export` < `epan` < `offline` < `bin`.
 
 #![cfg_attr(not(feature = "plugin"), forbid(unsafe_code))]
 #![deny(unsafe_code)]
@@ -77,11 +77,11 @@ mod diagnosis;
 mod epan;
 mod export;
 mod facts;
-mod findings;
+
+mod checks;
 mod net;
 mod offline;
 mod report;
-mod rules;
 mod schema;
 mod state;
 mod summary;
@@ -98,6 +98,9 @@ pub mod internals {
     pub mod bytes {
         pub use crate::bytes::*;
     }
+    pub mod checks {
+        pub use crate::checks::*;
+    }
     pub mod decode {
         pub use crate::decode::*;
     }
@@ -110,9 +113,7 @@ pub mod internals {
     pub mod facts {
         pub use crate::facts::*;
     }
-    pub mod findings {
-        pub use crate::findings::*;
-    }
+
     pub mod net {
         pub use crate::net::*;
     }
@@ -122,9 +123,7 @@ pub mod internals {
     pub mod report {
         pub use crate::report::*;
     }
-    pub mod rules {
-        pub use crate::rules::*;
-    }
+
     pub mod schema {
         pub use crate::schema::*;
     }
@@ -142,13 +141,13 @@ pub mod internals {
 // The public API is this list. All else is `pub(crate)`, unless tests need it.
 pub use bytes::expert::Severity;
 pub use diagnosis::component::ComponentKind;
-pub use diagnosis::status::Status;
+pub use diagnosis::component::Status;
+pub use diagnosis::sentence::Certainty;
 pub use export::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic, Validity};
 pub use export::message::Message;
 pub use export::object_tree::DecodedField;
 pub use export::records::record::{Record, RecordDirection, RecordHeader, RecordStatus, TimestampType};
 pub use export::value::Value;
-pub use findings::sentence::Certainty;
 pub use offline::decoder::{Decoder, decode};
 pub use offline::messages::Messages;
 pub use offline::pipeline::ReadStep;

@@ -1,42 +1,40 @@
-//! Reads the facts of a PDU, applies the rules to them, and then updates the state.
+//! Reads the facts of a PDU, applies the checks to them, and then updates the state.
 //!
-//! The order matters: if the state were updated first, a rule would compare a message with itself.
+//! The order matters: if the state were updated first, a check would compare a message with itself.
+
+use std::ops::Deref;
 
 use super::conversation::{NewPdu, count_header};
 use super::pdu::{Pdu, Summary};
 use super::violations::DecodedPdu;
-use super::{copies, events, resolve};
+use super::{copies, events};
 use crate::bytes::tape::{ByteRange, FieldIndex, StructView, Tape};
+use crate::checks;
+use crate::checks::context::Context;
+use crate::checks::protocol::batches::BatchChecker;
 use crate::decode::message::ForwardedMessage;
-use crate::diagnosis::health::Health;
-use crate::facts::client::{ClientKey, ForwardedClient, raft_node_id};
+use crate::diagnosis::engine::Engine;
+use crate::facts::client::{ClientKey, ForwardedClient};
 use crate::facts::errors::ResponseErrors;
 use crate::facts::fetch::{self, FetchConfig, FetchedPartition};
 use crate::facts::group::{self, GroupRequest, GroupResponse};
-use crate::facts::message::{Facts, MessageContent, RequestInfo, SeenMessage};
-use crate::facts::partitions::{PartitionEntry, read_partitions};
-use crate::facts::produce::ProduceInfo;
+use crate::facts::message::{Facts, MessageContent, RequestInfo};
+use crate::facts::partitions::read_partitions;
 use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, Registration};
 use crate::facts::sasl::SaslStep;
 use crate::facts::versions::ApiVersions;
 use crate::facts::{log, quorum};
-use crate::findings::check::RuleContext;
-use crate::findings::journal::Journal;
-use crate::findings::problem::Site;
-use crate::findings::reporter::{Reporter, Trigger};
-use crate::findings::subject::{Subject, Who};
 use crate::net::correlation::Exchange;
 use crate::net::framing::detect_foreign_protocol;
 use crate::net::pdus::{ForwardedHeader, PduKind};
 use crate::net::recognize::{Side, expects_no_response};
-use crate::rules;
 use crate::schema::messages::*;
 use crate::schema::{self, Direction, MessageSpec};
 use crate::state::connection::{PendingRequest, ThrottleDoubt};
 use crate::state::latency::tracker::MessageTimes;
-use crate::state::update::{STATE_ONLY_MESSAGES, accounts, apply_message, latency, progress};
+use crate::state::update::{accounts, apply_message, latency, progress};
 use crate::state::{State, raft};
-use crate::util::pdu::{FrameRef, PduRef};
+use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
 
 /// Processes the message in a new PDU, and the message that it forwards if it is an Envelope. A request is then stored
@@ -47,24 +45,27 @@ pub(crate) fn diagnose(
     pdu: &Pdu,
     tape: &Tape,
     state: &mut State,
-    journal: &mut Journal,
-    health: &mut Health,
+    engine: &mut Engine,
+    batches: &mut BatchChecker,
 ) {
     let is_request = summary.direction == Direction::Request;
     let mut pending = begin_pending(summary, pdu, tape, state);
     let body = summary.body.zip(summary.evidence(pdu.captured, tape));
     let partitions = body.map(|(kind, view)| read_partitions(kind.id, &view));
     let partitions = partitions.as_deref().unwrap_or_default();
-    let message = body.map(|(kind, view)| MessageContext {
+    let decoded = DecodedPdu {
         summary,
         new_pdu,
         pdu,
         tape,
+        partitions,
+    };
+    let message = body.map(|(kind, view)| MessageContext {
+        decoded,
         client_side: summary.client_side(pdu.sender),
         kind,
         version: summary.body_version,
         view,
-        partitions,
         forwarded: None,
     });
     let expects_response = message.is_none_or(|message| !expects_no_response(message.kind, || message.view));
@@ -87,28 +88,18 @@ pub(crate) fn diagnose(
         .coverage
         .count_oversized_batches(tape.oversized_batches(), pdu.frame.frame);
     if let Some(message) = message {
-        message.process_all(&mut pending, expects_response, state, journal, health);
+        message.process_all(&mut pending, expects_response, state, engine);
     } else if summary.kind == PduKind::Stray && !is_request {
         if let Some(protocol) = detect_foreign_protocol(pdu.captured) {
-            events::on_foreign_response(protocol, new_pdu.id, pdu, state, journal, health);
+            events::on_foreign_response(protocol, new_pdu.id, pdu, state, engine);
         }
     }
 
-    let decoded = DecodedPdu {
-        summary,
-        new_pdu,
-        pdu,
-        tape,
-        partitions,
-    };
-    decoded.check(&mut pending, state, journal);
-    if !health.is_skipped {
-        decoded.check_batches(&mut health.batches, state, journal);
+    decoded.check(&mut pending, state, engine);
+    if !engine.skips_report {
+        decoded.check_batches(batches, &mut pending, state, engine);
     }
     track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
-    if let (Some(exchange), true) = (&new_pdu.exchange, journal.awaits_any()) {
-        resolve::on_response(exchange, new_pdu.id, pdu, state, journal);
-    }
 }
 
 /// Records that a message has arrived in full, and returns the first data to keep if it is a request.
@@ -188,18 +179,22 @@ fn track_exchange(
 /// A decoded message, and the PDU that contains it.
 #[derive(Clone, Copy)]
 struct MessageContext<'a> {
-    summary: &'a Summary,
-    new_pdu: &'a NewPdu,
-    pdu: &'a Pdu<'a>,
-    tape: &'a Tape,
+    decoded: DecodedPdu<'a>,
     client_side: Side,
     kind: &'static MessageSpec,
     version: i16,
     view: StructView<'a>,
-    /// The partitions in a Produce or Fetch message, which are read once for all checks and updates.
-    partitions: &'a [PartitionEntry<'a>],
+
     /// The original sender, if the message is inside an Envelope.
     forwarded: Option<ForwardedClient>,
+}
+
+impl<'a> Deref for MessageContext<'a> {
+    type Target = DecodedPdu<'a>;
+
+    fn deref(&self) -> &DecodedPdu<'a> {
+        &self.decoded
+    }
 }
 
 impl<'a> MessageContext<'a> {
@@ -224,17 +219,16 @@ impl<'a> MessageContext<'a> {
         pending: &mut PendingRequest,
         expects_response: bool,
         state: &mut State,
-        journal: &mut Journal,
-        health: &mut Health,
+        engine: &mut Engine,
     ) {
-        pending.info = self.process(state, journal, health);
+        pending.info = self.process(state, engine);
         if let Some(inner) = self.summary.inner {
             pending.forwarded = self.forwarded_client(state);
-            pending.info = self.process_forwarded(inner, pending.forwarded, state, journal, health);
+            pending.info = self.process_forwarded(inner, pending.forwarded, state, engine);
         }
 
         let is_request = self.summary.direction == Direction::Request;
-        if !health.is_skipped && (!is_request || !expects_response) {
+        if !engine.skips_report && (!is_request || !expects_response) {
             self.record_outdated_request(state);
         }
         if is_request {
@@ -246,24 +240,12 @@ impl<'a> MessageContext<'a> {
         }
     }
 
-    /// Applies the rules to the message and updates the state. For a request, returns the data to keep until its
+    /// Applies the checks to the message and updates the state. For a request, returns the data to keep until its
     /// response.
-    fn process(&self, state: &mut State, journal: &mut Journal, health: &mut Health) -> RequestInfo {
-        let kind = self.kind;
-        if kind.id == PRODUCE_REQUEST.id {
-            self.update_accounts(state, health);
-            let info = ProduceInfo::read(
-                &self.view,
-                self.partitions,
-                self.pdu.length,
-                self.pdu.frame.time,
-                &state.names,
-            );
-            return RequestInfo::Produce(info);
-        }
+    fn process(&self, state: &mut State, engine: &mut Engine) -> RequestInfo {
         self.record_offsets(state);
 
-        let errors = if rules::has_error_rules(kind.id) {
+        let errors = if self.summary.direction == Direction::Response {
             self.read_errors(state)
         } else {
             ResponseErrors::default()
@@ -275,51 +257,7 @@ impl<'a> MessageContext<'a> {
             outcome.has_error = !errors.errors.is_empty();
         }
 
-        if let (Some(exchange), false) = (&self.new_pdu.exchange, health.is_skipped) {
-            health.on_response(&self.as_message(state), exchange, &errors, state);
-            if !exchange.fact.info.is_controller_request() {
-                self.update_accounts(state, health);
-            }
-        }
-
-        // Most messages have no errors and no rules, do not change the state, and cannot resolve a problem.
-        let needs_facts = !errors.is_empty()
-            || rules::has_rules(kind.id)
-            || STATE_ONLY_MESSAGES.contains(&kind.id)
-            || (self.summary.request.is_some() && journal.awaits_any())
-            || schema::broker_id_ord(kind).is_some();
-        if !needs_facts {
-            return RequestInfo::Other;
-        }
-        self.process_facts(&errors, state, journal, health)
-    }
-
-    /// Counts the records of each partition for a report, and checks what that has changed.
-    fn update_accounts(&self, state: &mut State, health: &mut Health) {
-        if health.is_skipped || self.partitions.is_empty() {
-            return;
-        }
-        let message = self.as_message(state);
-        let mut changes = accounts::ReaderChanges::new();
-        for partition in self.partitions {
-            match self.summary.request {
-                None => {
-                    if let Some(duplicates) = accounts::on_sent(partition, &message, state) {
-                        health.on_duplicates(duplicates, &message, state);
-                    }
-                }
-                Some(request) if self.kind.id == PRODUCE_RESPONSE.id => {
-                    accounts::on_result(partition, &message, request, state);
-                }
-                Some(_) if self.kind.id == FETCH_RESPONSE.id => {
-                    accounts::on_fetched(partition, &message, &mut changes, state);
-                }
-                Some(_) => accounts::on_acquired(partition, &message, &mut changes, state),
-            }
-            for (key, change) in changes.drain(..) {
-                health.on_reader_change(key, change, &message, state);
-            }
-        }
+        self.process_facts(&errors, state, engine)
     }
 
     /// Reads the errors of a response, and its throttle time unless that may have been misread.
@@ -375,21 +313,6 @@ impl<'a> MessageContext<'a> {
         client
     }
 
-    /// The message as [`Health`] sees it.
-    fn as_message(&self, state: &State) -> SeenMessage<'_> {
-        SeenMessage {
-            kind: self.kind,
-            view: &self.view,
-            partitions: self.partitions,
-            is_complete: self.tape.stop().is_none(),
-            is_forwarded: self.forwarded.is_some(),
-            at: PduRef::new(self.new_pdu.id, self.pdu.frame),
-            connection: self.pdu.connection,
-            client: self.client(state),
-            server: state.connection(self.pdu.connection).endpoints[self.client_side.other() as usize],
-        }
-    }
-
     /// Records the header inside an Envelope request, which its response does not repeat. Does nothing for other requests.
     fn record_forwarded_header(&self, state: &mut State) {
         let Some(inner) = self.summary.inner else { return };
@@ -417,8 +340,7 @@ impl<'a> MessageContext<'a> {
         inner: ForwardedMessage,
         client: Option<ForwardedClient>,
         state: &mut State,
-        journal: &mut Journal,
-        health: &mut Health,
+        engine: &mut Engine,
     ) -> RequestInfo {
         let Some(view) = StructView::nested(self.tape.events(), self.pdu.captured, inner.message.id) else {
             return RequestInfo::Other;
@@ -431,17 +353,11 @@ impl<'a> MessageContext<'a> {
             forwarded: client,
             ..*self
         };
-        message.process(state, journal, health)
+        message.process(state, engine)
     }
 
-    /// Builds the [`Facts`] of the message, runs the rules on them, and applies them to the state.
-    fn process_facts(
-        &self,
-        errors: &ResponseErrors<'a>,
-        state: &mut State,
-        journal: &mut Journal,
-        health: &mut Health,
-    ) -> RequestInfo {
+    /// Builds the [`Facts`] of the message, runs the checks on them, and applies them to the state.
+    fn process_facts(&self, errors: &ResponseErrors<'a>, state: &mut State, engine: &mut Engine) -> RequestInfo {
         let pdu = self.pdu;
         let kind = self.kind;
         let field_index = FieldIndex::new(&self.view);
@@ -484,11 +400,8 @@ impl<'a> MessageContext<'a> {
             is_complete: self.tape.stop().is_none(),
             request: self.summary.request,
             request_info,
-            is_request_invalid: self
-                .new_pdu
-                .exchange
-                .as_ref()
-                .is_some_and(|exchange| exchange.fact.is_invalid),
+            is_forwarded: self.forwarded.is_some(),
+            length: pdu.length,
             error: read_error_code(kind, &message),
             errors,
             correlation_id: self.new_pdu.correlation_id,
@@ -499,14 +412,10 @@ impl<'a> MessageContext<'a> {
                 .map(|message| (message, raft::cluster_of_message(message, pdu.connection, state))),
         };
 
-        run_rules(&facts, pdu.frame, state, journal);
-        if !health.is_skipped {
-            health.on_facts(&RuleContext::new(&facts, state), identify_requester(&facts, state));
-        }
-        apply_and_check(&facts, state, health)
+        check_and_apply(&facts, self.new_pdu.exchange.as_ref(), state, engine)
     }
 
-    /// Reads the content that both the rules and the state need. Returns `None` if the message has none.
+    /// Reads the content that both the checks and the state need. Returns `None` if the message has none.
     fn read_content<'v>(
         &'v self,
         view: &StructView<'v>,
@@ -515,8 +424,8 @@ impl<'a> MessageContext<'a> {
     ) -> Option<MessageContent<'v>> {
         let content = match self.kind.id {
             id if id == FETCH_RESPONSE.id => MessageContent::Fetched(self.read_fetched_partitions(state)?),
-            // This is a shortcut for a very common message.
-            id if id == FETCH_REQUEST.id => return None,
+            // This is a shortcut for very common messages.
+            id if [FETCH_REQUEST.id, PRODUCE_REQUEST.id, PRODUCE_RESPONSE.id].contains(&id) => return None,
             id if id == BROKER_HEARTBEAT_REQUEST.id => {
                 let cluster = state.cluster_of_heartbeats(self.pdu.connection);
                 MessageContent::Heartbeat(HeartbeatRequest::read(view, cluster)?)
@@ -571,7 +480,7 @@ impl<'a> MessageContext<'a> {
         Some(partitions.collect())
     }
 
-    /// Applies the offsets in a Fetch or Produce message. These messages are too common to build [`Facts`] for that.
+    /// Applies the offsets in a Fetch or Produce message. Its [`Facts`] need them.
     fn record_offsets(&self, state: &mut State) {
         let id = self.kind.id;
         let is_data_response = id == PRODUCE_RESPONSE.id || id == FETCH_RESPONSE.id;
@@ -632,13 +541,25 @@ impl<'a> MessageContext<'a> {
     }
 }
 
-/// Applies a message to the state, and checks its transitions. For a request, returns the data to keep until its response.
-fn apply_and_check(facts: &Facts, state: &mut State, health: &mut Health) -> RequestInfo {
+/// Checks a message, applies it to the state, and checks what that has changed. For a request, returns the data to keep
+/// until its response.
+fn check_and_apply(
+    facts: &Facts,
+    exchange: Option<&Exchange<PendingRequest>>,
+    state: &mut State,
+    engine: &mut Engine,
+) -> RequestInfo {
+    checks::on_message(&Context::new(facts, exchange, state), engine);
+    if !engine.skips_report {
+        accounts::apply(facts, state);
+    }
     let info = apply_message(facts, state);
-    for transition in &state.transitions {
-        health.on_transition(transition, facts.pdu_ref(), state);
+    if !state.transitions.is_empty() && !engine.skips_messages {
+        checks::on_transitions(&Context::new(facts, exchange, state), engine);
     }
     state.transitions.clear();
+    // One huge response must not keep its memory.
+    state.transitions.shrink_to(1024);
     info
 }
 
@@ -651,63 +572,4 @@ fn read_broker_id(kind: &'static MessageSpec, message: &StructView) -> Option<i3
 fn read_error_code(kind: &'static MessageSpec, message: &StructView) -> Option<(i64, ByteRange)> {
     let error = message.find(schema::error_code_ord(kind)?)?;
     Some((error.int()?, error.range()))
-}
-
-/// Applies all rules to a message. Unless one of them reports a rejection, the request counts as successful.
-fn run_rules(facts: &Facts, at: FrameRef, state: &State, journal: &mut Journal) {
-    if journal.is_skipped {
-        return;
-    }
-    let context = RuleContext::new(facts, state);
-    let mut rule_sets = rules::rules_for(facts.kind.id)
-        .iter()
-        .filter(|rules| rules.may_apply(&context))
-        .peekable();
-    let may_resolve = facts.request.is_some() && journal.awaits_any();
-    if rule_sets.peek().is_none() && !may_resolve {
-        return;
-    }
-
-    let who = identify_requester(facts, state);
-    let scope = who.cluster().and_then(|cluster| state.known_cluster_id(cluster));
-    let trigger = Trigger {
-        at,
-        site: Site::Pdu(facts.id),
-        event: None,
-        subject: Subject {
-            who,
-            scope,
-            target: None,
-            server: facts.server,
-            api: Some(facts.kind.key),
-        },
-        group_or_transaction: context.group_or_transaction(),
-        library: state.library_of(facts.client),
-    };
-    let mut reporter = Reporter::new(journal, trigger).with_errors_of(facts);
-    for rules in rule_sets {
-        rules.run(&context, &mut reporter);
-    }
-
-    let is_rejected = reporter.is_rejected();
-    if may_resolve {
-        resolve::on_checked_response(facts, &trigger, is_rejected, state, journal);
-    }
-}
-
-/// The broker, quorum node or client that has sent the request of an exchange.
-fn identify_requester(facts: &Facts, state: &State) -> Who {
-    if let Some((cluster, id)) = facts.broker() {
-        return Who::Broker(cluster, id);
-    }
-    if let Some((message, cluster)) = facts.quorum_message {
-        let sender = message.content.sender(message.leader).filter(|id| *id >= 0);
-        if let Some(node) = sender.or_else(|| facts.request_info.quorum_request()?.node) {
-            return Who::Node(cluster, node);
-        }
-    }
-    if let Some(node) = facts.client.id.and_then(|id| raft_node_id(&state.names.bytes(id))) {
-        return Who::Node(state.cluster_of_log(facts.connection), node);
-    }
-    Who::Client(facts.client)
 }

@@ -2,27 +2,37 @@
 
 use std::net::IpAddr;
 
-use crate::diagnosis::health::Health;
-use crate::facts::client::ClientKey;
-use crate::findings::check::NetworkEvent;
-use crate::findings::journal::Journal;
-use crate::findings::subject::{Goal, Party};
+use crate::checks::context::NetworkEvent;
+use crate::checks::endpoint;
+use crate::checks::endpoint::addresses::on_name_resolved;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::finding::Occasion;
+use crate::diagnosis::recorder::Recorder;
 use crate::net::dns::DnsResponse;
 use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
-use crate::rules::network::encrypted::LOGIN_REQUESTS;
 use crate::state::State;
 use crate::state::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName};
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::{ConnectionId, FrameRef};
 
-/// Resolves the problems that the clients on `host` have with `goal`. Their client ids are encrypted.
-fn resolve_for_host(host: Name, goal: Goal, at: FrameRef, journal: &mut Journal) {
-    let party = Party::Client(ClientKey { host, id: None });
-    journal.resolve((party, None), goal, (at, None));
+/// The recorder for the connections from a host to a server.
+fn recorder<'a>(
+    client_host: Name,
+    server: Endpoint,
+    at: FrameRef,
+    state: &'a State,
+    engine: &'a mut Engine,
+) -> Recorder<'a> {
+    Recorder::new(
+        engine,
+        state,
+        Occasion::in_frame(at, Component::Endpoint { client_host, server }),
+    )
 }
 
 /// Processes an encrypted response of a server.
-pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, journal: &mut Journal) {
+pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, engine: &mut Engine) {
     let connection = state.connection(id);
     let Some(session) = connection.undecrypted().filter(|session| session.has_short_record) else {
         return;
@@ -30,12 +40,7 @@ pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, jou
     let host = connection.endpoints[session.client as usize].host;
     let server = connection.endpoints[session.client.other() as usize];
 
-    resolve_for_host(host, Goal::Served(server), at, journal);
-    resolve_for_host(host, Goal::Kafka, at, journal);
-    let has_passed_authentication = session.has_client_hello && session.responses == LOGIN_REQUESTS + 1;
-    if has_passed_authentication {
-        resolve_for_host(host, Goal::Admits(server), at, journal);
-    }
+    endpoint::on_encrypted_response(session, &mut recorder(host, server, at, state, engine));
 
     let may_be_bootstrapping = session.has_client_hello && session.responses <= MAX_BOOTSTRAP_REQUESTS;
     let previous = state.encrypted.contacts.get(&host);
@@ -104,7 +109,7 @@ pub(super) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
 
 /// A failed DNS lookup of a name that a broker may have advertised.
 pub(super) struct UnresolvedBroker {
-    /// The event for the rules.
+    /// The event for the checks.
     pub(super) event: NetworkEvent,
     /// The host that has looked up the name.
     pub(super) client: Endpoint,
@@ -119,20 +124,14 @@ pub(super) fn on_dns_response(
     querier: Option<IpAddr>,
     at: FrameRef,
     state: &mut State,
-    journal: &mut Journal,
-    health: &mut Health,
+    engine: &mut Engine,
 ) -> Option<UnresolvedBroker> {
     let names = &state.names;
     if response.exists {
         let is_same_name = |name| names.equals(name, &response.name);
         if let Some(cleared) = state.encrypted.record_resolved(&response.name, at.time, is_same_name) {
-            resolve_for_host(
-                cleared.client_host,
-                Goal::Connects(Endpoint::host_only(cleared.name)),
-                at,
-                journal,
-            );
-            health.on_name_resolved(cleared.client_host, cleared.name, at, state);
+            let server = Endpoint::host_only(cleared.name);
+            on_name_resolved(&mut recorder(cleared.client_host, server, at, state, engine));
         }
         return None;
     }

@@ -1,24 +1,20 @@
-//! Applies the rules to the TCP, TLS and DNS events around Kafka's messages, and then updates the state.
+//! Applies the checks to the TCP, TLS and DNS events around Kafka's messages, and then updates the state.
 
 use std::iter;
 use std::net::{IpAddr, SocketAddr};
 
 use super::encrypted;
 use super::pdu::Pdu;
-use crate::diagnosis::health::Health;
+use crate::checks;
+use crate::checks::context::{EventContext, NetworkEvent};
+use crate::diagnosis::engine::Engine;
 use crate::facts::client::ClientKey;
-use crate::findings::check::{EventCheck, EventContext, NetworkEvent};
-use crate::findings::journal::Journal;
-use crate::findings::problem::{EventLabel, Site};
-use crate::findings::reporter::{Reporter, Trigger};
-use crate::findings::subject::{Goal, Party, Subject, Who};
 use crate::net::dns::DnsResponse;
 use crate::net::framing::{ForeignProtocol, Segment};
 use crate::net::ports::{is_common_broker_port, resembles_default_port};
 use crate::net::recognize::Side;
 use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame};
 use crate::net::tls::{TlsEvent, has_application_data};
-use crate::rules::EVENT_RULES;
 use crate::state::State;
 use crate::state::connection::Connection;
 use crate::util::name::{Endpoint, Name};
@@ -39,13 +35,7 @@ pub struct TlsSegment<'a> {
 }
 
 /// Processes a TCP frame. `id` is `None` if no Kafka message or TLS record was read on its stream.
-pub(crate) fn on_tcp_frame(
-    frame: &TcpFrame,
-    id: Option<ConnectionId>,
-    state: &mut State,
-    journal: &mut Journal,
-    health: &mut Health,
-) {
+pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &mut State, engine: &mut Engine) {
     state.now = frame.frame_ref.time;
     if let Some(id) = id {
         let connection = state.connection_mut(id);
@@ -66,7 +56,7 @@ pub(crate) fn on_tcp_frame(
             }
         };
         if is_relevant {
-            on_tcp_event(event, frame, client_side, id, state, journal, health);
+            on_tcp_event(event, frame, client_side, id, state, engine);
         }
     }
 
@@ -85,7 +75,7 @@ pub(crate) fn on_tcp_frame(
             }
             connection.close(frame.sender);
             if let Some((client_side, tls_event)) = connection.tls.on_close() {
-                on_tls_event(tls_event, client_side, id, frame.frame_ref, state, journal, health);
+                on_tls_event(tls_event, client_side, id, frame.frame_ref, state, engine);
             }
             // No further exchange can prove that a proxy has forwarded the last ones.
             state.clear_suspects(id);
@@ -111,15 +101,14 @@ fn may_be_kafka_server(server: SocketAddr, state: &State) -> bool {
         || host.is_some_and(|host| state.servers.get(Endpoint { host, port }).is_kafka)
 }
 
-/// Applies the rules to a TCP event, and records what it shows about the server and the network path.
+/// Applies the checks to a TCP event, and records what it shows about the server and the network path.
 fn on_tcp_event(
     event: TcpEvent,
     frame: &TcpFrame,
     client_side: Side,
     id: Option<ConnectionId>,
     state: &mut State,
-    journal: &mut Journal,
-    health: &mut Health,
+    engine: &mut Engine,
 ) {
     let at = frame.frame_ref;
     let endpoints = frame.addresses.map(|address| state.names.endpoint(address));
@@ -132,8 +121,7 @@ fn on_tcp_event(
         .connection
         .is_some_and(|connection| connection.gaps.lacks_direction());
     if !is_one_way {
-        run_rules(&context, id, Site::Frame(at.frame), journal);
-        health.on_event(&context);
+        checks::on_event(&context, id, None, engine);
     }
 
     let client = context.client;
@@ -143,7 +131,6 @@ fn on_tcp_event(
         (TcpEvent::Accepted, _) => {
             state.servers.record_accept(server, at, &state.names);
             state.clients.lost_requests.remove(&(client.host, server));
-            journal.resolve((Party::Client(client), None), Goal::Connects(server), (at, None));
         }
         (TcpEvent::Refused | TcpEvent::SynRetransmitted, _) => {
             record_unreachable(client.host, server, event == TcpEvent::Refused, at, state);
@@ -197,7 +184,7 @@ fn request_lost_after_idle(connection: &Connection, now: Timestamp) -> Option<Pd
 }
 
 /// Processes a segment with TLS records. Returns whether later segments of the connection could still reveal something.
-pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, journal: &mut Journal, health: &mut Health) -> bool {
+pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut Engine) -> bool {
     let count_responses = |connection: &Connection| connection.undecrypted().map_or(0, |session| session.responses);
     let id = tls.connection;
     let connection = state.connection_mut(id);
@@ -216,24 +203,22 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, journal: &mut 
     let is_new_response = count_responses(connection) > responses_before && !connection.is_copy();
 
     if let Some((client_side, event)) = event {
-        on_tls_event(event, client_side, id, tls.frame, state, journal, health);
+        on_tls_event(event, client_side, id, tls.frame, state, engine);
     }
     if is_new_response {
-        encrypted::on_response(id, tls.frame, state, journal);
-        health.on_encrypted_response(id, tls.frame, state);
+        encrypted::on_response(id, tls.frame, state, engine);
     }
     state.connection(id).tls.needs_more()
 }
 
-/// Applies the rules to a TLS event, and then updates the state.
+/// Applies the checks to a TLS event, and then updates the state.
 fn on_tls_event(
     event: TlsEvent,
     client_side: Side,
     id: ConnectionId,
     at: FrameRef,
     state: &mut State,
-    journal: &mut Journal,
-    health: &mut Health,
+    engine: &mut Engine,
 ) {
     let connection = state.connection(id);
     if connection.is_copy() {
@@ -241,15 +226,13 @@ fn on_tls_event(
     }
     let event = NetworkEvent::Tls(event);
     let context = event_context(&event, at, connection.endpoints, client_side, Some(id), state);
-    run_rules(&context, Some(id), Site::Frame(at.frame), journal);
-    health.on_event(&context);
+    checks::on_event(&context, Some(id), None, engine);
 
     let client = context.client;
     let server = context.server;
     match event {
         // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
         NetworkEvent::Tls(TlsEvent::Established) if !connection.gaps.may_hide_response() => {
-            journal.resolve((Party::Client(client), None), Goal::Encrypts(server), (at, None));
             state.encrypted.lost_requests.remove(&(client.host, server));
         }
         NetworkEvent::Tls(TlsEvent::Undecrypted { .. }) => {
@@ -268,38 +251,28 @@ pub(crate) fn on_dns_response(
     querier: Option<IpAddr>,
     at: FrameRef,
     state: &mut State,
-    journal: &mut Journal,
-    health: &mut Health,
+    engine: &mut Engine,
 ) {
     if !response.exists {
         state.advertised.record_nxdomain(&response.name);
     }
-    if let Some(unresolved) = encrypted::on_dns_response(response, querier, at, state, journal, health) {
+    if let Some(unresolved) = encrypted::on_dns_response(response, querier, at, state, engine) {
         let endpoints = [unresolved.client, unresolved.server];
         let context = event_context(&unresolved.event, at, endpoints, Side::A, None, state);
-        run_rules(&context, None, Site::Frame(at.frame), journal);
-        health.on_event(&context);
+        checks::on_event(&context, None, None, engine);
     }
 }
 
-/// Applies the rules to the PDU `id`, with which a server has responded in another protocol.
-pub(crate) fn on_foreign_response(
-    protocol: ForeignProtocol,
-    id: PduId,
-    pdu: &Pdu,
-    state: &State,
-    journal: &mut Journal,
-    health: &mut Health,
-) {
+/// Applies the checks to the PDU `id`, with which a server has responded in another protocol.
+pub(crate) fn on_foreign_response(protocol: ForeignProtocol, id: PduId, pdu: &Pdu, state: &State, engine: &mut Engine) {
     let event = NetworkEvent::ForeignResponse(protocol);
     let endpoints = state.connection(pdu.connection).endpoints;
     let connection = Some(pdu.connection);
     let context = event_context(&event, pdu.frame, endpoints, pdu.sender.other(), connection, state);
-    run_rules(&context, connection, Site::Pdu(id), journal);
-    health.on_event(&context);
+    checks::on_event(&context, connection, Some(id), engine);
 }
 
-/// Builds the input of the event rules. `endpoints` is indexed by side.
+/// Builds the input of the event checks. `endpoints` is indexed by side.
 fn event_context<'a>(
     event: &'a NetworkEvent,
     at: FrameRef,
@@ -324,29 +297,4 @@ fn event_context<'a>(
         connection,
         state,
     }
-}
-
-/// Applies all event rules.
-fn run_rules(context: &EventContext, connection: Option<ConnectionId>, site: Site, journal: &mut Journal) {
-    let (text, is_from_client) = context.event.description();
-    let is_from_client = is_from_client.or(context.tcp.map(|tcp| tcp.sender == context.side));
-    let trigger = Trigger {
-        at: context.at,
-        site,
-        event: Some(EventLabel {
-            text,
-            is_from_client,
-            connection,
-        }),
-        subject: Subject {
-            who: Who::Client(context.client),
-            scope: None,
-            target: None,
-            server: context.server,
-            api: None,
-        },
-        group_or_transaction: None,
-        library: context.state.library_of(context.client),
-    };
-    EventCheck::run_all(EVENT_RULES, context, &mut Reporter::new(journal, trigger));
 }

@@ -5,7 +5,7 @@ use super::pdu::Summary;
 use crate::bytes::expert::Severity;
 use crate::bytes::fault::Fault;
 use crate::bytes::tape::{StructView, Tape, TapeEvent};
-use crate::findings::problem::Finding;
+use crate::diagnosis::log::ExpertItem;
 use crate::net::pdus::PduKind;
 use crate::schema::{self, Direction};
 use crate::state::State;
@@ -44,10 +44,10 @@ impl Summary {
         };
         out.push_str(": ");
         let start = out.len();
-        match analysis.journal.explanation(finding) {
+        match analysis.engine.log.get(finding.finding) {
             // The text of a violation would repeat the sender and the API.
             Some(explanation) if finding.rule.violation.is_none() => {
-                explanation.cause.write(&analysis.state.names, out);
+                explanation.text.write(&analysis.state.names, out);
             }
             _ => out.push_str(finding.rule.summary),
         }
@@ -56,8 +56,8 @@ impl Summary {
 
     /// The finding that explains the error in a response, or else the first finding with severity Error that does more
     /// than repeat an error code.
-    fn main_finding<'a>(&self, analysis: &'a Analysis) -> Option<&'a Finding> {
-        let findings = analysis.journal.findings_of(self.id?);
+    fn main_finding<'a>(&self, analysis: &'a Analysis) -> Option<&'a ExpertItem> {
+        let findings = analysis.engine.log.items_of(self.id?);
         if self.direction == Direction::Response {
             if let Some(reason) = findings.iter().find(|finding| finding.is_reason()) {
                 return Some(reason);

@@ -13,21 +13,25 @@ mod generated;
 mod info;
 mod pdu;
 mod read;
-mod resolve;
+
 mod snapshot;
 mod tcp;
 mod violations;
 
 use std::net::IpAddr;
 
+use self::tcp::CurrentSegment;
 use foldhash::HashSet;
 
-use self::tcp::CurrentSegment;
 use crate::bytes::tape::Tape;
-use crate::diagnosis::health::{Health, outstanding_request};
-use crate::findings::journal::Journal;
-use crate::findings::problem::{Finding, Site};
-use crate::findings::rule::Evidence;
+use crate::checks;
+use crate::checks::endpoint::unanswered::outstanding_request;
+use crate::checks::protocol::batches::BatchChecker;
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::episode::Episode;
+use crate::diagnosis::log::{ExpertItem, Site};
+use crate::diagnosis::problems::JudgedCapture;
+use crate::diagnosis::rule::Evidence;
 use crate::net::dns::{DnsResponse, RecentResponses};
 use crate::net::framing::SnapLength;
 use crate::state::State;
@@ -46,10 +50,10 @@ pub use pdu::{Pass, Pdu, Summary};
 pub struct Analysis {
     /// The state of the clusters, clients and connections.
     pub state: State,
-    /// The findings and problems.
-    pub journal: Journal,
-    /// The evidence that components work or do not. No tree item or expert item depends on it.
-    pub health: Health,
+    /// The episodes and findings.
+    pub engine: Engine,
+    /// The checker of record batches, whose violations only a report shows.
+    batches: BatchChecker,
     /// Whether the user has turned off the reassembly of messages from TCP segments.
     pub(crate) is_reassembly_off: bool,
     /// The snap length, for a caller that cannot reassemble truncated segments.
@@ -68,7 +72,7 @@ impl Analysis {
 
     /// Sets whether a report checks the records of all batches, and not only of a sample.
     pub fn verify_all_records(&mut self, is_on: bool) {
-        self.health.batches.checks_all_records = is_on;
+        self.batches.checks_all_records = is_on;
     }
 
     /// Dissects one PDU in three steps: places it in its conversation, decodes its bytes onto `tape`, and applies the
@@ -84,8 +88,8 @@ impl Analysis {
                 pdu,
                 tape,
                 &mut self.state,
-                &mut self.journal,
-                &mut self.health,
+                &mut self.engine,
+                &mut self.batches,
             );
         }
         summary
@@ -110,7 +114,7 @@ impl Analysis {
     /// Processes a segment with TLS records. Returns whether later segments of the connection could still reveal
     /// something.
     pub fn on_tls_segment(&mut self, tls: &TlsSegment) -> bool {
-        events::on_tls_segment(tls, &mut self.state, &mut self.journal, &mut self.health)
+        events::on_tls_segment(tls, &mut self.state, &mut self.engine)
     }
 
     /// Processes a DNS message that is sent to the address `querier`.
@@ -119,14 +123,7 @@ impl Analysis {
             return;
         };
         if !self.recent_dns.is_duplicate(message, querier, at.time) {
-            events::on_dns_response(
-                &response,
-                querier,
-                at,
-                &mut self.state,
-                &mut self.journal,
-                &mut self.health,
-            );
+            events::on_dns_response(&response, querier, at, &mut self.state, &mut self.engine);
         }
     }
 
@@ -145,8 +142,7 @@ impl Analysis {
 
         let needed = self.needed_pdus();
         self.state.evict_pdus(&needed);
-        self.journal.retain_pdus(&needed);
-        self.health.evict_history();
+        self.engine.evict_history(&needed);
     }
 
     /// The PDUs that must survive an eviction.
@@ -156,7 +152,7 @@ impl Analysis {
         // The outcome of a broker's second to last registration may be the latest that is known about the broker.
         for broker in self.state.brokers.values() {
             let Some(attempt) = broker.last_attempt else { continue };
-            let findings = self.journal.findings_of(attempt.request);
+            let findings = self.engine.log.items_of(attempt.request);
             let retries = findings
                 .iter()
                 .filter(|finding| finding.rule.evidence == Evidence::RetryOf);
@@ -173,9 +169,14 @@ impl Analysis {
         needed
     }
 
+    /// Judges the selected episodes as if the capture ended now.
+    pub(crate) fn judge(&self, is_selected: impl Fn(&Episode) -> bool) -> JudgedCapture<'_> {
+        JudgedCapture::new(checks::at_end(&self.engine, &self.state), &self.state, is_selected)
+    }
+
     /// Writes the text of a finding.
-    pub fn write_finding(&self, finding: &Finding, out: &mut impl TextSink) {
-        match self.journal.explanation(finding) {
+    pub fn write_finding(&self, finding: &ExpertItem, out: &mut impl TextSink) {
+        match self.engine.log.get(finding.finding) {
             Some(explanation) => explanation.write(&self.state.names, out),
             None => out.text().push_str(finding.rule.summary),
         }
@@ -185,11 +186,11 @@ impl Analysis {
     /// kind.
     ///
     /// Returns `None` if the finding has no evidence apart from its own frame.
-    pub fn evidence_frame(&self, finding: &Finding) -> Option<u32> {
+    pub fn evidence_frame(&self, finding: &ExpertItem) -> Option<u32> {
         match finding.site {
             Site::Pdu(_) => self.state.pdus.frame(finding.evidence?),
             Site::Frame(own_frame) => {
-                let first_frame = self.journal.problem(finding.problem)?.occurrences.first.frame;
+                let first_frame = self.engine.log.get(finding.finding)?.occurrences.first.frame;
                 if first_frame == own_frame {
                     None
                 } else {
@@ -200,11 +201,11 @@ impl Analysis {
     }
 
     /// The occurrences that a finding stands for, or `None` if it stands for only one.
-    pub fn occurrences(&self, finding: &Finding) -> Option<Occurrences> {
+    pub fn occurrences(&self, finding: &ExpertItem) -> Option<Occurrences> {
         if !finding.counts_repetitions {
             return None;
         }
-        let occurrences = self.journal.problem(finding.problem)?.occurrences;
+        let occurrences = self.engine.log.get(finding.finding)?.occurrences;
         if occurrences.count > 1 { Some(occurrences) } else { None }
     }
 }

@@ -1,7 +1,7 @@
-//! Passes each TCP segment to the tracker, and the results to the connection, the latency breakdown and the rules.
+//! Passes each TCP segment to the tracker, and the results to the connection, the latency breakdown and the checks.
 //!
 //! A host calls [`Analysis::on_tcp_segment`] first, then dissects the payload, and ends with [`Analysis::on_frame`].
-//! The rules for TCP events run at that end, so that they see the messages of the same segment.
+//! The checks for TCP events run at that end, so that they see the messages of the same segment.
 
 use super::{Analysis, events};
 use crate::net::route::Route;
@@ -109,7 +109,7 @@ impl Analysis {
         }
     }
 
-    /// Applies the rules to the TCP event of the current segment, if there is one, and forgets the segment.
+    /// Applies the checks to the TCP event of the current segment, if there is one, and forgets the segment.
     pub(super) fn finish_tcp_segment(&mut self) {
         let Some(segment) = self.segment.take() else { return };
         let tracked = &segment.tracked;
@@ -134,7 +134,7 @@ impl Analysis {
     /// Processes the TCP state after a frame. `connection` is `None` if no Kafka message or TLS record was read on its
     /// stream.
     pub fn on_tcp_frame(&mut self, frame: &TcpFrame, connection: Option<ConnectionId>) {
-        events::on_tcp_frame(frame, connection, &mut self.state, &mut self.journal, &mut self.health);
+        events::on_tcp_frame(frame, connection, &mut self.state, &mut self.engine);
     }
 }
 
@@ -177,7 +177,7 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
     latency::on_tcp_segment(id, &timed, state);
 }
 
-/// Whether a segment changes anything that the rules or the report look at. Most segments do not.
+/// Whether a segment changes anything that the checks or the report look at. Most segments do not.
 fn is_news(tracked: &TrackedSegment, stream: &TcpStream, state: &State) -> bool {
     if tracked.analysis.event.is_some() || tracked.analysis.follows_gap() {
         return true;

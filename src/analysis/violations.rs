@@ -4,24 +4,23 @@ use super::conversation::NewPdu;
 use super::pdu::{Pdu, Summary, first_fatal_fault};
 use crate::bytes::fault::Fault;
 use crate::bytes::tape::{StructView, Tape};
+use crate::checks::protocol::batches::BatchChecker;
+use crate::checks::protocol::context::CheckedPdu;
+use crate::checks::protocol::versions;
+use crate::checks::protocol::{self, encoding, metadata, order, partitions, values};
 use crate::decode::records::BatchOrigin;
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::rule::PeerReaction;
 use crate::facts::partitions::PartitionEntry;
-use crate::findings::journal::Journal;
-use crate::findings::problem::Site;
-use crate::findings::reporter::{Reporter, Trigger};
-use crate::findings::rule::PeerReaction;
-use crate::findings::subject::{Subject, Who};
-use crate::findings::violation::Violation;
 use crate::net::pdus::PduKind;
-use crate::rules::protocol::batches::BatchChecker;
-use crate::rules::protocol::context::CheckedPdu;
-use crate::rules::protocol::{encoding, metadata, order, partitions, values, versions};
 use crate::schema::Direction;
 use crate::schema::messages::{
     FETCH_REQUEST, FETCH_RESPONSE, METADATA_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SASL_AUTHENTICATE_REQUEST,
 };
 use crate::state::State;
 use crate::state::connection::{LastViolation, PendingRequest, RequestedPartitions};
+use crate::util::pdu::{FindingId, PduRef};
 
 /// By default, the records are checked in this many bytes of batches on each connection. A bug shows in the first
 /// batches, and checking all would take longer than the rest of the analysis.
@@ -34,17 +33,18 @@ pub(super) struct DecodedPdu<'a> {
     pub(super) new_pdu: &'a NewPdu,
     pub(super) pdu: &'a Pdu<'a>,
     pub(super) tape: &'a Tape,
+    /// The partitions in a Produce or Fetch message, which are read once for all checks and updates.
     pub(super) partitions: &'a [PartitionEntry<'a>],
 }
 
 impl DecodedPdu<'_> {
     /// Checks everything but the batches. For a request, fills in what the check of its response needs.
-    pub(super) fn check(&self, pending: &mut PendingRequest, state: &mut State, journal: &mut Journal) {
+    pub(super) fn check(&self, pending: &mut PendingRequest, state: &mut State, engine: &mut Engine) {
         if self.summary.kind == PduKind::Stray {
-            return self.check_stray_bytes(state, journal);
+            return self.check_stray_bytes(state, engine);
         }
         self.track_framing(pending, state);
-        if journal.is_skipped {
+        if engine.skips_messages {
             return;
         }
         if self.summary.is_malformed && !self.may_blame_sender(state) {
@@ -57,8 +57,8 @@ impl DecodedPdu<'_> {
             Direction::Response => self.check_response(&checked),
         };
         let Some(violation) = violation else { return };
-        let kind = violation.rule.violation;
-        let is_invalid = kind.is_some_and(|kind| !kind.needs_reaction);
+        let reaction = violation.rule.violation;
+        let is_invalid = !violation.rule.needs_reaction;
         // In the middle of a stream, the payload of a record may be taken for a message.
         if !checked.connection.gaps.is_in_step() {
             if is_invalid {
@@ -67,25 +67,24 @@ impl DecodedPdu<'_> {
             return;
         }
         pending.is_invalid = is_invalid;
-        self.report(violation, &checked, journal);
-        if kind.is_some_and(|kind| kind.reaction == PeerReaction::Disconnects) {
+        pending.violation = Some(self.report(violation, &checked, engine));
+        if reaction == Some(PeerReaction::Disconnects) {
             let connection = state.connection_mut(self.pdu.connection);
+            connection.fatal_violation = pending.violation;
             connection.last_violation = Some(LastViolation::Reported(self.summary.direction));
         }
     }
 
     /// Checks bytes that start no message. Unless they are a message without its size prefix, the framing is lost.
-    fn check_stray_bytes(&self, state: &mut State, journal: &mut Journal) {
+    fn check_stray_bytes(&self, state: &mut State, engine: &mut Engine) {
         let checked = self.context(state);
         let violation = encoding::check_missing_size(&checked, self.pdu.captured);
-        let is_reported = violation.is_some();
-        if let Some(violation) = violation {
-            self.report(violation, &checked, journal);
-        }
+        let reported = violation.map(|violation| self.report(violation, &checked, engine));
 
         let connection = state.connection_mut(self.pdu.connection);
         connection.gaps.count_hole();
-        if is_reported {
+        if reported.is_some() {
+            connection.fatal_violation = reported;
             connection.last_violation = Some(LastViolation::Reported(self.summary.direction));
         }
     }
@@ -96,6 +95,7 @@ impl DecodedPdu<'_> {
         pending.holes = connection.gaps.holes;
         if let (Some(exchange), false) = (&self.new_pdu.exchange, self.summary.is_malformed) {
             connection.last_violation = None;
+            connection.fatal_violation = None;
             if exchange.fact.is_complete && pending.is_complete {
                 connection.gaps.holes_at_last_exchange = Some(exchange.fact.holes);
             }
@@ -128,7 +128,7 @@ impl DecodedPdu<'_> {
         is_kafka
     }
 
-    fn check_request(&self, request: &CheckedPdu, pending: &mut PendingRequest) -> Option<Violation> {
+    fn check_request(&self, request: &CheckedPdu, pending: &mut PendingRequest) -> Option<Finding> {
         let connection = request.connection;
         if connection.gaps.is_in_step() && connection.last_violation.is_none() {
             if self.summary.kind == PduKind::SaslToken && !connection.sasl_tokens {
@@ -161,7 +161,7 @@ impl DecodedPdu<'_> {
         values::check(request, message, &view).or(in_partitions)
     }
 
-    fn check_response(&self, response: &CheckedPdu) -> Option<Violation> {
+    fn check_response(&self, response: &CheckedPdu) -> Option<Finding> {
         if self.summary.is_malformed {
             return Some(encoding::malformed(response, first_fatal_fault(self.tape)?));
         }
@@ -192,7 +192,13 @@ impl DecodedPdu<'_> {
     }
 
     /// Checks the batches in the message, if it has any. Only a report needs this.
-    pub(super) fn check_batches(&self, checker: &mut BatchChecker, state: &mut State, journal: &mut Journal) {
+    pub(super) fn check_batches(
+        &self,
+        checker: &mut BatchChecker,
+        pending: &mut PendingRequest,
+        state: &mut State,
+        engine: &mut Engine,
+    ) {
         let Some((message, _)) = self.complete_body() else {
             return;
         };
@@ -217,11 +223,16 @@ impl DecodedPdu<'_> {
             let checked = self.context(state);
             let verdict = checker.check(&checked, origin, partition, in_sample);
             match verdict.violation {
-                Some(violation) if checked.connection.gaps.is_in_step() => self.report(violation, &checked, journal),
+                Some(violation) if checked.connection.gaps.is_in_step() => {
+                    pending
+                        .violation
+                        .get_or_insert(self.report(violation, &checked, engine));
+                }
                 Some(_) => return state.coverage.count_doubtful_message(self.pdu.frame.frame),
                 None => {}
             }
             if verdict.is_dropped_silently {
+                state.connection_mut(self.pdu.connection).fatal_violation = pending.violation;
                 state
                     .pdus
                     .add_dropped_partition(self.new_pdu.id, partition.view.range().at);
@@ -259,22 +270,7 @@ impl DecodedPdu<'_> {
         }
     }
 
-    #[cold]
-    fn report(&self, violation: Violation, checked: &CheckedPdu, journal: &mut Journal) {
-        let trigger = Trigger {
-            at: self.pdu.frame,
-            site: Site::Pdu(self.new_pdu.id),
-            event: None,
-            subject: Subject {
-                who: Who::Client(checked.client),
-                scope: None,
-                target: None,
-                server: checked.server,
-                api: checked.api.map(|(key, _)| key),
-            },
-            group_or_transaction: None,
-            library: checked.state.library_of(checked.client),
-        };
-        Reporter::new(journal, trigger).violation(violation);
+    fn report(&self, violation: Finding, checked: &CheckedPdu, engine: &mut Engine) -> FindingId {
+        protocol::report(violation, checked, PduRef::new(self.new_pdu.id, self.pdu.frame), engine)
     }
 }

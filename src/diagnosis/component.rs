@@ -1,11 +1,12 @@
 //! The parts of a Kafka system whose health is judged.
 
+use super::sentence::{Argument, Sentence, api_name, say};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::findings::sentence::{Argument, Sentence, say};
-use crate::rules::words::api_name;
-pub(crate) use crate::state::reader_account::ReaderId;
+use crate::state::State;
 use crate::util::name::{Endpoint, Name};
+
+pub(crate) use crate::state::reader_account::ReaderId;
 
 /// The kinds of components. A failure spreads from earlier kinds to later ones, so the report has them in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
@@ -65,6 +66,42 @@ pub(crate) enum Component {
 }
 
 impl Component {
+    /// The broker with this id in a cluster whose name may be a placeholder.
+    pub(crate) fn broker(cluster: Option<Name>, id: i32, state: &State) -> Component {
+        let cluster = cluster.and_then(|cluster| state.distinct_cluster(cluster));
+        Component::Broker { cluster, id }
+    }
+
+    /// The `node.id` of a broker, a node or a replica.
+    pub(crate) const fn node_id(self) -> Option<i32> {
+        match self {
+            Component::Broker { id, .. } | Component::Node(id) | Component::Reader(ReaderId::Replica(id), _) => {
+                Some(id)
+            }
+            _ => None,
+        }
+    }
+
+    /// The client that the component belongs to. That of an endpoint has no client id.
+    pub(crate) const fn client(self) -> Option<ClientKey> {
+        match self {
+            Component::Client(client, _)
+            | Component::Producer(client, _)
+            | Component::Reader(ReaderId::Consumer(client), _) => Some(client),
+            Component::Endpoint { client_host, .. } => Some(ClientKey {
+                host: client_host,
+                id: None,
+            }),
+            _ => None,
+        }
+    }
+
+    /// A broker as the node with its id, and any other component as it is. Unlike a broker, a node stays the same when its
+    /// cluster gets a name.
+    pub(crate) fn as_node(self) -> Component {
+        self.node_id().map_or(self, Component::Node)
+    }
+
     /// The kind under which the report counts the component.
     pub(crate) const fn kind(self) -> ComponentKind {
         match self {
@@ -125,5 +162,57 @@ impl ReaderId {
             ReaderId::Replica(id) => say!("node {id}", id).into(),
             ReaderId::ShareGroup(group) => group.into(),
         }
+    }
+}
+
+/// The health of a component, from worst to best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Status {
+    /// The component does not work at the end of the capture, or has done damage. This is a problem.
+    Failing,
+    /// The component works badly, or does not work in a way that may be intended. This is a warning.
+    Degraded,
+    /// The capture does not tell whether the component works, for example because it ends too early. This is a note.
+    Unsure,
+    /// The component had short episodes, and works again.
+    Recovered,
+    /// The component was seen working, and nothing else.
+    Ok,
+}
+
+/// The things that a failure or a finding involves, apart from its component.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Involved {
+    /// The client that shows it, if the component does not name one.
+    pub(crate) client: Option<ClientKey>,
+    /// The cluster of a node. The name may be a placeholder.
+    pub(crate) cluster: Option<Name>,
+    /// The server.
+    pub(crate) server: Option<Endpoint>,
+    /// The topic or partition.
+    pub(crate) target: Option<TopicPartition>,
+    /// The error code.
+    pub(crate) error: Option<i64>,
+}
+
+impl Involved {
+    /// Adds what a component names itself.
+    pub(super) fn with(mut self, component: Component) -> Involved {
+        self.target = self.target.or(component.target());
+        match component {
+            Component::Endpoint { server, .. } => self.server = Some(server),
+            Component::Quorum(cluster)
+            | Component::Broker {
+                cluster: Some(cluster), ..
+            } => self.cluster = Some(cluster),
+            _ => {}
+        }
+        self
+    }
+
+    /// The id of the cluster, if it is known.
+    pub(crate) fn cluster_id(&self, state: &State) -> Option<Name> {
+        state.known_cluster_id(self.cluster?)
     }
 }

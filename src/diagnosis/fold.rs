@@ -5,22 +5,20 @@ use std::cmp::Reverse;
 
 use foldhash::{HashMap, HashSet};
 
-use super::component::{Component, ComponentKind};
-use super::correlate::Diagnosed;
-use super::status::Status;
+use super::component::{Component, ComponentKind, Status};
+use super::problems::{Diagnosed, FailedConnections, JudgedCapture};
 use crate::bytes::expert::ExpertGroup;
+use crate::diagnosis::sentence::{Argument, Certainty};
 use crate::facts::errors::TopicPartition;
-use crate::findings::rule::Until;
-use crate::findings::sentence::{Argument, Certainty};
-use crate::rules::client::wrong_address;
 use crate::state::State;
 use crate::util::name::{Endpoint, Name, NameKind};
+use crate::util::pdu::FindingId;
 
 /// The maximum number of entries with the same entity that are tried as the culprit of another one.
 const MAX_CULPRITS: usize = 8;
 
 /// The entries of a report.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Diagnosis<'a> {
     /// The components that are failing, worst first.
     pub(crate) problems: Vec<EntryGroup<'a>>,
@@ -30,25 +28,24 @@ pub(crate) struct Diagnosis<'a> {
     pub(crate) resolved: Vec<EntryGroup<'a>>,
     /// The facts that may explain a complaint, and the failures that cannot be judged.
     pub(crate) notes: Vec<EntryGroup<'a>>,
+    /// The episodes in which connections have failed, whether or not they have an entry.
+    pub(crate) failed_connections: &'a [FailedConnections],
 }
 
 impl<'a> Diagnosis<'a> {
-    /// Groups, folds and orders the result of [`Observations::problems`](super::correlate::Observations::problems).
-    pub(crate) fn new(problems: &[Diagnosed<'a>], state: &State) -> Diagnosis<'a> {
-        let (independent, consequences): (Vec<&Diagnosed>, Vec<&Diagnosed>) =
-            problems.iter().partition(|problem| problem.follows_from.is_none());
+    /// Groups, folds and orders the problems of a [`JudgedCapture`].
+    pub(crate) fn new(judged: &'a JudgedCapture, state: &State) -> Diagnosis<'a> {
+        let (independent, consequences): (Vec<&Diagnosed>, Vec<&Diagnosed>) = judged
+            .problems
+            .iter()
+            .partition(|problem| problem.follows_from.is_none());
 
         // A finding that explains several symptoms, or that a component has again and again, is told once, in its worst section.
         let mut told_findings = HashSet::default();
         let mut told_wordings = HashSet::default();
         let mut section = |status| {
-            let finding = |problem: &Diagnosed| std::ptr::from_ref(problem.headline.problem).addr();
-            let wording = |problem: &Diagnosed| {
-                (
-                    problem.component.as_counted(),
-                    problem.headline.explanation.cause.wording(),
-                )
-            };
+            let finding = |problem: &Diagnosed| problem.headline.id;
+            let wording = |problem: &Diagnosed| (problem.component.as_counted(), problem.headline.text.wording());
             let mut own: Vec<&Diagnosed> = independent
                 .iter()
                 .copied()
@@ -75,6 +72,7 @@ impl<'a> Diagnosis<'a> {
             warnings,
             resolved,
             notes,
+            failed_connections: &judged.failed_connections,
         }
     }
 
@@ -88,15 +86,15 @@ impl<'a> Diagnosis<'a> {
 #[derive(Clone, Debug)]
 pub(crate) struct EntryGroup<'a> {
     /// The problems with the same cause or symptom, in the order in which they began. Never empty.
-    pub(crate) members: Vec<Diagnosed<'a>>,
+    pub(crate) members: Vec<&'a Diagnosed>,
     /// The entries that likely follow from this one.
     pub(crate) related: Vec<EntryGroup<'a>>,
 }
 
 impl<'a> EntryGroup<'a> {
     /// The problem that provides the wording.
-    pub(crate) fn main(&self) -> &Diagnosed<'a> {
-        &self.members[0]
+    pub(crate) fn main(&self) -> &'a Diagnosed {
+        self.members[0]
     }
 
     /// Whether two entries are about different brokers with the same symptom. Neither follows from the other.
@@ -105,9 +103,7 @@ impl<'a> EntryGroup<'a> {
         let other = other.main();
         let are_brokers =
             own.component.kind() == ComponentKind::Broker && other.component.kind() == ComponentKind::Broker;
-        are_brokers
-            && own.component != other.component
-            && own.headline.explanation.rule == other.headline.explanation.rule
+        are_brokers && own.component != other.component && own.headline.rule == other.headline.rule
     }
 
     /// The first and the last frame. A problem that goes on has no last frame, unless it only does so because nothing
@@ -116,13 +112,12 @@ impl<'a> EntryGroup<'a> {
         let mut first = u32::MAX;
         let mut last = 0;
         for member in &self.members {
-            let problem = member.symptom.unwrap_or(member.headline).problem;
-            let ended_at = problem
-                .resolved_at
-                .map_or(problem.occurrences.last.frame, |(at, _)| at.frame);
+            let problem = member.symptom.as_ref().unwrap_or(&member.headline);
+            let ended_at = member
+                .recovery()
+                .map_or(problem.occurrences.last.frame, |recovery| recovery.at.frame);
             first = first.min(problem.occurrences.first.frame);
-            let is_permanent =
-                member.symptom.is_none() && matches!(member.headline.explanation.rule.until, Until::Never);
+            let is_permanent = member.symptom.is_none() && !member.headline.rule.can_end;
             last = last.max(if member.is_ongoing && !is_permanent {
                 u32::MAX
             } else {
@@ -134,30 +129,28 @@ impl<'a> EntryGroup<'a> {
 }
 
 /// Joins the problems whose headlines say the same about different clients or partitions, and keeps their order.
-pub(crate) fn group_by_cause<'a: 'b, 'b>(problems: impl Iterator<Item = &'b Diagnosed<'a>>) -> Vec<EntryGroup<'a>> {
+pub(crate) fn group_by_cause<'a>(problems: impl Iterator<Item = &'a Diagnosed>) -> Vec<EntryGroup<'a>> {
     let mut groups: Vec<EntryGroup> = Vec::new();
     let mut indexes = HashMap::default();
     for problem in problems {
-        let index = *indexes
-            .entry(problem.headline.explanation.cause.wording())
-            .or_insert(groups.len());
+        let index = *indexes.entry(problem.headline.text.wording()).or_insert(groups.len());
         if index == groups.len() {
             groups.push(EntryGroup {
                 members: Vec::new(),
                 related: Vec::new(),
             });
         }
-        groups[index].members.push(*problem);
+        groups[index].members.push(problem);
     }
     for group in &mut groups {
-        group.members.sort_by_key(order);
+        group.members.sort_by_key(|member| order(member));
     }
     groups
 }
 
 /// Folds the symptoms that follow from a violation of the protocol under its entry.
-fn add_consequences<'a>(entries: &mut [EntryGroup<'a>], consequences: &[&Diagnosed<'a>]) {
-    let mut by_violation: HashMap<Option<u64>, Vec<&Diagnosed>> = HashMap::default();
+fn add_consequences<'a>(entries: &mut [EntryGroup<'a>], consequences: &[&'a Diagnosed]) {
+    let mut by_violation: HashMap<Option<FindingId>, Vec<&Diagnosed>> = HashMap::default();
     for consequence in consequences {
         by_violation
             .entry(consequence.follows_from)
@@ -165,27 +158,26 @@ fn add_consequences<'a>(entries: &mut [EntryGroup<'a>], consequences: &[&Diagnos
             .push(consequence);
     }
     for entry in entries.iter_mut().filter(|entry| entry.main().is_violation()) {
-        let keys = entry.members.iter().map(|member| Some(member.headline.problem.key));
+        let keys = entry.members.iter().map(|member| Some(member.headline.id));
         entry.related = group_by_cause(keys.filter_map(|key| by_violation.remove(&key)).flatten());
     }
 }
 
 /// The position of a problem in the report: the culprit before its victims, and a cause before a symptom.
 pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
-    let explanation = problem.headline.explanation;
-    // Only the requests of clients show that an address leads to the wrong broker, but the fault is the endpoint's.
-    let kind = if *explanation.rule == wrong_address::RULE {
+    let headline = &problem.headline;
+    let kind = if headline.rule.blames_endpoint {
         ComponentKind::Endpoint
     } else {
         problem.component.kind()
     };
-    let is_cause = explanation.certainty() != Certainty::Symptom;
+    let is_cause = headline.certainty() != Certainty::Symptom;
     // The nodes of a cluster depend on each other, so among them a cause counts for more than the kind.
     let is_cause_in_cluster = is_cause && kind <= ComponentKind::Broker;
     // A violation of the protocol follows from nothing else.
     let is_root = is_cause_in_cluster || problem.is_violation();
     // A client whose requests are rejected for a proven reason also holds up its group.
-    let is_rejected = explanation.certainty() == Certainty::Proven && explanation.rule.group == ExpertGroup::Response;
+    let is_rejected = headline.certainty() == Certainty::Proven && headline.rule.group == ExpertGroup::Response;
     let kind = if is_rejected {
         kind.min(ComponentKind::Group)
     } else {
@@ -194,11 +186,11 @@ pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
     (
         problem.status,
         if is_root { None } else { Some(kind) },
-        Reverse(explanation.rule.severity),
-        explanation.certainty(),
-        problem.headline.found_at_end,
+        Reverse(headline.rule.severity),
+        headline.certainty(),
+        problem.headline.rule.is_only_in_report(),
         // People have read the error in a log.
-        explanation.rule.group != ExpertGroup::Response,
+        headline.rule.group != ExpertGroup::Response,
     )
 }
 
@@ -255,11 +247,21 @@ enum Entity {
 fn add_entities(problem: &Diagnosed, has_several_clusters: bool, state: &State, entities: &mut HashSet<Entity>) {
     entities.insert(Entity::Component(problem.component.as_counted()));
     for explained in problem.symptom.iter().chain([&problem.headline]) {
-        let subject = explained.problem.subject;
-        let cluster = if has_several_clusters { subject.scope } else { None };
-        entities.extend(subject.who.id().map(|id| Entity::Node(cluster, id)));
-        entities.extend(subject.target.map(Entity::Partition));
-        for (_, argument) in explained.explanation.cause.values() {
+        let involved = explained.occasion.involved;
+        let cluster = if has_several_clusters {
+            involved.cluster_id(state)
+        } else {
+            None
+        };
+        entities.extend(
+            explained
+                .occasion
+                .component
+                .node_id()
+                .map(|id| Entity::Node(cluster, id)),
+        );
+        entities.extend(involved.target.map(Entity::Partition));
+        for (_, argument) in explained.text.values() {
             match *argument {
                 Argument::Node(id) => _ = entities.insert(Entity::Node(cluster, id)),
                 Argument::Target(target) => _ = entities.insert(Entity::Partition(target)),

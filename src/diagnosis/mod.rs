@@ -1,23 +1,24 @@
-//! Judges the health of each component from what it was seen to do.
+//! The engine that turns what the [checks](crate::checks) record into the entries of a report. It names no rule.
 //!
 //! ```text
-//! messages, TCP and TLS events ─► health ─► marks ─► status ─► symptoms ─┐
-//!                                                                        ├─► correlate ─► entries of the report
-//! rules ─────────────────────────────────► journal ─► findings ──────────┘
+//!                     ┌─► episodes, each with its causes ─► status ─► problems ─► fold ─► entries
+//! checks ─► recorder ─┤
+//!                     └─► log ─► expert items, events
 //! ```
 //!
-//! The modules in [`health`] know what working means for one kind of [`component`], and only record [`marks`]. One
-//! function turns marks into a [`status`], with the numbers in [`thresholds`](crate::thresholds). [`correlate`] attaches causes, which never change a status, and
-//! [`fold`] is the only place that groups and orders.
+//! Only an [`episode`] opens and ends. The [`log`] has the words of each [`finding`], and only grows.
 
-pub(crate) mod assessment;
-pub mod causes;
 pub mod component;
-pub(crate) mod correlate;
-pub mod data_causes;
-mod describe;
+pub mod engine;
+pub(crate) mod episode;
+pub mod finding;
 pub(crate) mod fold;
-pub mod health;
-pub(crate) mod marks;
+pub(crate) mod frames;
+pub mod log;
+pub(crate) mod problems;
+pub(crate) mod recorder;
+pub mod rule;
+pub mod sentence;
+mod settings;
 pub mod status;
-pub mod symptom;
+mod store;

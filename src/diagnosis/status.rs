@@ -1,26 +1,14 @@
-//! The one function that turns the marks of a component into a status.
+//! The one function that turns the episodes of a symptom into a status.
 
-use super::marks::{Failure, PastEpisodes, Persistence, SymptomHistory};
-use crate::findings::frames::FrameSet;
+use std::rc::Rc;
+
+use super::component::Status;
+use super::episode::{Episode, Failure, PastEpisodes, Persistence};
+use super::rule::RuleRole;
+use super::sentence::{Argument, Extent, measured, say, seconds};
 use crate::net::clock::CaptureClock;
-use crate::thresholds::{BRIEF, LONG, REPEATED, STALE};
+use crate::thresholds::{BRIEF, LATE_RESPONSE, LONG, REPEATED, STALE};
 use crate::util::time::{TimeDelta, Timestamp};
-
-/// The health of a component, from worst to best.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Status {
-    /// The component does not work at the end of the capture, or has done damage. This is a problem.
-    Failing,
-    /// The component works badly, or does not work in a way that may be intended. This is a warning.
-    Degraded,
-    /// The capture does not tell whether the component works, for example because it ends too early. This is a note.
-    Unsure,
-    /// The component had short episodes, and works again.
-    Recovered,
-    /// The component was seen working, and nothing else.
-    Ok,
-}
 
 /// The status of a component with regard to one symptom, and the numbers behind it.
 #[derive(Clone, Debug)]
@@ -28,51 +16,100 @@ pub(super) struct Judgment {
     /// The status.
     pub(super) status: Status,
     /// The episode that decides the status, or all episodes together.
-    pub(super) failure: Failure,
-    /// The frames in which the attempts of `failure` have failed.
-    pub(super) frames: FrameSet,
+    pub(super) episode: Rc<Episode>,
     /// The length of that episode, or of the longest one.
     pub(super) length: TimeDelta,
-    /// The episodes together, if they decide the status.
-    pub(super) past: Option<PastEpisodes>,
     /// Whether the component has the symptom at the end of the capture.
     pub(super) is_ongoing: bool,
 }
 
-/// Judges one symptom of a component at the time `now`. Returns `None` if it has only been a normal step.
+impl Judgment {
+    /// Whether the symptom is worth an entry. A blip is not.
+    pub(super) fn is_notable(&self) -> bool {
+        let min_length = if self.episode.is_setback { LATE_RESPONSE } else { BRIEF };
+        self.status <= Status::Degraded
+            || self.length >= min_length
+            || self.episode.persistence != Persistence::Transient
+    }
+
+    /// The words or the number for a placeholder.
+    pub(super) fn extent(&self, extent: Extent) -> Argument {
+        let attempts = self.episode.attempts;
+        let span = seconds(self.episode.seen().duration());
+        let length = seconds(self.length);
+        let episodes = self.episode.past.as_ref().map_or(1, |past| past.count);
+        match extent {
+            Extent::HowOften if attempts == 1 => say!("once").into(),
+            Extent::HowOften if matches!(span, Argument::Measure(0)) => {
+                say!("{times} times within a second", times = measured(attempts)).into()
+            }
+            Extent::HowOften => say!(
+                "{times} times in {seconds} s",
+                times = measured(attempts),
+                seconds = span
+            )
+            .into(),
+            Extent::HowLong if episodes > 1 => say!(
+                "{times} times in {seconds} s, for up to {longest} s",
+                times = measured(episodes),
+                seconds = span,
+                longest = length
+            )
+            .into(),
+            Extent::HowLong if self.is_ongoing => say!("for the last {seconds} s", seconds = length).into(),
+            Extent::HowLong => say!("for {seconds} s", seconds = length).into(),
+            Extent::Seconds => length,
+            Extent::Span => span,
+            Extent::LastFor if attempts == 1 => "for".into(),
+            Extent::LastFor => "the last time for".into(),
+        }
+    }
+}
+
+/// Judges the open and the past episodes with one key at the time `now`. Returns `None` if there has only been a normal step.
 pub(super) fn judge(
-    history: &SymptomHistory,
+    open: Option<&Rc<Episode>>,
+    past: Option<&Rc<Episode>>,
     has_worked: bool,
     now: Timestamp,
     clock: &CaptureClock,
 ) -> Option<Judgment> {
-    let at_end = history.current.and_then(|episode| {
+    let at_end = open.and_then(|episode| {
         let length = episode.length(now, clock);
-        let status = status_at_end(&episode, length, has_worked, now)?;
         Some(Judgment {
-            status,
-            failure: episode,
-            frames: history.current_frames.clone(),
+            status: status_at_end(episode, length, has_worked, now)?,
+            episode: Rc::clone(episode),
             length,
-            past: None,
             is_ongoing: true,
         })
     });
 
-    let mut ended = history.clone();
-    ended.end(None, clock);
-    let over_time = ended.past.map(|past| Judgment {
-        status: status_over_time(&past),
-        failure: past.total,
-        frames: ended.past_frames,
-        length: past.longest,
-        past: Some(past),
-        is_ongoing: at_end.is_some(),
+    let with_open = open
+        .filter(|episode| episode.persistence != Persistence::Damage)
+        .and_then(|episode| {
+            let length = episode.final_length(None, clock)?;
+            let mut total = Episode::clone(past.unwrap_or(episode));
+            total.end(past.map(|_| &**episode), length, None);
+            Some(Rc::new(total))
+        });
+    let over_time = with_open.as_ref().or(past).and_then(|total| {
+        let past = total.past.as_ref()?;
+        Some(Judgment {
+            status: status_over_time(total, past),
+            episode: Rc::clone(total),
+            length: past.longest,
+            is_ongoing: at_end.is_some(),
+        })
     });
-    [at_end, over_time]
+
+    let mut worst = at_end
         .into_iter()
-        .flatten()
-        .min_by_key(|judgment| judgment.status)
+        .chain(over_time)
+        .min_by_key(|judgment| judgment.status)?;
+    if let RuleRole::Symptom(ceiling) = worst.episode.symptom.role {
+        worst.status = worst.status.max(ceiling);
+    }
+    Some(worst)
 }
 
 /// The status for an episode that has not ended. Returns `None` if it says nothing about the end of the capture.
@@ -98,8 +135,8 @@ fn status_at_end(episode: &Failure, length: TimeDelta, has_worked: bool, now: Ti
 }
 
 /// The status for all episodes together.
-fn status_over_time(past: &PastEpisodes) -> Status {
-    if !past.total.is_uncertain && (past.is_recurring || past.longest >= LONG) {
+fn status_over_time(total: &Failure, past: &PastEpisodes) -> Status {
+    if !total.is_uncertain && (past.is_recurring || past.longest >= LONG) {
         Status::Degraded
     } else if past.recovered_at.is_some() {
         Status::Recovered
@@ -111,32 +148,47 @@ fn status_over_time(past: &PastEpisodes) -> Status {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::diagnosis::marks::{Sighting, Symptoms};
-    use crate::diagnosis::symptom::Symptom;
+    use crate::diagnosis::component::Component;
+    use crate::diagnosis::engine::Engine;
+    use crate::diagnosis::finding::{Location, Occasion};
+    use crate::diagnosis::recorder::Recorder;
+    use crate::diagnosis::rule::Rule;
+    use crate::state::State;
     use crate::util::pdu::FrameRef;
 
-    fn at(seconds: i64) -> Sighting {
+    static SYMPTOM: Rule = Rule::new("symptom", "").symptom();
+    const NODE: Component = Component::Node(1);
+
+    fn at(seconds: i64) -> Location {
         let time = Timestamp::from_secs(seconds);
         FrameRef { frame: 1, time }.into()
     }
 
     fn attempt(seconds: i64) -> Failure {
-        Failure::new(Symptom::ClosedEarly, at(seconds))
+        Failure::new(&SYMPTOM, at(seconds))
     }
 
     /// The status at the second `now`, after episodes that each have failures and, unless it is `None`, a recovery.
     fn status_after(episodes: &[(Vec<Failure>, Option<i64>)], has_worked: bool, now: i64) -> Option<Status> {
-        let clock = CaptureClock::default();
-        let mut symptoms = Symptoms::default();
+        let state = State::default();
+        let mut engine = Engine::default();
         for (failures, recovery) in episodes {
+            let occasion = Occasion::in_frame(at(recovery.unwrap_or(0)).at, NODE);
+            let mut out = Recorder::new(&mut engine, &state, occasion);
             for failure in failures {
-                symptoms.add(*failure, &clock);
+                out.failure(NODE, failure.clone());
             }
-            if let Some(second) = recovery {
-                symptoms.0[0].end(Some(at(*second)), &clock);
+            if recovery.is_some() {
+                out.recovery(NODE, &[&SYMPTOM]);
             }
         }
-        let judgment = judge(&symptoms.0[0], has_worked, Timestamp::from_secs(now), &clock);
+        let judgment = judge(
+            engine.open.of(NODE).first(),
+            engine.past.of(NODE).first(),
+            has_worked,
+            Timestamp::from_secs(now),
+            &state.clock,
+        );
         judgment.map(|judgment| judgment.status)
     }
 
@@ -171,7 +223,7 @@ mod tests {
     #[test]
     fn a_normal_step_does_not_count() {
         let joining = attempt(0).lasting(Persistence::Held).normal_for(BRIEF);
-        assert_eq!(status_after(&[(vec![joining], None)], true, 4), None);
+        assert_eq!(status_after(&[(vec![joining.clone()], None)], true, 4), None);
         assert_eq!(status_after(&[(vec![joining], None)], true, 20), Some(Status::Failing));
     }
 

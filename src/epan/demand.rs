@@ -55,10 +55,10 @@ extern "C" fn kraft_reference_printed_fields() -> c_int {
     prints_only_fields.unwrap_or(false).into()
 }
 
-/// Says whether anybody may ask for a report of the open file. If not, the health of components is not recorded.
+/// Says whether anybody may ask for a report of the open file. If not, records are neither counted nor checked.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_record_health(is_needed: c_int) {
-    with_plugin(|plugin| plugin.analysis.health.is_skipped = is_needed == 0);
+    with_plugin(|plugin| plugin.analysis.engine.skips_report = is_needed == 0);
 }
 
 /// Skips the latency breakdown and the rules for the rest of the file, as far as no referenced field needs them.
@@ -76,6 +76,6 @@ extern "C" fn kraft_skip_unused_analysis(shows_findings: c_int) {
         }
         let analysis = &mut plugin.analysis;
         analysis.state.latency.is_skipped = !registry.is_latency_referenced();
-        analysis.journal.is_skipped = shows_findings == 0 && !registry.is_finding_referenced();
+        analysis.engine.skips_messages = shows_findings == 0 && !registry.is_finding_referenced();
     });
 }

@@ -84,14 +84,14 @@ extern "C" fn kraft_on_frame(frame: u32, time_ns: i64, since_start_ns: i64) {
 /// Whether a frame has findings about its connection.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_has_findings(frame: u32) -> c_int {
-    let has_findings = with_plugin(|plugin| !plugin.analysis.journal.findings_in(frame).is_empty());
+    let has_findings = with_plugin(|plugin| !plugin.analysis.engine.log.items_in(frame).is_empty());
     has_findings.unwrap_or(false).into()
 }
 
 /// Whether a connection has failed in a frame. A filter that excludes the frame excludes that failure from a report.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_has_failure(frame: u32) -> c_int {
-    let has_failure = with_plugin(|plugin| plugin.analysis.health.has_failure_in(frame));
+    let has_failure = with_plugin(|plugin| plugin.analysis.engine.has_failure_in(frame));
     has_failure.unwrap_or(false).into()
 }
 

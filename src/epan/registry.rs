@@ -62,15 +62,15 @@ impl HeaderField {
 
 /// A registered expert item. epan and the user's preferences may change its settings.
 #[derive(Clone, Copy)]
-pub(crate) struct ExpertItem(*mut sys::ei_register_info);
+pub(crate) struct RegisteredExpert(*mut sys::ei_register_info);
 
-impl ExpertItem {
+impl RegisteredExpert {
     /// The handle of an expert item.
     ///
     /// # Safety
     /// The item must have been registered, and must never be freed.
-    pub(super) unsafe fn new(registered: *mut sys::ei_register_info) -> ExpertItem {
-        ExpertItem(registered)
+    pub(super) unsafe fn new(registered: *mut sys::ei_register_info) -> RegisteredExpert {
+        RegisteredExpert(registered)
     }
 
     /// The identifier that epan's functions need.
@@ -130,7 +130,7 @@ pub(crate) struct Registry {
     /// The reference flags of the fields that can occur anywhere, such as `kraft.null`.
     pub(super) ubiquitous_flags: Vec<ReferenceFlag>,
     /// The expert items by their names.
-    pub(super) experts: HashMap<&'static str, ExpertItem>,
+    pub(super) experts: HashMap<&'static str, RegisteredExpert>,
     /// The subtree of the protocol.
     pub(crate) ett: c_int,
     /// The items of keys and values that are Avro.
@@ -244,7 +244,7 @@ impl Registry {
     }
 
     /// The registered expert item of a rule or fault; `None` if it was not registered.
-    pub(crate) fn expert(&self, info: &ExpertInfo) -> Option<ExpertItem> {
+    pub(crate) fn expert(&self, info: &ExpertInfo) -> Option<RegisteredExpert> {
         self.experts.get(info.name).copied()
     }
 }

@@ -12,11 +12,11 @@ use crate::analysis::{Analysis, Pdu, Summary, current_format_field};
 use crate::bytes::expert::ExpertInfo;
 use crate::bytes::fault;
 use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, contains_hidden, payload};
+use crate::checks::expert_rules;
 use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::decode::sasl;
+use crate::diagnosis::log::ExpertItem;
 use crate::facts::partitions::HIGH_WATERMARK;
-use crate::findings::problem::Finding;
-use crate::rules;
 use crate::schema::subject::{self, ErrorCodeSet, FieldSubject, subject_of};
 use crate::schema::values::ValueNames;
 use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, generated, header};
@@ -107,7 +107,7 @@ impl Message {
         collector.add_request_fields();
         collector.add_timing();
         if let Some(id) = summary.id {
-            for finding in analysis.journal.findings_of(id) {
+            for finding in analysis.engine.log.items_of(id) {
                 collector.add_finding(finding);
             }
         }
@@ -400,7 +400,8 @@ const NEEDING_LATER_FRAMES: [&str; 3] = [
 #[track_caller]
 fn assert_is_filter_name(name: &str) {
     let expert = name.strip_prefix(generated::EXPERT);
-    let mut message_rules = rules::message_rules()
+    let mut message_rules = expert_rules()
+        .filter(|rule| !rule.is_about_connection)
         .map(|rule| &rule.info)
         .chain(&fault::FAULT_EXPERT_INFOS);
     let is_known = match expert {
@@ -419,7 +420,7 @@ fn assert_is_filter_name(name: &str) {
         !is_avro_note && name != generated::AVRO && name != generated::AVRO_FIELD,
         "No message has {name}. To decode Avro, use Reader::schemas and Reader::records"
     );
-    let is_connection_rule = rules::rules().any(|rule| Some(rule.name) == expert);
+    let is_connection_rule = expert_rules().any(|rule| Some(rule.name) == expert);
     assert!(
         !is_connection_rule,
         "No message has {name}, because it is about a connection. Look for it in the report"
@@ -611,7 +612,7 @@ impl FieldCollector<'_> {
         }
     }
 
-    fn add_finding(&mut self, finding: &Finding) {
+    fn add_finding(&mut self, finding: &ExpertItem) {
         let mut text = String::new();
         self.analysis.write_finding(finding, &mut text);
         self.add_expert(finding.rule, text);

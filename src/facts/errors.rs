@@ -35,9 +35,6 @@ impl TopicPartition {
         Some(TopicPartition { topic, ..self })
     }
 
-    /// The smallest value, for the start of a range.
-    pub(crate) const FIRST: TopicPartition = TopicPartition::topic(Name::MIN);
-
     /// A topic as a whole.
     pub(crate) const fn topic(topic: Name) -> TopicPartition {
         TopicPartition { topic, partition: None }
@@ -261,7 +258,7 @@ fn read_context<'a>(
             continue;
         }
 
-        // Thousands of errors may inherit a name, and rules hash it for each of them.
+        // Thousands of errors may inherit a name, and checks hash it for each of them.
         let text = text.map(truncate_name);
         context.name = context.name.or(text);
         match (subject_of(leaf.field), leaf.value) {

@@ -1,4 +1,4 @@
-//! A message with everything that was read from it: the input of the rules and of the state updates.
+//! A message with everything that was read from it: the input of the checks and of the state updates.
 
 use super::client::ClientKey;
 use super::errors::ResponseErrors;
@@ -18,7 +18,7 @@ use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
 use crate::util::time::Timestamp;
 
-/// The content of a message that both the rules and the state need, read once for both.
+/// The content of a message that both the checks and the state need, read once for both.
 #[derive(Clone, Debug)]
 pub(crate) enum MessageContent<'a> {
     /// A message of any other type, or one of which too little was captured.
@@ -107,29 +107,6 @@ impl RequestInfo {
     }
 }
 
-/// A decoded message and its parties. Unlike [`Facts`], it is cheap enough for every message.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct SeenMessage<'a> {
-    /// The type of the message.
-    pub(crate) kind: &'static MessageSpec,
-    /// The fields of the message.
-    pub(crate) view: &'a StructView<'a>,
-    /// The partitions in a Produce or Fetch message, or in a ShareFetch response.
-    pub(crate) partitions: &'a [PartitionEntry<'a>],
-    /// Whether the message was decoded completely.
-    pub(crate) is_complete: bool,
-    /// Whether the message is inside an Envelope.
-    pub(crate) is_forwarded: bool,
-    /// The PDU.
-    pub(crate) at: PduRef,
-    /// The connection.
-    pub(crate) connection: ConnectionId,
-    /// The sender of the request.
-    pub(crate) client: ClientKey,
-    /// The sender of the response.
-    pub(crate) server: Endpoint,
-}
-
 /// A decoded message, its position in the capture, and its parties.
 #[derive(Debug)]
 pub(crate) struct Facts<'a> {
@@ -165,15 +142,17 @@ pub(crate) struct Facts<'a> {
     pub(crate) request: Option<PduId>,
     /// For a response: the data that was kept of its request.
     pub(crate) request_info: &'a RequestInfo,
-    /// For a response: whether its request has violated the protocol.
-    pub(crate) is_request_invalid: bool,
+    /// Whether the message is inside an Envelope.
+    pub(crate) is_forwarded: bool,
+    /// The length of the PDU on the wire, in bytes.
+    pub(crate) length: u32,
     /// For a response: the top-level error code, which is 0 for success, and its bytes in the PDU.
     pub(crate) error: Option<(i64, ByteRange)>,
     /// For a response to a client of brokers: its errors at any depth, and its throttle time.
     pub(crate) errors: &'a ResponseErrors<'a>,
     /// The correlation id.
     pub(crate) correlation_id: Option<i32>,
-    /// The content that was read for the rules and the state.
+    /// The content that was read for the checks and the state.
     pub(crate) content: &'a MessageContent<'a>,
     /// The metadata records in the message.
     pub(crate) log: &'a [LogEntry],

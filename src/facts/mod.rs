@@ -1,4 +1,4 @@
-//! Reads decoded messages into structs with named fields, for the rules and the state.
+//! Reads decoded messages into structs with named fields, for the checks and the state.
 //!
 //! A field of a message is addressed by its ordinal (`ord`), which the schema looks up by path, usually at compile time.
 

@@ -7,7 +7,7 @@ use crate::schema::Direction;
 use crate::util::cursor::SearchCursor;
 use crate::util::name::Name;
 use crate::util::numbered::NumberedList;
-use crate::util::pdu::{FrameRef, PduId};
+use crate::util::pdu::{FrameRef, PduId, PduRef};
 use crate::util::time::Timestamp;
 
 /// The header of a request that a broker forwards to the controller in an Envelope (KIP-590).
@@ -266,6 +266,11 @@ impl PduIndex {
             frame: record.frame,
             time: record.time,
         })
+    }
+
+    /// A PDU with its frame and time. Returns `None` if they were evicted.
+    pub(crate) fn pdu_ref(&self, id: PduId) -> Option<PduRef> {
+        Some(PduRef::new(id, self.frame_ref(id)?))
     }
 
     /// The number of the frame that completes a PDU.

@@ -8,9 +8,9 @@ use crate::bytes::expert::Severity;
 use crate::bytes::tape::{ByteRange, Tape, TapeEvent};
 use crate::decode::message::RecordsWanted;
 use crate::decode::sasl;
+use crate::diagnosis::engine::Engine;
 use crate::export::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic};
 use crate::export::object_tree::TREE_BUDGET;
-use crate::findings::journal::Journal;
 use crate::net::framing::MAX_SIZE;
 use crate::net::recognize::Side;
 use crate::schema::{self, APIS, header};
@@ -156,7 +156,7 @@ struct PastedConversation {
 impl PastedConversation {
     fn new(options: Decoder, input: &[u8]) -> PastedConversation {
         let mut analysis = Analysis::new();
-        analysis.health.is_skipped = true;
+
         let connection = analysis.state.add_connection(None);
         analysis.set_client(connection, CLIENT);
         // The texts of violations name the parties.
@@ -294,7 +294,8 @@ impl PastedConversation {
         pdu.is_stray = next == NextMessage::Unknown;
         self.analysis.state.connection_mut(self.connection).sasl_tokens = next == NextMessage::SaslToken;
         // Each message gets its own findings, even if an earlier one has had the same.
-        self.analysis.journal = Journal::default();
+        self.analysis.engine = Engine::default();
+        self.analysis.engine.skips_report = true;
         let summary = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
         hide_undecoded(&mut self.tape);
 
@@ -310,7 +311,7 @@ impl PastedConversation {
 
     /// Adds the violations of the protocol that are no faults of the decoder.
     fn add_violations(&self, summary: &Summary, message: &mut DecodedMessage) {
-        let findings = summary.id.map_or(&[][..], |id| self.analysis.journal.findings_of(id));
+        let findings = summary.id.map_or(&[][..], |id| self.analysis.engine.log.items_of(id));
         for finding in findings.iter().filter(|finding| finding.rule.violation.is_some()) {
             let mut text = String::new();
             self.analysis.write_finding(finding, &mut text);

@@ -202,7 +202,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// Fails in the same cases as [`report`].
     pub fn start_records(mut self) -> io::Result<RecordReader<'a>> {
-        self.analysis.health.is_skipped = true;
+        self.analysis.engine.skips_report = true;
         let filter = std::mem::take(&mut self.record_filter);
         let export = RecordExport::new(filter, self.schema_folder.as_deref());
         self.observe(export).map(RecordReader::new)

@@ -1,7 +1,7 @@
 //! The sentences that describe state changes in the list of events.
 
+use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::facts::quorum::VoterChange;
-use crate::findings::sentence::{Argument, Sentence, say};
 use crate::state::State;
 use crate::state::changes::{BrokerChange, Change, ElectionRound, GroupChange};
 use crate::state::process::BrokerProcess;

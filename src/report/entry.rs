@@ -9,15 +9,13 @@ use super::filter;
 use super::rows::{Cell, Cells};
 use super::rule_name::RuleName;
 use crate::bytes::expert::Severity;
-use crate::diagnosis::component::ComponentKind;
-use crate::diagnosis::correlate::Diagnosed;
+use crate::diagnosis::component::{Component, ComponentKind, Status};
+use crate::diagnosis::finding::LoggedFinding;
 use crate::diagnosis::fold::EntryGroup;
-use crate::diagnosis::status::Status;
+use crate::diagnosis::frames::FrameSet;
+use crate::diagnosis::problems::Diagnosed;
+use crate::diagnosis::sentence::{Argument, Certainty, Sentence, say};
 use crate::facts::client::ClientKey;
-use crate::findings::frames::FrameSet;
-use crate::findings::problem::{ExplainedProblem, Explanation};
-use crate::findings::sentence::{Argument, Certainty, Sentence, say};
-use crate::findings::subject::Who;
 use crate::state::State;
 use crate::util::name::{Name, NameKind, NameTable, RedactableText};
 use crate::util::pdu::FrameRef;
@@ -34,6 +32,8 @@ pub(crate) const MAX_ENTRIES_SHOWN: usize = 50;
 pub struct Entry {
     /// The name of the cause, or else of the symptom. A finding has this name in the filter `kraft.expert.NAME`.
     pub rule: RuleName,
+    /// The name of the symptom. If the entry stands for several, this is the first one.
+    pub symptom: RuleName,
     /// The component. If the entry stands for several, this is the first one.
     pub component: ComponentName,
     /// The severity.
@@ -141,23 +141,23 @@ impl Tally {
     fn of(group: &EntryGroup) -> Tally {
         let main = group.main();
         let shown_symptom = main.explained_symptom();
-        let described = shown_symptom.unwrap_or(main.headline);
+        let described = shown_symptom.unwrap_or(&main.headline);
         let mut tally = Tally {
             frames: FrameSet::default(),
-            first: described.problem.occurrences.first,
-            last: described.problem.occurrences.last,
+            first: described.occurrences.first,
+            last: described.occurrences.last,
         };
         for member in &group.members {
-            let observed = match (shown_symptom, member.symptom) {
+            let observed = match (shown_symptom, &member.symptom) {
                 (Some(_), Some(symptom)) => symptom,
-                _ => member.headline,
+                _ => &member.headline,
             };
             // Two rules may find the same cause, in a request and in its error response. That is one occurrence.
-            if observed.explanation.rule != described.explanation.rule {
+            if observed.rule != described.rule {
                 continue;
             }
-            let occurrences = observed.problem.occurrences;
-            tally.frames.extend(&observed.problem.frames);
+            let occurrences = observed.occurrences;
+            tally.frames.extend(&observed.frames);
             tally.first = std::cmp::min_by_key(tally.first, occurrences.first, |at| at.frame);
             tally.last = std::cmp::max_by_key(tally.last, occurrences.last, |at| at.frame);
         }
@@ -172,9 +172,9 @@ impl Tally {
 
     /// The words of a problem. They do not say how often it has occurred if the entry has another count, because it also
     /// stands for others, or because several attempts have failed in one frame.
-    fn words_of(&self, explained: &ExplainedProblem) -> Sentence {
-        let words = explained.explanation.cause.clone();
-        let attempts = u64::from(explained.problem.occurrences.count);
+    fn words_of(&self, explained: &LoggedFinding) -> Sentence {
+        let words = explained.text.clone();
+        let attempts = u64::from(explained.occurrences.count);
         if self.count().is_none_or(|count| count == attempts) {
             return words;
         }
@@ -203,21 +203,22 @@ impl<'a> EntryBuilder<'a> {
     pub(crate) fn entry(&self, group: &EntryGroup) -> Entry {
         let names = &self.state.names;
         let main = group.main();
-        let explanation = main.headline.explanation;
+        let explanation = &main.headline;
         // A finding may explain several symptoms.
         let mut known = HashSet::default();
-        let mut headlines: Vec<ExplainedProblem> = group.members.iter().map(|member| member.headline).collect();
-        headlines.retain(|headline| known.insert(std::ptr::from_ref(headline.problem)));
+        let mut headlines: Vec<&LoggedFinding> = group.members.iter().map(|member| &*member.headline).collect();
+        headlines.retain(|headline| known.insert(headline.id));
         let tally = Tally::of(group);
         let (mut text, cause) = self.text_and_cause(group, &headlines, &tally);
         // The text of a finding is in the present tense, and the section does not say that a warning has ended.
-        let has_ended = |member: &Diagnosed| member.recovery.is_some() && !member.headline.found_at_end;
+        let has_ended = |member: &&Diagnosed| member.recovery().is_some() && !member.headline.rule.is_only_in_report();
         if main.status == Status::Degraded && group.members.iter().all(has_ended) {
             say!("It works again at the end of the capture").write_next(names, &mut text);
         }
 
         Entry {
             rule: RuleName::of_entry(explanation.rule.name),
+            symptom: RuleName::of_entry(main.episode.symptom.name),
             component: ComponentName {
                 kind: main.component.kind(),
                 name: build_text(|out| main.component.name().write(names, out)),
@@ -260,7 +261,7 @@ impl<'a> EntryBuilder<'a> {
     fn text_and_cause(
         &self,
         group: &EntryGroup,
-        headlines: &[ExplainedProblem],
+        headlines: &[&LoggedFinding],
         tally: &Tally,
     ) -> (RedactableText, Option<Cause>) {
         let names = &self.state.names;
@@ -269,7 +270,7 @@ impl<'a> EntryBuilder<'a> {
             Some(symptom) => {
                 let cause = Cause {
                     text: headline,
-                    certainty: headlines[0].explanation.certainty(),
+                    certainty: headlines[0].certainty(),
                 };
                 (describe(&[symptom], tally, names), Some(cause))
             }
@@ -278,10 +279,10 @@ impl<'a> EntryBuilder<'a> {
     }
 
     /// The remedy of a problem. If that names a topic by its id or by an inferred name, the remedy says so.
-    fn remedy(&self, problem: &ExplainedProblem) -> RedactableText {
+    fn remedy(&self, problem: &LoggedFinding) -> RedactableText {
         let names = &self.state.names;
-        let mut remedy = build_text(|out| problem.explanation.remedy.write(names, out));
-        let topic = problem.explanation.cause.target();
+        let mut remedy = build_text(|out| problem.remedy.write(names, out));
+        let topic = problem.text.target();
         let topic = topic.map(|target| names.resolve_placeholder(target.topic));
         let note = match topic.map(|topic| (topic, self.inferred_ids.get(&topic))) {
             Some((topic, Some(&id))) if names.topic_alias(id).is_none() => say!(
@@ -304,12 +305,12 @@ impl<'a> EntryBuilder<'a> {
 }
 
 /// The words of the first of several problems that say the same, with the parties and partitions of all of them.
-fn describe(problems: &[ExplainedProblem], tally: &Tally, names: &NameTable) -> RedactableText {
+fn describe(problems: &[&LoggedFinding], tally: &Tally, names: &NameTable) -> RedactableText {
     let main = &problems[0];
     let affected = affected_parties(problems);
     let mut text = RedactableText::default();
     if affected.len() == 1 {
-        write_label(main.problem.subject.who, main.explanation, &mut text);
+        write_label(main, &mut text);
     }
     tally.words_of(main).write(names, &mut text);
     write_affected(&affected, names, &mut text);
@@ -318,11 +319,11 @@ fn describe(problems: &[ExplainedProblem], tally: &Tally, names: &NameTable) -> 
 }
 
 /// The parties of these problems, without duplicates.
-fn affected_parties(problems: &[ExplainedProblem]) -> Vec<Who> {
+fn affected_parties(problems: &[&LoggedFinding]) -> Vec<Component> {
     let mut known = HashSet::default();
     let mut parties = Vec::new();
-    for who in problems.iter().flat_map(|explained| explained.problem.who()) {
-        if known.insert(who.party()) {
+    for who in problems.iter().flat_map(|explained| explained.affected()) {
+        if known.insert(who.as_node()) {
             parties.push(who);
         }
     }
@@ -331,11 +332,11 @@ fn affected_parties(problems: &[ExplainedProblem]) -> Vec<Who> {
 
 /// The named arguments of a symptom and its explanation, sorted by name. Those of the cause take precedence.
 fn named_values(problem: &Diagnosed, tally: &Tally, names: &NameTable) -> Cells {
-    let symptom = problem.symptom.map(|symptom| tally.words_of(&symptom));
+    let symptom = problem.symptom.as_ref().map(|symptom| tally.words_of(symptom));
     let headline = tally.words_of(&problem.headline);
     let mut arguments = BTreeMap::new();
     arguments.extend(symptom.iter().flat_map(Sentence::values));
-    arguments.extend(problem.headline.explanation.remedy.values());
+    arguments.extend(problem.headline.remedy.values());
     arguments.extend(headline.values());
     arguments
         .into_iter()
@@ -365,46 +366,44 @@ pub(crate) fn build_text(write: impl FnOnce(&mut RedactableText)) -> RedactableT
     text
 }
 
-/// Writes `Broker 3: ` or `Node 3: `, unless the explanation already names that node or is about the metadata log.
-pub(crate) fn write_label(who: Who, explanation: &Explanation, out: &mut RedactableText) {
-    let (kind, id) = match who {
-        Who::Broker(_, id) => ("Broker", id),
-        Who::Node(_, id) => ("Node", id),
-        Who::Quorum(_) | Who::Partition(_) | Who::Client(_) => return,
+/// Writes `Broker 3: ` or `Node 3: `, unless the finding already names that node or is about the metadata log.
+pub(crate) fn write_label(finding: &LoggedFinding, out: &mut RedactableText) {
+    let affected = finding.occasion.affected();
+    let Some(id) = affected.node_id() else { return };
+    let kind = if affected.kind() == ComponentKind::Broker {
+        "Broker"
+    } else {
+        "Node"
     };
-    if !explanation.rule.is_about_log && !explanation.cause.names_node(id) {
+    if !finding.rule.is_about_log && !finding.text.names_node(id) {
         let _ = write!(out.text, "{kind} {id}: ");
     }
 }
 
 /// Writes the name of a party: `broker 1`, or `shop (10.0.0.7)`.
-pub(crate) fn write_who(who: Who, names: &NameTable, out: &mut RedactableText) {
-    match who {
-        Who::Broker(_, id) => _ = write!(out.text, "broker {id}"),
-        Who::Node(_, id) => _ = write!(out.text, "node {id}"),
-        Who::Quorum(_) => out.text.push_str("the quorum"),
-        Who::Partition(target) => Argument::Target(target).write(names, out),
-        Who::Client(ClientKey { host, id: Some(id) }) => say!("{id} ({host})", id, host).write(names, out),
-        Who::Client(ClientKey { host, id: None }) => names.write(host, out),
-    }
+pub(crate) fn write_who(who: Component, names: &NameTable, out: &mut RedactableText) {
+    let name = match who {
+        Component::Quorum(_) => say!("the quorum"),
+        Component::Client(ClientKey { host, id: Some(id) }, _) => say!("{id} ({host})", id, host),
+        Component::Reader(..) => who.as_node().name(),
+        _ => who.name(),
+    };
+    name.write(names, out);
 }
 
 /// Lists the affected parties, if there are several.
-fn write_affected(parties: &[Who], names: &NameTable, out: &mut RedactableText) {
-    if parties.len() > 1 && !matches!(parties[0], Who::Partition(_)) {
+fn write_affected(parties: &[Component], names: &NameTable, out: &mut RedactableText) {
+    if parties.len() > 1 && !matches!(parties[0], Component::Partition(_)) {
         say!("Affected: ").write_next(names, out);
         write_abbreviated_list(parties, out, |who, out| write_who(*who, names, out));
     }
 }
 
 /// Lists the affected topics or partitions, except for the first one, which the cause already names.
-fn write_other_targets(problems: &[ExplainedProblem], names: &NameTable, out: &mut RedactableText) {
+fn write_other_targets(problems: &[&LoggedFinding], names: &NameTable, out: &mut RedactableText) {
     let mut known = HashSet::default();
     let mut targets = Vec::new();
-    for target in problems
-        .iter()
-        .filter_map(|explained| explained.explanation.cause.target())
-    {
+    for target in problems.iter().filter_map(|explained| explained.text.target()) {
         if known.insert((names.resolve_placeholder(target.topic), target.partition)) {
             targets.push(target);
         }

@@ -11,16 +11,16 @@ use super::entry::{with_severity_prefix, write_label};
 use super::rows::Rows;
 use super::selection::{Selection, TappedPdu};
 use crate::analysis::Analysis;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::finding::LoggedFinding;
+use crate::diagnosis::log::{ExpertItem, ExpertLog};
+use crate::diagnosis::rule::Evidence;
+use crate::diagnosis::sentence::{Sentence, say};
 use crate::facts::errors::TopicPartition;
-use crate::findings::journal::Journal;
-use crate::findings::problem::{Explanation, Finding, Problem, ProblemId};
-use crate::findings::rule::{Evidence, Rule, Tier};
-use crate::findings::sentence::{Sentence, say};
-use crate::findings::subject::{Party, Who};
 use crate::state::changes::{BrokerChange, Change, ChangeId};
 use crate::state::occurrences::Occurrences;
 use crate::util::name::RedactableText;
-use crate::util::pdu::{FrameRef, PduId};
+use crate::util::pdu::{FindingId, FrameRef, PduId};
 use crate::util::time::Timestamp;
 
 /// Something that happened during the capture, once or repeatedly.
@@ -46,41 +46,17 @@ pub(crate) struct EventList {
     pub(crate) evicted: u64,
 }
 
-/// Refers to one rule's explanation of a problem in the journal.
-#[derive(Clone, Copy, Debug)]
-struct ExplanationRef {
-    problem: ProblemId,
-    rule: &'static Rule,
-}
-
-impl ExplanationRef {
-    /// The problem and its explanation. Returns `None` if the problem was evicted.
-    fn lookup(self, journal: &Journal) -> Option<(&Problem, &Explanation)> {
-        let problem = journal.problem(self.problem)?;
-        Some((problem, problem.explanation_by(self.rule)?))
-    }
-}
-
-impl From<&Finding> for ExplanationRef {
-    fn from(finding: &Finding) -> ExplanationRef {
-        ExplanationRef {
-            problem: finding.problem,
-            rule: finding.rule,
-        }
-    }
-}
-
 /// Where the text of an event comes from.
 #[derive(Clone, Copy, Debug)]
 enum EventSource {
     /// A state change. A rejected registration may have a reason.
     Change {
         change: Change,
-        reason: Option<ExplanationRef>,
+        reason: Option<FindingId>,
     },
-    Finding(ExplanationRef),
+    Finding(FindingId),
     /// A client can now use a topic or partition for which it got errors.
-    Recovered(ProblemId),
+    Recovered(FindingId),
     /// A finding that is not shown, because the rejection that it predicted says the same.
     Hidden,
 }
@@ -93,20 +69,20 @@ enum EventKey {
         /// A hash of the cause, its topic or partition, and the remedy.
         text_hash: u64,
         /// `None` for a client that the text does not name.
-        party: Option<Party>,
+        party: Option<Component>,
     },
     /// A serial number, for an event that is never merged.
     Unique(u64),
 }
 
 impl EventKey {
-    fn for_finding(problem: &Problem, explanation: &Explanation) -> EventKey {
-        let who = problem.subject.who;
-        let is_unnamed_client = matches!(who, Who::Client(_)) && !explanation.cause.names_party();
-        let text = (&explanation.cause, explanation.cause.target(), &explanation.remedy);
+    fn for_finding(finding: &LoggedFinding) -> EventKey {
+        let who = finding.occasion.affected();
+        let is_unnamed_client = who.client().is_some() && !finding.text.names_party();
+        let text = (&finding.text, finding.text.target(), &finding.remedy);
         EventKey::Finding {
             text_hash: FixedState::default().hash_one(text),
-            party: if is_unnamed_client { None } else { Some(who.party()) },
+            party: if is_unnamed_client { None } else { Some(who.as_node()) },
         }
     }
 }
@@ -126,7 +102,7 @@ impl PendingEvent {
             frame: self.occurrences.first.frame,
             count: self.occurrences.count,
             last_frame: self.occurrences.last.frame,
-            text: render_text(self.source, analysis)?.compact(),
+            text: render_text(self.source, self.occurrences.first.time, analysis)?.compact(),
         })
     }
 }
@@ -144,18 +120,18 @@ pub(crate) struct EventLog {
 impl EventLog {
     /// Records the state changes, findings and recoveries in a PDU.
     pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        let journal = &analysis.journal;
+        let log = &analysis.engine.log;
         let frame = pdu.frame_ref;
-        let findings = journal.findings_of(pdu.id);
+        let findings = log.items_of(pdu.id);
 
         let mut rejection_reason = None;
         let mut listed = Vec::new();
         for (id, change) in analysis.state.changes.caused_by(pdu.id) {
             if let Change::RegistrationRejected { .. } = change {
                 rejection_reason = findings.iter().find(|finding| finding.is_reason());
-                self.add_rejection(id, change, rejection_reason.map(ExplanationRef::from), pdu, journal);
-            } else if let Some(index) = finding_of_record(change, findings, &listed, journal) {
-                self.add_finding((&findings[index]).into(), frame, journal);
+                self.add_rejection(id, change, rejection_reason.map(|item| item.finding), pdu, log);
+            } else if let Some(index) = finding_of_record(change, findings, &listed, log) {
+                self.add_finding(findings[index].finding, frame, log);
                 listed.push(index);
             } else {
                 self.record(
@@ -166,25 +142,24 @@ impl EventLog {
             }
         }
 
-        for (index, finding) in findings.iter().enumerate() {
-            if Some(finding) != rejection_reason && !listed.contains(&index) {
-                self.add_finding(finding.into(), frame, journal);
+        for (index, item) in findings.iter().enumerate() {
+            if Some(item) != rejection_reason && !listed.contains(&index) {
+                self.add_finding(item.finding, frame, log);
             }
         }
-        for problem in journal.repeated_in(pdu.id) {
-            if let Some(explanation) = explanation_as_of(problem, frame, journal) {
-                self.add_finding(explanation, frame, journal);
-            }
+        for finding in log.repeated_in(pdu.id) {
+            self.add_finding(finding, frame, log);
         }
-        self.add_recoveries(pdu, journal);
+        self.add_recoveries(pdu, log);
     }
 
     /// Renders the events, including those of the connections that have passed the filter.
     pub(crate) fn events(&self, analysis: &Analysis, selection: &Selection) -> EventList {
         let mut connection_log = EventLog::default();
         let mut latest = LatestConnectionEvents::default();
-        for finding in selection.connection_findings(&analysis.journal) {
-            connection_log.add_connection_finding(finding.into(), &mut latest, &analysis.journal);
+        let items = analysis.engine.log.connection_items().iter();
+        for item in items.filter(|item| selection.contains_site(item.site)) {
+            connection_log.add_connection_finding(item.finding, &mut latest, &analysis.engine.log);
         }
 
         let mut pending: Vec<&PendingEvent> = self.events.in_order().chain(connection_log.events.in_order()).collect();
@@ -213,37 +188,35 @@ impl EventLog {
         event
     }
 
-    fn add_finding(&mut self, finding: ExplanationRef, frame: FrameRef, journal: &Journal) {
-        let rule = finding.rule;
+    fn add_finding(&mut self, finding: FindingId, frame: FrameRef, log: &ExpertLog) {
+        let Some(logged) = log.get(finding) else { return };
+        let rule = logged.rule;
         // A retry is counted with its registration.
-        if matches!(rule.tier, Tier::Detail) || rule.evidence == Evidence::RetryOf {
+        if !rule.is_event || rule.evidence == Evidence::RetryOf {
             return;
         }
-        let Some((problem, explanation)) = finding.lookup(journal) else {
-            return;
-        };
 
         // Each metadata record is different, so its findings are never merged.
         let key = if rule.is_about_log {
             self.unique_key()
         } else {
-            EventKey::for_finding(problem, explanation)
+            EventKey::for_finding(logged)
         };
         let event = self.record(key, EventSource::Finding(finding), frame);
-        let is_source_evicted = matches!(event.source, EventSource::Finding(first) if first.lookup(journal).is_none());
+        let is_source_evicted = matches!(event.source, EventSource::Finding(first) if log.get(first).is_none());
         if is_source_evicted {
             event.source = EventSource::Finding(finding);
         }
     }
 
     /// Records one event for each topic or partition whose problems a PDU resolves.
-    fn add_recoveries(&mut self, pdu: &TappedPdu, journal: &Journal) {
+    fn add_recoveries(&mut self, pdu: &TappedPdu, log: &ExpertLog) {
         let mut targets = HashSet::default();
-        for id in journal.ended_in(pdu.id) {
-            let Some(problem) = journal.problem(id) else {
+        for id in log.recovered_in(pdu.id) {
+            let Some(problem) = log.get(id) else {
                 continue;
             };
-            if targets.insert(problem.subject.target) {
+            if targets.insert(problem.occasion.involved.target) {
                 let key = self.unique_key();
                 self.record(key, EventSource::Recovered(id), pdu.frame_ref);
             }
@@ -252,35 +225,24 @@ impl EventLog {
 
     /// Records a finding about a connection. If several hosts have the same finding at overlapping times, it is one
     /// event.
-    fn add_connection_finding(
-        &mut self,
-        finding: ExplanationRef,
-        latest: &mut LatestConnectionEvents,
-        journal: &Journal,
-    ) {
-        let Some((problem, explanation)) = finding.lookup(journal) else {
+    fn add_connection_finding(&mut self, finding: FindingId, latest: &mut LatestConnectionEvents, log: &ExpertLog) {
+        let Some(logged) = log.get(finding) else {
             return;
         };
-        // Only the most severe explanation of a problem gets all of its occurrences.
-        let is_most_severe = problem.explanation().is_some_and(|best| best.rule == explanation.rule);
-        let occurrences = if is_most_severe {
-            Occurrences::new(explanation.at, problem.occurrences.last, problem.occurrences.count)
-        } else {
-            Occurrences::new(explanation.at, explanation.at, 1)
-        };
+        let shown_at = logged.occasion.location.at;
+        let occurrences = Occurrences::new(shown_at, logged.occurrences.last, logged.occurrences.count);
 
-        let text_key = (explanation.rule.name, EventKey::for_finding(problem, explanation));
+        let text_key = (logged.rule.name, EventKey::for_finding(logged));
         if let Some(previous) = latest.get(&text_key).and_then(|key| self.events.get_mut(key)) {
             let merged = &mut previous.occurrences;
-            if merged.last.frame >= problem.occurrences.first.frame {
+            if merged.last.frame >= logged.occurrences.first.frame {
                 merged.count = merged.count.saturating_add(occurrences.count);
                 merged.last = std::cmp::max_by_key(merged.last, occurrences.last, |at| at.frame);
                 return;
             }
         }
         let key = self.unique_key();
-        self.record(key, EventSource::Finding(finding), explanation.at)
-            .occurrences = occurrences;
+        self.record(key, EventSource::Finding(finding), shown_at).occurrences = occurrences;
         latest.insert(text_key, key);
     }
 
@@ -289,9 +251,9 @@ impl EventLog {
         &mut self,
         id: ChangeId,
         change: Change,
-        reason: Option<ExplanationRef>,
+        reason: Option<FindingId>,
         response: &TappedPdu,
-        journal: &Journal,
+        log: &ExpertLog,
     ) {
         let event = self.record(
             EventKey::Change(id),
@@ -308,86 +270,75 @@ impl EventLog {
         else {
             return;
         };
-        let Some((_, explanation)) = reason.lookup(journal) else {
+        let Some(logged) = log.get(reason) else {
             return;
         };
 
         // The event keeps its first reason, unless that was evicted or the new one is more certain.
-        match shown_reason.lookup(journal) {
-            Some((_, shown)) if shown.certainty() <= explanation.certainty() => {
-                if shown.cause.wording() != explanation.cause.wording() {
+        match log.get(*shown_reason) {
+            Some(shown) if shown.certainty() <= logged.certainty() => {
+                if shown.text.wording() != logged.text.wording() {
                     return;
                 }
             }
             _ => *shown_reason = reason,
         }
         if let Some(request) = response.request {
-            self.hide_predictions(request, explanation, journal);
+            self.hide_predictions(request, logged, log);
         }
     }
 
     /// Hides the findings in a request that its rejection repeats as the `reason`.
-    fn hide_predictions(&mut self, request: PduId, reason: &Explanation, journal: &Journal) {
-        for finding in journal.findings_of(request) {
-            let Some((problem, explanation)) = ExplanationRef::from(finding).lookup(journal) else {
+    fn hide_predictions(&mut self, request: PduId, reason: &LoggedFinding, log: &ExpertLog) {
+        for item in log.items_of(request) {
+            let Some(logged) = log.get(item.finding) else {
                 continue;
             };
-            let Some(event) = self.events.get_mut(&EventKey::for_finding(problem, explanation)) else {
+            let Some(event) = self.events.get_mut(&EventKey::for_finding(logged)) else {
                 continue;
             };
-            if explanation.cause.wording() == reason.cause.wording() {
+            if logged.text.wording() == reason.text.wording() {
                 event.source = EventSource::Hidden;
             }
         }
     }
 }
 
-/// The last explanation that a problem had in this frame.
-fn explanation_as_of(problem: ProblemId, frame: FrameRef, journal: &Journal) -> Option<ExplanationRef> {
-    let explanations = &journal.problem(problem)?.explanations;
-    let explanation = explanations
-        .iter()
-        .rfind(|explanation| explanation.at.frame <= frame.frame)?;
-    Some(ExplanationRef {
-        problem,
-        rule: explanation.rule,
-    })
-}
-
 /// The index of the first finding that is not `listed` yet and describes the metadata record of a change. The finding has more
 /// details. Changes and findings are both in the order of their records.
-fn finding_of_record(change: Change, findings: &[Finding], listed: &[usize], journal: &Journal) -> Option<usize> {
+fn finding_of_record(change: Change, findings: &[ExpertItem], listed: &[usize], log: &ExpertLog) -> Option<usize> {
     use BrokerChange::{FencingInLog, UnchangedInLog, UnregisteredInLog};
     let Change::Broker(broker, FencingInLog { is_fenced: true, .. } | UnregisteredInLog { .. } | UnchangedInLog) =
         change
     else {
         return None;
     };
-    let broker_of = |finding: &Finding| journal.problem(finding.problem)?.subject.who.id();
-    let is_about_broker = |finding: &Finding| finding.rule.is_about_log && broker_of(finding) == Some(broker);
+    let broker_of = |item: &ExpertItem| log.get(item.finding)?.occasion.component.node_id();
+    let is_about_broker = |finding: &ExpertItem| finding.rule.is_about_log && broker_of(finding) == Some(broker);
     (0..findings.len()).find(|index| is_about_broker(&findings[*index]) && !listed.contains(index))
 }
 
-fn render_text(source: EventSource, analysis: &Analysis) -> Option<RedactableText> {
-    let Analysis { state, journal, .. } = analysis;
+fn render_text(source: EventSource, time: Timestamp, analysis: &Analysis) -> Option<RedactableText> {
+    let state = &analysis.state;
+    let log = &analysis.engine.log;
     let mut text = RedactableText::default();
     match source {
         EventSource::Change { change, reason } => {
             changes::describe(change, state)?.write(&state.names, &mut text);
-            if let Some((_, explanation)) = reason.and_then(|reason| reason.lookup(journal)) {
-                explanation.cause.write_next(&state.names, &mut text);
-                explanation.remedy.write_next(&state.names, &mut text);
+            if let Some(logged) = reason.and_then(|reason| log.get(reason)) {
+                logged.text.write_next(&state.names, &mut text);
+                logged.remedy.write_next(&state.names, &mut text);
             }
             Some(text)
         }
         EventSource::Finding(finding) => {
-            let (problem, explanation) = finding.lookup(journal)?;
-            write_label(problem.subject.who, explanation, &mut text);
-            explanation.write(&state.names, &mut text);
-            Some(with_severity_prefix(explanation.rule.severity, &text))
+            let logged = log.get(finding)?;
+            write_label(logged, &mut text);
+            logged.write(&state.names, &mut text);
+            Some(with_severity_prefix(logged.rule.severity, &text))
         }
         EventSource::Recovered(id) => {
-            describe_recovery(journal.problem(id)?)?.write(&state.names, &mut text);
+            describe_recovery(log.get(id)?, time)?.write(&state.names, &mut text);
             Some(text)
         }
         EventSource::Hidden => None,
@@ -395,17 +346,14 @@ fn render_text(source: EventSource, analysis: &Analysis) -> Option<RedactableTex
 }
 
 /// Returns `shop can use topic orders, 3 s after the first error`, or `None` unless a client's topic has recovered.
-fn describe_recovery(problem: &Problem) -> Option<Sentence> {
-    let Who::Client(client) = problem.subject.who else {
-        return None;
-    };
-    let TopicPartition { topic, partition } = problem.subject.target?;
+fn describe_recovery(errors: &LoggedFinding, time: Timestamp) -> Option<Sentence> {
+    let client = errors.occasion.component.client()?;
+    let TopicPartition { topic, partition } = errors.occasion.involved.target?;
     let what = match partition {
         Some(partition) => say!("partition {topic}-{partition}", topic, partition = i64::from(partition)),
         None => say!("topic {topic}", topic),
     };
-    let (resolved_at, _) = problem.resolved_at?;
-    let after = resolved_at.time - problem.occurrences.first.time;
+    let after = time - errors.occurrences.first.time;
     Some(say!(
         "{client} can use {what}, {after} after the first error",
         client,

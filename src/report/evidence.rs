@@ -10,11 +10,12 @@ use super::changes;
 use super::entry::{EvidenceItem, build_text, write_who};
 use super::selection::TappedPdu;
 use crate::analysis::Analysis;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::finding::{EventLabel, Occasion};
+use crate::diagnosis::problems::Diagnosed;
+use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::facts::client::ClientKey;
-use crate::findings::journal::Journal;
-use crate::findings::problem::{Basis, EventLabel, ExplainedProblem};
-use crate::findings::sentence::{Argument, Sentence, say};
-use crate::findings::subject::{Subject, Who};
 use crate::schema;
 use crate::schema::messages::METADATA_REQUEST;
 use crate::state::State;
@@ -70,46 +71,39 @@ impl EvidenceLog {
     /// Adds the digest of a PDU.
     pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
         if self.digests.len() == MAX_DIGESTS {
-            self.evict(&analysis.journal);
+            self.evict(&analysis.engine);
         }
         self.digests.push(MessageDigest::new(pdu, &analysis.state));
     }
 
     /// Evicts all digests except the newest ones and some old exchanges.
-    fn evict(&mut self, journal: &Journal) {
+    fn evict(&mut self, engine: &Engine) {
         let (old, recent) = self.digests.split_at(MAX_DIGESTS - RECENT_DIGESTS_KEPT);
-        let kept_requests = exchanges_to_keep(old, journal);
+        let kept_requests = exchanges_to_keep(old, engine);
         let first_recent = recent[0].id;
         self.digests
             .retain(|digest| digest.id >= first_recent || kept_requests.contains(&digest.request));
     }
 
     /// The messages and connection events that show a problem, in capture order.
-    pub(crate) fn evidence_for(&self, explained: &ExplainedProblem, state: &State) -> Vec<EvidenceItem> {
-        let ExplainedProblem {
-            problem, explanation, ..
-        } = explained;
+    pub(crate) fn evidence_for(&self, problem: &Diagnosed, state: &State) -> Vec<EvidenceItem> {
+        let headline = &problem.headline;
+        let occasion = &headline.occasion;
         let mut relevant: Vec<&MessageDigest> = Vec::new();
-        if let Some((_, Some(resolving_pdu))) = problem.resolved_at {
-            relevant.extend(self.get(resolving_pdu));
-        }
-        relevant.extend(self.last_records(problem.subject, explanation.at));
+        relevant.extend(problem.recovery().and_then(|recovery| self.get(recovery.pdu?)));
+        relevant.extend(self.last_records(occasion));
 
         let mut connection_event = None;
-        match explanation.basis {
-            Some(Basis::Message(pdu, earlier_pdu)) => {
-                let message = self.get(pdu);
-                relevant.extend(message);
-                relevant.extend(earlier_pdu.and_then(|pdu| self.get(pdu)));
-                relevant.extend(self.in_frame(problem.occurrences.first, message));
-                relevant.extend(self.in_frame(problem.occurrences.last, message));
-            }
-            Some(Basis::Event(label)) => {
-                let previous = self.message_before_event(label, problem.subject, explanation.at, state);
-                relevant.extend(previous);
-                connection_event = Some(event_item(label, problem.subject, previous, explanation.at, state));
-            }
-            None => {}
+        if let Some(label) = occasion.event {
+            let previous = self.message_before_event(label, occasion, state);
+            relevant.extend(previous);
+            connection_event = Some(event_item(label, occasion, previous, state));
+        } else {
+            let message = occasion.location.pdu.and_then(|pdu| self.get(pdu));
+            relevant.extend(message);
+            relevant.extend(headline.evidence.and_then(|pdu| self.get(pdu)));
+            relevant.extend(self.in_frame(headline.occurrences.first, message));
+            relevant.extend(self.in_frame(headline.occurrences.last, message));
         }
 
         // Each message is shown together with its request or response.
@@ -151,30 +145,26 @@ impl EvidenceLog {
         })
     }
 
-    /// The last message in which the subject's client has produced or consumed records of the subject's topic.
-    fn last_records(&self, subject: Subject, at: FrameRef) -> Option<&MessageDigest> {
-        let client = subject.who.client()?;
-        let topic = subject.target?.topic;
-        self.backwards_from(at).find(|digest| {
+    /// The last message in which the affected client has produced or consumed records of the affected topic.
+    fn last_records(&self, occasion: &Occasion) -> Option<&MessageDigest> {
+        let client = occasion.affected().client()?;
+        let topic = occasion.involved.target?.topic;
+        self.backwards_from(occasion.location.at).find(|digest| {
             digest.class.client == client && digest.records.is_some_and(|(records_topic, _)| records_topic == topic)
         })
     }
 
     /// The message that led to a connection event: the last one on that connection, or else the Metadata response that
     /// may have advertised the address to the client.
-    fn message_before_event(
-        &self,
-        label: EventLabel,
-        subject: Subject,
-        at: FrameRef,
-        state: &State,
-    ) -> Option<&MessageDigest> {
+    fn message_before_event(&self, label: EventLabel, occasion: &Occasion, state: &State) -> Option<&MessageDigest> {
         if let Some(connection) = label.connection {
-            return self.backwards_from(at).find(|digest| digest.connection == connection);
+            return self
+                .backwards_from(occasion.location.at)
+                .find(|digest| digest.connection == connection);
         }
-        let host = subject.who.client()?.host;
-        let _advertised = state.advertised.find(subject.server, &state.names)?;
-        self.backwards_from(at).find(|digest| {
+        let host = occasion.affected().client()?.host;
+        let _advertised = state.advertised.find(occasion.involved.server?, &state.names)?;
+        self.backwards_from(occasion.location.at).find(|digest| {
             let class = &digest.class;
             let is_metadata = class.api.is_some_and(|(key, _)| key == METADATA_REQUEST.key);
             class.client.host == host && is_metadata && !class.is_request
@@ -184,24 +174,16 @@ impl EvidenceLog {
 
 /// The requests of the old exchanges that are most likely to be needed: first those that problems refer to, then the
 /// last and the first of each class, because those are what rules remember.
-fn exchanges_to_keep(old: &[MessageDigest], journal: &Journal) -> HashSet<PduId> {
-    let mut referenced_frames = HashSet::default();
+fn exchanges_to_keep(old: &[MessageDigest], engine: &Engine) -> HashSet<PduId> {
+    let mut referenced_frames: HashSet<u32> = engine.recovery_frames().collect();
     let mut referenced_pdus = HashSet::default();
-    for (_, problem) in journal.problems() {
-        let Some(explanation) = problem.explanation() else {
-            continue;
-        };
+    for finding in engine.log.findings() {
         referenced_frames.extend([
-            problem.occurrences.first.frame,
-            explanation.at.frame,
-            problem.occurrences.last.frame,
+            finding.occurrences.first.frame,
+            finding.occasion.location.at.frame,
+            finding.occurrences.last.frame,
         ]);
-        if let Some((resolved_at, _)) = problem.resolved_at {
-            referenced_frames.insert(resolved_at.frame);
-        }
-        if let Some(Basis::Message(_, Some(earlier_pdu))) = explanation.basis {
-            referenced_pdus.insert(earlier_pdu);
-        }
+        referenced_pdus.extend(finding.evidence);
     }
 
     let referenced = old
@@ -311,7 +293,7 @@ impl MessageDigest {
             .and_then(|requester| requester_name(requester, state));
         build_text(|out| match node_name {
             Some(name) => name.write(&state.names, out),
-            None => write_who(Who::Client(self.class.client), &state.names, out),
+            None => write_who(Component::Client(self.class.client, None), &state.names, out),
         })
     }
 }
@@ -333,23 +315,21 @@ fn requester_name(requester: Requester, state: &State) -> Option<Sentence> {
     }
 }
 
-/// The item for a connection event. The `previous` message may identify the client better than the subject does.
-fn event_item(
-    label: EventLabel,
-    subject: Subject,
-    previous: Option<&MessageDigest>,
-    at: FrameRef,
-    state: &State,
-) -> EvidenceItem {
+/// The item for a connection event. The `previous` message may identify the client better than the event does.
+fn event_item(label: EventLabel, occasion: &Occasion, previous: Option<&MessageDigest>, state: &State) -> EvidenceItem {
     let client = match previous {
         Some(message) => message.client_name(state),
-        None => build_text(|out| write_who(subject.who, &state.names, out)),
+        None => build_text(|out| write_who(occasion.affected(), &state.names, out)),
     };
     EvidenceItem {
-        time: at.time,
-        frame: at.frame,
+        time: occasion.location.at.time,
+        frame: occasion.location.at.frame,
         client,
-        server: build_text(|out| state.names.write_endpoint(subject.server, out)),
+        server: build_text(|out| {
+            state
+                .names
+                .write_endpoint(occasion.involved.server.unwrap_or(Endpoint::UNKNOWN), out);
+        }),
         is_from_client: label.is_from_client,
         is_error: true,
         text: label.text.to_owned().into(),

@@ -34,8 +34,8 @@ use self::tables::table::Table;
 use self::timeline::{Timeline, TimelineBuilder};
 
 use crate::analysis::Analysis;
-use crate::diagnosis::correlate::ComponentCounts;
 use crate::diagnosis::fold::Diagnosis;
+use crate::diagnosis::problems::ComponentCounts;
 use crate::state::State;
 use crate::state::coverage::Coverage;
 use crate::util::name::RedactableText;
@@ -172,11 +172,9 @@ impl Report {
         tables: &mut [Box<dyn Table>],
         details: Option<&DetailCollectors>,
     ) -> Report {
-        let observations = selection.observations(analysis);
-        let diagnosed = observations.problems();
-        let components = observations.count_components(&diagnosed);
-        let diagnosis = Diagnosis::new(&diagnosed, &analysis.state);
-        drop(diagnosed);
+        let judged = selection.judge(analysis);
+        let components = judged.count_components();
+        let diagnosis = Diagnosis::new(&judged, &analysis.state);
         let (lists, timeline) = entries_and_timeline(&diagnosis, analysis, details);
         let [problems, warnings, resolved, notes] = lists;
         let verdict = if !problems.is_empty() {
@@ -290,7 +288,7 @@ fn entries_and_timeline(
         let mut entries: Vec<Entry> = groups.iter().map(|group| builder.entry(group)).collect();
         if let Some(details) = details {
             for (entry, group) in entries.iter_mut().zip(groups).take(MAX_ENTRIES_SHOWN) {
-                entry.proof = details.evidence.evidence_for(&group.main().headline, state);
+                entry.proof = details.evidence.evidence_for(group.main(), state);
             }
         }
         entries

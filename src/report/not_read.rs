@@ -3,7 +3,7 @@
 use super::entry::build_text;
 use super::{NotRead, NotReadReason};
 use crate::analysis::Analysis;
-use crate::findings::sentence::{Sentence, say};
+use crate::diagnosis::sentence::{Sentence, say};
 use crate::schema;
 use crate::state::State;
 
@@ -15,10 +15,10 @@ pub(crate) fn collect(analysis: &Analysis) -> Vec<NotRead> {
     for (what, count) in analysis.state.evictions() {
         list.add_evictions(what, count);
     }
-    for (what, count) in analysis.journal.evicted() {
+    for (what, count) in analysis.engine.evictions() {
         list.add_evictions(what, count);
     }
-    list.add_evictions("components with symptoms", analysis.health.evictions());
+
     list.entries
 }
 

@@ -6,7 +6,7 @@ use super::Report;
 use super::row_entries::status_of_word;
 use super::rows::{Cell, Cells, ColumnType, STATUS_COLUMN, json_key};
 use super::tables::Layout;
-use crate::diagnosis::status::Status;
+use crate::diagnosis::component::Status;
 
 /// The maximum number of rows that the overview shows of one section.
 pub(super) const MAX_OVERVIEW_ROWS: usize = 8;

@@ -3,14 +3,11 @@
 use foldhash::HashMap;
 use smallvec::SmallVec;
 
-use crate::diagnosis::component::{Component, ComponentKind, ReaderId};
-use crate::diagnosis::correlate::Diagnosed;
+use crate::diagnosis::component::{Component, ComponentKind, ReaderId, Status};
 use crate::diagnosis::fold::Diagnosis;
-use crate::diagnosis::status::Status;
+use crate::diagnosis::problems::Diagnosed;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::findings::sentence::Argument;
-use crate::findings::subject::Who;
 use crate::schema::messages::{FETCH_REQUEST, PRODUCE_REQUEST};
 use crate::state::State;
 use crate::util::name::{Endpoint, Name};
@@ -72,7 +69,7 @@ pub(crate) struct RowEntry<'a> {
     /// The section that has the entry. A related entry is in the section of the one that it follows from.
     pub(crate) status: Status,
     /// The problem that gives the entry its words.
-    pub(crate) problem: &'a Diagnosed<'a>,
+    pub(crate) problem: &'a Diagnosed,
 }
 
 /// The first entry in the report that each row has.
@@ -121,13 +118,16 @@ impl<'a> RowEntries<'a> {
 
 /// The rows that a problem belongs to.
 fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
-    let subject = problem.headline.problem.subject;
     let latest_name = |target| state.inferred_topics.latest_name(target, &state.names);
-    let target = problem.component.target().or(subject.target).map(latest_name);
+    let target = problem
+        .component
+        .target()
+        .or(problem.headline.occasion.involved.target)
+        .map(latest_name);
     let topic = target.map(|target| target.topic);
 
     let mut owners = SmallVec::new();
-    for (cluster, id) in nodes_of(problem) {
+    for (cluster, id) in nodes_of(problem, state) {
         owners.push(RowOwner::Broker(cluster, id));
         owners.extend(error_codes(problem).map(|code| RowOwner::NodeError(id, code)));
         owners.extend(target.map(|target| RowOwner::Follower(id, target)));
@@ -149,7 +149,7 @@ fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
         _ => {}
     }
 
-    for client in problem.headline.problem.who().filter_map(Who::client) {
+    for client in problem.headline.affected().filter_map(Component::client) {
         owners.push(RowOwner::Client(client));
         owners.extend(error_codes(problem).map(|code| RowOwner::Error(client, code)));
         owners.extend(role_of(client, problem.component, topic));
@@ -158,14 +158,14 @@ fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
 }
 
 /// The brokers and controllers that have a problem, each with its cluster id.
-fn nodes_of(problem: &Diagnosed) -> impl Iterator<Item = (Option<Name>, i32)> {
-    let scope = problem.headline.problem.subject.scope;
+fn nodes_of(problem: &Diagnosed, state: &State) -> impl Iterator<Item = (Option<Name>, i32)> {
+    let scope = problem.headline.occasion.involved.cluster_id(state);
     let component = match problem.component {
         Component::Broker { cluster, id } => Some((cluster, id)),
         Component::Node(id) | Component::Reader(ReaderId::Replica(id), _) => Some((scope, id)),
         _ => None,
     };
-    let affected = problem.headline.problem.who().filter_map(Who::id);
+    let affected = problem.headline.affected().filter_map(Component::node_id);
     affected.map(move |id| (scope, id)).chain(component)
 }
 
@@ -181,12 +181,12 @@ fn role_of(client: ClientKey, component: Component, topic: Option<Name>) -> Opti
     }
 }
 
-/// The error codes that the symptom of a problem names, or at which its finding stands.
+/// The error codes of the latest failure of a problem, and of its cause.
 fn error_codes(problem: &Diagnosed) -> impl Iterator<Item = i64> {
-    let values = problem.symptom.map(|symptom| symptom.explanation.cause.values());
-    let named = values.into_iter().flatten().filter_map(|(_, value)| match value {
-        Argument::Error(code) => Some(*code),
-        _ => None,
-    });
-    named.chain(problem.headline.explanation.error)
+    problem
+        .episode
+        .involved
+        .error
+        .into_iter()
+        .chain(problem.headline.occasion.involved.error)
 }

@@ -15,8 +15,8 @@ use serde::ser::{Serialize, Serializer};
 use super::row_entries::{RowEntries, RowEntry, RowOwner, status_word};
 use super::selection::Selection;
 use crate::analysis::Analysis;
+use crate::diagnosis::component::Status;
 use crate::diagnosis::fold::Diagnosis;
-use crate::diagnosis::status::Status;
 use crate::facts::client::ClientKey;
 use crate::schema::error_codes::ERROR_CODES;
 use crate::util::bounded::BoundedMap;
@@ -296,9 +296,9 @@ impl<R> Column<R> {
             CellSource::Problem => {
                 let mut text = RedactableText::default();
                 if let Some(entry) = entry {
-                    let explanation = entry.problem.headline.explanation;
+                    let explanation = &entry.problem.headline;
                     explanation.write(&analysis.state.names, &mut text);
-                    let _ = write!(text.text, " (frame {})", explanation.at.frame);
+                    let _ = write!(text.text, " (frame {})", explanation.occasion.location.at.frame);
                 }
                 text.compact().into()
             }

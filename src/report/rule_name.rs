@@ -5,11 +5,7 @@ use std::fmt::{self, Debug, Display};
 use std::ops::Deref;
 
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
-use crate::diagnosis::causes::RECORD_CAUSES;
-use crate::diagnosis::data_causes::DATA_CAUSES;
-use crate::diagnosis::symptom::SYMPTOMS;
-use crate::rules::protocol::VIOLATIONS;
-use crate::rules::{self, END_RULES};
+use crate::checks::all_rules;
 
 /// The diagnostics of [`decode()`](crate::decode()) that are neither faults nor rules.
 const DECODER_CHECKS: [&str; 6] = [
@@ -62,17 +58,11 @@ impl RuleName {
 }
 
 fn is_entry_name(name: &str) -> bool {
-    let mut all_rules = rules::rules()
-        .chain(VIOLATIONS.iter().copied())
-        .chain(END_RULES.iter().map(|check| &check.rule))
-        .chain(RECORD_CAUSES)
-        .chain(DATA_CAUSES)
-        .chain(SYMPTOMS.iter().copied());
-    all_rules.any(|rule| rule.name == name)
+    all_rules().any(|rule| rule.name == name)
 }
 
 fn is_diagnostic_name(name: &str) -> bool {
-    VIOLATIONS.iter().any(|rule| rule.name == name)
+    all_rules().any(|rule| rule.violation.is_some() && !rule.is_about_connection && rule.name == name)
         || FAULT_EXPERT_INFOS.iter().any(|fault| fault.name == name)
         || DECODER_CHECKS.contains(&name)
 }

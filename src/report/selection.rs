@@ -7,12 +7,11 @@ use foldhash::HashSet;
 
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::{StructView, Tape};
-use crate::diagnosis::correlate::Observations;
+use crate::diagnosis::log::Site;
+use crate::diagnosis::problems::JudgedCapture;
 use crate::facts::client::ClientKey;
 use crate::facts::group::is_member_api;
 use crate::facts::traffic::{MessageTraffic, TopicUse};
-use crate::findings::journal::Journal;
-use crate::findings::problem::{Finding, Problem, ProblemId, Site};
 use crate::net::pdus::{ForwardedHeader, PduKind};
 use crate::schema::Direction;
 use crate::schema::messages::FETCH_REQUEST;
@@ -301,44 +300,29 @@ impl Selection {
         self.is_all || self.pdus.get(word).is_some_and(|bits| bits & mask != 0)
     }
 
-    /// The findings about connections in the frames that have passed the filter.
-    pub(crate) fn connection_findings<'a>(&self, journal: &'a Journal) -> impl Iterator<Item = &'a Finding> {
-        journal
-            .connection_findings()
-            .iter()
-            .filter(|finding| self.is_all || matches!(finding.site, Site::Frame(frame) if self.frames.contains(&frame)))
-    }
-
-    /// The symptoms and findings whose evidence has passed the filter.
-    pub(crate) fn observations<'a>(&self, analysis: &'a Analysis) -> Observations<'a> {
-        let Analysis {
-            state, journal, health, ..
-        } = analysis;
-        let mut observations = Observations::new(self.problems(journal), health, journal, state);
-        observations.concluded.retain(|(pdu, _)| self.contains(*pdu));
-        observations.assessments.retain(|assessment| {
-            assessment.evidence.iter().any(|sighting| match sighting.pdu {
-                Some(pdu) => self.contains(pdu),
-                None => self.is_all || self.frames.contains(&sighting.at.frame),
-            })
-        });
-        observations
-    }
-
-    /// The problems that occur in the selected PDUs and frames, in the order in which they started.
-    pub(crate) fn problems<'a>(&self, journal: &'a Journal) -> Vec<&'a Problem> {
-        let mut problems = journal.problems();
-        if !self.is_all {
-            let mut selected: HashSet<ProblemId> = HashSet::default();
-            for (pdu, problem) in journal.occurrences() {
-                if self.contains(pdu) {
-                    selected.insert(problem);
-                }
-            }
-            selected.extend(self.connection_findings(journal).map(|finding| finding.problem));
-            problems.retain(|(id, _)| selected.contains(id));
+    /// Whether a PDU, or a frame with a finding about its connection, has passed the filter.
+    pub(crate) fn contains_site(&self, site: Site) -> bool {
+        match site {
+            Site::Pdu(pdu) => self.contains(pdu),
+            Site::Frame(frame) => self.is_all || self.frames.contains(&frame),
         }
-        problems.into_iter().map(|(_, problem)| problem).collect()
+    }
+
+    /// Judges the episodes whose evidence, or that of a cause, has passed the filter.
+    pub(crate) fn judge<'a>(&self, analysis: &'a Analysis) -> JudgedCapture<'a> {
+        let mut findings = HashSet::default();
+        if !self.is_all {
+            let occurrences = analysis.engine.log.occurrences();
+            findings.extend(
+                occurrences
+                    .filter(|(site, _)| self.contains_site(*site))
+                    .map(|(_, finding)| finding),
+            );
+        }
+        analysis.judge(|episode| {
+            let has_evidence = self.contains_site(episode.first.into()) || self.contains_site(episode.last.into());
+            has_evidence || episode.causes.iter().any(|cause| findings.contains(cause))
+        })
     }
 }
 

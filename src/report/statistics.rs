@@ -329,7 +329,7 @@ impl PduStats {
             }
         }
         if let Some(id) = self.id {
-            for finding in analysis.journal.findings_of(id) {
+            for finding in analysis.engine.log.items_of(id) {
                 visit(finding.rule);
             }
         }
@@ -790,7 +790,7 @@ mod tests {
 
     #[test]
     fn no_row_has_the_name_of_a_root() {
-        let rules = crate::rules::rules()
+        let rules = crate::checks::expert_rules()
             .map(|rule| &rule.info)
             .chain(&fault::FAULT_EXPERT_INFOS);
         let names: HashSet<String> = rules

@@ -145,8 +145,8 @@ impl Tap {
             let events = self.events.get_or_insert_default().events(analysis, &self.selection);
             return diagnosis_table::sections(report.with_events(events));
         };
-        let observations = self.selection.observations(analysis);
-        let diagnosis = Diagnosis::new(&observations.problems(), &analysis.state);
+        let judged = self.selection.judge(analysis);
+        let diagnosis = Diagnosis::new(&judged, &analysis.state);
         table.sections(&TableContext::new(analysis, &self.selection, &diagnosis))
     }
 }
@@ -184,7 +184,7 @@ impl Taps {
                 tap.add_pdu(pdu, analysis);
             }
         }
-        if !analysis.journal.findings_in(frame).is_empty() || analysis.health.has_failure_in(frame) {
+        if !analysis.engine.log.items_in(frame).is_empty() || analysis.engine.has_failure_in(frame) {
             tap.add_frame(frame);
         }
     }

@@ -7,9 +7,9 @@ use foldhash::{HashMap, HashSet};
 use super::entry::{Entry, EntryBuilder};
 use super::selection::Selection;
 use crate::analysis::Analysis;
-use crate::diagnosis::correlate::{Diagnosed, ProblemKey};
+use crate::diagnosis::component::Status;
 use crate::diagnosis::fold::{EntryGroup, group_by_cause};
-use crate::diagnosis::status::Status;
+use crate::diagnosis::problems::{Diagnosed, ProblemKey};
 use crate::util::time::Timestamp;
 
 /// A notification that a problem has started or was resolved.
@@ -78,18 +78,16 @@ impl ProblemTracker {
     /// The changes since the last call, in capture order. A problem may have both started and been resolved since then.
     pub(crate) fn updates(&mut self, analysis: &Analysis) -> Vec<ProblemUpdate> {
         let state = &analysis.state;
-        let observations = Selection::all().observations(analysis);
-        let problems = observations.problems();
+        let problems = Selection::all().judge(analysis).problems;
         let builder = EntryBuilder::new(state);
         let failing_problems = || problems.iter().filter(|problem| problem.status == Status::Failing);
-        let finding = |problem: &Diagnosed| std::ptr::from_ref(problem.headline.problem);
+        let finding = |problem: &Diagnosed| problem.headline.id;
         let open_findings: HashSet<_> = failing_problems().map(finding).collect();
         let is_news = |problem: &&Diagnosed| {
-            let end = problem.recovery.unwrap_or(problem.headline.problem.occurrences.last);
-            let has_recovered = problem.recovery.is_some() && !problem.is_ongoing;
+            let has_just_recovered = problem.recovery().is_some_and(|end| end.at.frame > self.last_frame);
             // A finding may explain an episode that has ended and one that goes on. As in the report, it is told once.
             let is_episode = problem.status != Status::Unsure && !open_findings.contains(&finding(problem));
-            has_recovered && is_episode && end.frame > self.last_frame
+            has_just_recovered && is_episode
         };
         let recovered = group_by_cause(problems.iter().filter(is_news));
 
@@ -102,8 +100,8 @@ impl ProblemTracker {
             let ends = group
                 .members
                 .iter()
-                .filter_map(|member| member.recovery)
-                .map(|at| at.time);
+                .filter_map(|member| member.recovery())
+                .map(|end| end.at.time);
             updates.push(ProblemUpdate::ended(entry, ends.max(), state.now));
         }
         for group in &failing {
@@ -133,8 +131,8 @@ impl ProblemTracker {
             for &number in problem.keys().iter().filter_map(|key| self.numbers.get(key)) {
                 if let (true, Some(open)) = (problem.is_ongoing, self.open.get_mut(&number)) {
                     open.confirmed_at = last_frame;
-                } else if let Some(at) = problem.recovery {
-                    recoveries.insert(number, at.time);
+                } else if let Some(end) = problem.recovery() {
+                    recoveries.insert(number, end.at.time);
                 }
             }
         }
@@ -143,18 +141,18 @@ impl ProblemTracker {
 
     /// The number of the open problem to which any member of a group belongs.
     fn number_of(&self, group: &EntryGroup) -> Option<u64> {
-        let mut keys = group.members.iter().flat_map(Diagnosed::keys);
+        let mut keys = group.members.iter().flat_map(|member| member.keys());
         keys.find_map(|key| self.numbers.get(&key).copied())
     }
 
     /// Records a group of failing components. Returns an update unless one of them was reported before.
     fn open(&mut self, group: &EntryGroup, entry: Entry, last_frame: u32) -> Option<ProblemUpdate> {
-        let wording = group.main().headline.explanation.cause.wording();
+        let wording = group.main().headline.text.wording();
         let known = self.number_of(group).or_else(|| self.wordings.get(&wording).copied());
         let number = known.unwrap_or(self.next_number);
         self.wordings.insert(wording, number);
         self.next_number += 1;
-        for key in group.members.iter().flat_map(Diagnosed::keys) {
+        for key in group.members.iter().flat_map(|member| member.keys()) {
             self.numbers.entry(key).or_insert(number);
         }
         let update = if known.is_none() {

@@ -163,17 +163,6 @@ pub(crate) const fn field_index(id: FieldId) -> usize {
     (MESSAGES[id.message as usize].first + id.ord) as usize
 }
 
-/// The ids of the responses of all APIs.
-pub(crate) const RESPONSE_IDS: [u16; APIS.len()] = {
-    let mut ids = [0; APIS.len()];
-    let mut i = 0;
-    while i < ids.len() {
-        ids[i] = APIS[i].response.id;
-        i += 1;
-    }
-    ids
-};
-
 /// The keys of the APIs that only controllers support.
 pub(crate) const CONTROLLER_APIS: [i16; 8] = [
     messages::VOTE_REQUEST.key,

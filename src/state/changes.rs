@@ -1,6 +1,6 @@
 //! The state changes in a capture, in order, each with the PDU that shows it.
 //!
-//! The first pass records a change when a message updates the state. A change that a rule reports is only recorded if a
+//! The first pass records a change when a message updates the state. A change that a check reports is only recorded if a
 //! lane of the timeline needs it, because the finding says more. For a repeated change only the PDU is stored, so that
 //! a filter can count it.
 
@@ -133,7 +133,7 @@ pub enum Change {
         /// The previous leader, if it was another node.
         before: Option<i32>,
     },
-    /// The leader has resigned. A rule reports this too, but not every time, and the timeline needs each one.
+    /// The leader has resigned. A check reports this too, but not every time, and the timeline needs each one.
     LeaderResigned {
         /// The node.
         node: i32,

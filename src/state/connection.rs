@@ -11,14 +11,8 @@ use super::process::ProcessId;
 use super::quorum_node::QuorumNodeId;
 use crate::facts::client::{ClientKey, ForwardedClient, is_replica_fetcher};
 use crate::facts::fetch::FetchConfig;
-use crate::facts::partitions::{PartitionEntry, PartitionKey};
-use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name, NameTable};
-use crate::util::numbered::NumberedList;
-use crate::util::pdu::{ConnectionId, PduId};
-use crate::util::time::{TimeDelta, Timestamp};
-
 use crate::facts::message::RequestInfo;
+use crate::facts::partitions::{PartitionEntry, PartitionKey};
 use crate::facts::versions::{ApiVersions, Release};
 use crate::net::correlation::InFlightRequests;
 use crate::net::framing::{Framer, Segment};
@@ -31,6 +25,11 @@ use crate::schema::Direction;
 use crate::schema::messages::{
     API_VERSIONS_REQUEST, FETCH_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST, SHARE_FETCH_REQUEST,
 };
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name, NameTable};
+use crate::util::numbered::NumberedList;
+use crate::util::pdu::{ConnectionId, FindingId, PduId};
+use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of partitions whose fetch offset is stored per connection.
 const MAX_PARTITIONS: usize = 100_000;
@@ -162,6 +161,8 @@ pub(crate) struct PendingRequest {
     pub(crate) hash: Option<MessageHash>,
     /// Whether the request violates the protocol. Faults in its batches do not count, because they are not always sought.
     pub(crate) is_invalid: bool,
+    /// The first violation in the request. Only a report checks batches, so no expert item may depend on this.
+    pub(crate) violation: Option<FindingId>,
     /// Whether the server has ruled out the API or the version of the request.
     pub(crate) is_unlisted: bool,
     /// The number of [holes](CaptureGaps::holes) in the connection before the request.
@@ -259,8 +260,6 @@ pub struct Connection {
     is_served: bool,
     /// The first response after ApiVersions and SASL authentication.
     pub(crate) first_regular_response: Option<PduId>,
-    /// The first response that only the active controller can give.
-    pub(crate) first_leader_response: Option<PduId>,
     /// The workload requests of the client; `None` while it only bootstraps.
     pub(crate) activity: Option<Activity>,
     /// The client id over time. A corrupt client id is stored as `None`.
@@ -283,6 +282,8 @@ pub struct Connection {
     pub(crate) left_group: Option<Name>,
     /// The violation of the protocol that the connection has not recovered from.
     pub(crate) last_violation: Option<LastViolation>,
+    /// The violation after which the peer gives up the connection, until it responds after all.
+    pub(crate) fatal_violation: Option<FindingId>,
     /// Whether throttle times count although their response has trailing bytes.
     pub(crate) throttle_doubt: ThrottleDoubt,
     /// The number of bytes of batches whose records were checked, since the start or the last error of a producer.
@@ -321,7 +322,7 @@ impl Connection {
             first_matched_response: None,
             is_served: false,
             first_regular_response: None,
-            first_leader_response: None,
+            fatal_violation: None,
             activity: None,
             client_ids: ValueHistory::new(),
             recorded_client_id: None,

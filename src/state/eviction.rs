@@ -47,7 +47,7 @@ impl State {
         MIN_IN_FLIGHT_PER_CONNECTION.max(MAX_IN_FLIGHT / 2 / busy_connections)
     }
 
-    /// The PDUs whose frame, time, counterpart or findings a rule or a table may still look up.
+    /// The PDUs whose frame, time, counterpart or findings a check or a table may still look up.
     ///
     /// Other PDUs are only cited as evidence, which only a protocol tree shows.
     pub(crate) fn referenced_pdus(&self) -> impl Iterator<Item = PduId> {

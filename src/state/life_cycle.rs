@@ -20,7 +20,7 @@ const MAX_INCARNATIONS: usize = 4;
 pub(crate) type LifeCycles = BoundedMap<(Option<Name>, i32), LifeCycle, MAX_LIFE_CYCLES>;
 
 /// The unfencing of a broker.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Unfencing {
     /// The PDU that shows it.
     pub(crate) at: PduRef,
@@ -29,7 +29,7 @@ pub(crate) struct Unfencing {
 }
 
 /// The steps of a life cycle that one message or record shows.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Default)]
 pub(crate) struct LifeCycleSteps {
     /// The unfencing of a new process that has gone on running.
     pub(crate) completed_start: Option<Unfencing>,

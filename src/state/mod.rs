@@ -1,8 +1,8 @@
-//! The state of clusters, brokers, clients and connections: everything from earlier messages that the rules need.
+//! The state of clusters, brokers, clients and connections: everything from earlier messages that the checks need.
 //!
 //! There is one module for each kind of entity, and `update` applies messages to them.
 //!
-//! The first pass fills the state, PDU by PDU. The data for the rules is kept in bounded maps, and does not grow with
+//! The first pass fills the state, PDU by PDU. The data for the checks is kept in bounded maps, and does not grow with
 //! the number of messages. Only the data that later passes show again does grow: a few bytes for each PDU, and each
 //! connection. A caller that makes no later passes can evict that data (see `eviction`).
 
@@ -72,10 +72,10 @@ use crate::state::life_cycle::{LifeCycle, LifeCycleSteps, LifeCycles};
 use crate::state::log::MetadataLog;
 use crate::state::partition::{ConsumedPartitions, ProducedPartitions, Truncations};
 use crate::state::process::BrokerProcesses;
-use crate::state::producer_account::ProducerAccounts;
+use crate::state::producer_account::{Duplicates, ProducerAccounts};
 use crate::state::quorum::{Leader, Quorums};
 use crate::state::quorum_node::QuorumNodes;
-use crate::state::reader_account::ReaderAccounts;
+use crate::state::reader_account::{ReaderAccounts, ReaderChange, ReaderKey};
 use crate::state::rebalance::Rebalances;
 use crate::state::replicas::{PartitionChange, ReplicaSets};
 use crate::state::request_ids::RequestIds;
@@ -103,6 +103,10 @@ pub(crate) enum Transition {
     Broker(Name, i32, LifeCycleSteps),
     /// The leader or the ISR of a partition has changed.
     Partition(PartitionChange),
+    /// The account of a reader has changed.
+    Reader(ReaderKey, ReaderChange),
+    /// A producer has sent records that may now be in the log twice.
+    Duplicates(Duplicates),
 }
 
 /// The last known state of all clusters, brokers, clients and connections.
@@ -546,7 +550,8 @@ impl State {
         update: impl FnOnce(&mut LifeCycle) -> Option<LifeCycleSteps>,
     ) {
         let key = (self.distinct_cluster(cluster), id);
-        if let Some(steps) = update(self.life_cycles.get_or_insert_with(key, || LifeCycle::new(at))) {
+        let steps = update(self.life_cycles.get_or_insert_with(key, || LifeCycle::new(at)));
+        if let Some(steps) = steps.filter(|steps| *steps != LifeCycleSteps::default()) {
             self.transitions.push(Transition::Broker(cluster, id, steps));
         }
     }

@@ -24,7 +24,7 @@ impl CapturePosition for PduRef {
 
 /// The repeated occurrences of one event or condition.
 ///
-/// Problems count frames, because TCP events have no PDU. The state counts PDUs, so that a rule can cite them as evidence.
+/// Problems count frames, because TCP events have no PDU. The state counts PDUs, so that a check can cite them as evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Occurrences<P = FrameRef> {
     /// The first occurrence.

@@ -10,7 +10,7 @@ use super::connection::Connections;
 use crate::decode::records::BatchHeader;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::facts::message::SeenMessage;
+use crate::facts::message::Facts;
 use crate::facts::partitions::PartitionEntry;
 use crate::facts::produce::expects_response;
 use crate::thresholds::{LATE_RESPONSE, SAME_EVENT, WINDOW};
@@ -89,19 +89,19 @@ impl ProducerAccount {
         &mut self,
         target: TopicPartition,
         sent: &PartitionEntry,
-        request: &SeenMessage,
+        request: &Facts,
         connections: &Connections,
     ) -> Option<Duplicates> {
         let records = sent.record_count();
         self.sent += u64::from(records);
-        if !expects_response(request.view) {
+        if !expects_response(&request.message) {
             self.acknowledged = None;
             self.failed = None;
             return None;
         }
 
         let batch = OpenBatch {
-            request: request.at,
+            request: request.pdu_ref(),
             connection: request.connection,
             records,
             timestamps: sent.first_batch().as_ref().and_then(timestamp_range),

@@ -1,4 +1,4 @@
-//! Interprets a quorum message in the light of the state before it. Both the rules and the state updates use this.
+//! Interprets a quorum message in the light of the state before it. Both the checks and the state updates use this.
 
 use smallvec::SmallVec;
 

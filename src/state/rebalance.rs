@@ -438,7 +438,7 @@ mod tests {
         };
         let assignee = Assignee {
             member: MemberLabel::Listed(None),
-            partitions: Some(vec![TopicPartition::FIRST; MAX_SIZE / 3].into()),
+            partitions: Some(vec![TopicPartition::topic(group); MAX_SIZE / 3].into()),
         };
         let response = PduRef {
             pdu: start.pdu,

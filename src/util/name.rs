@@ -70,7 +70,8 @@ const MAX_LENGTH: usize = 256;
 pub struct Name(NonZeroU32);
 
 impl Name {
-    /// The smallest name in the order of [`Ord`].
+    /// A name for tests that have no table.
+    #[cfg(test)]
     pub(crate) const MIN: Name = Name(NonZeroU32::MIN);
 
     const fn new(kind: NameKind, number: usize) -> Name {

@@ -54,3 +54,7 @@ pub enum Direction {
     /// From server to client.
     Response,
 }
+
+/// The number of a finding in this capture. The state keeps those of protocol violations, for the symptoms that follow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct FindingId(pub(crate) u32);

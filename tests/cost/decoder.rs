@@ -78,9 +78,13 @@ fn the_number_of_problems_is_limited_when_they_keep_opening_and_resolving() {
             load.request(number);
             load.respond(number);
         }
-        load.analysis.journal.problems().len()
+        load.analysis.engine.log.finding_count()
     });
-    assert!(counts[0] > 10_000 && counts[1] == counts[0], "{counts:?}");
+    // A full log evicts an eighth of its findings at a time.
+    assert!(
+        counts.iter().all(|count| (10_500..=12_000).contains(count)),
+        "{counts:?}"
+    );
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests the bounds on hostile captures in a real tshark, with all tables open, in one pass and in two.
 //!
-//! The captures are those of `support/worst_cases.rs`. The first one fills the journal with problems, which take
+//! The captures are those of `support/worst_cases.rs`. The first one fills the engine with problems, which take
 //! much memory, so the default sample includes it.
 
 use serde_json::json;

@@ -6,7 +6,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use kraft::internals::rules::protocol::VIOLATIONS;
+use kraft::internals::checks::all_rules;
 use kraft::{ComponentKind, Entry, NotReadReason, Reader, Report, Severity, Verdict};
 use pcap_file::pcap::{PcapPacket, PcapWriter};
 
@@ -245,8 +245,7 @@ fn rules(entries: &[Entry]) -> Vec<&str> {
 }
 
 fn is_violation(entry: &Entry) -> bool {
-    let is_about_size = ["wrong_request_size", "wrong_response_size"].contains(&entry.rule.as_str());
-    is_about_size || VIOLATIONS.iter().any(|rule| entry.rule == rule.name)
+    all_rules().any(|rule| rule.violation.is_some() && entry.rule == rule.name)
 }
 
 #[track_caller]

@@ -120,3 +120,37 @@ fn all_clients_of_a_host_are_named_if_their_connections_fail() {
         "{rows:?}"
     );
 }
+
+#[test]
+fn an_entry_names_both_its_cause_and_its_symptom() {
+    let report = report("client-without-sasl.pcap");
+    assert_eq!(report.problems[0].rule, "sasl_required");
+    assert_eq!(report.problems[0].symptom, "closed_early");
+}
+
+#[test]
+fn each_endpoint_whose_connections_fail_has_a_row_even_without_a_cause() {
+    const SYMPTOMS: [&str; 6] = [
+        "cannot_connect",
+        "handshake_incomplete",
+        "handshake_failed",
+        "closed_early",
+        "no_first_response",
+        "unknown_host",
+    ];
+    let without_cause = crate::support::corpus::in_parallel(&crate::support::corpus::all_captures(), |capture| {
+        let report = kraft::report(capture).expect("the capture should be readable");
+        let entries = report.problems.iter().chain(&report.warnings);
+        let mut without_cause = 0;
+        for entry in entries.filter(|entry| SYMPTOMS.iter().any(|symptom| entry.symptom == *symptom)) {
+            let (_, server) = entry.component.name.split_once(" to ").expect("it is an endpoint");
+            let has_row = report.tables["failed_connections"]
+                .iter()
+                .any(|row| row["address"] == server);
+            assert!(has_row, "{server}: {report}");
+            without_cause += usize::from(entry.rule == entry.symptom);
+        }
+        without_cause
+    });
+    assert!(without_cause.iter().sum::<usize>() > 0);
+}

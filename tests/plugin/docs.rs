@@ -12,13 +12,9 @@ use std::{env, fs, iter};
 use kraft::internals::bytes::expert::ExpertInfo;
 use kraft::internals::bytes::expert::{ExpertGroup, Severity};
 use kraft::internals::bytes::fault;
-use kraft::internals::diagnosis::causes::RECORD_CAUSES;
-use kraft::internals::diagnosis::data_causes::DATA_CAUSES;
-use kraft::internals::diagnosis::symptom::SYMPTOMS;
-use kraft::internals::findings::rule::{Rule, Shown};
+use kraft::internals::checks::all_rules;
+use kraft::internals::diagnosis::rule::{Rule, RuleRole};
 use kraft::internals::report::entry::{Entry, strip_prefixes};
-use kraft::internals::rules::END_RULES;
-use kraft::internals::rules::protocol::VIOLATIONS;
 use kraft::internals::schema::model::FilterSpec;
 use kraft::internals::schema::{self, FilterType, MessageSpec, Versions, header};
 
@@ -518,24 +514,25 @@ fn conclusions(out: &mut String) {
 
 /// The findings that no packet has.
 fn end_rules() -> impl Iterator<Item = &'static Rule> {
-    let of_checks = END_RULES.iter().map(|check| &check.rule);
-    let is_only_in_report = |rule: &&Rule| rule.violation.is_some_and(|kind| kind.shown == Shown::AsFault);
-    let violations = VIOLATIONS.iter().copied().filter(is_only_in_report);
-    of_checks.chain(RECORD_CAUSES).chain(DATA_CAUSES).chain(violations)
+    all_rules().filter(|rule| !rule.has_expert_item && !is_plain_symptom(rule))
+}
+
+/// Whether a rule is in the table of symptoms, and not in one of findings.
+fn is_plain_symptom(rule: &Rule) -> bool {
+    rule.role == RuleRole::Symptom(kraft::Status::Failing) && !rule.has_expert_item && rule.violation.is_none()
 }
 
 /// The names that the `rule` of an entry can have.
 fn rule_names() -> BTreeSet<&'static str> {
     let mut names: BTreeSet<&str> = rules().iter().map(|rule| rule.name).collect();
-    names.extend(end_rules().map(|rule| rule.name));
-    names.extend(SYMPTOMS.iter().map(|symptom| symptom.name));
+    names.extend(all_rules().map(|rule| rule.name));
     names
 }
 
 /// Writes the table of symptoms.
 fn symptoms(out: &mut String) {
     header_row(out, &["symptom", "meaning"]);
-    for symptom in SYMPTOMS {
+    for symptom in all_rules().filter(|rule| is_plain_symptom(rule)) {
         row(out, &[&code(symptom.name), symptom.summary]);
     }
 }
@@ -574,7 +571,7 @@ fn rules() -> Vec<&'static ExpertInfo> {
         ExpertGroup::Undecoded,
         "A bug in this dissector: please report it with the capture",
     );
-    let all = kraft::internals::rules::rules()
+    let all = kraft::internals::checks::expert_rules()
         .map(|rule| &rule.info)
         .chain(&fault::FAULT_EXPERT_INFOS)
         .chain(&kraft::internals::decode::avro::AVRO_EXPERT_INFOS)

@@ -8,11 +8,10 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
+use crate::support::expert_items::connection_rules;
 use expect_test::expect_file;
 use kraft::internals::bytes::expert::{ExpertInfo, Severity};
 use kraft::internals::bytes::fault;
-use kraft::internals::rules::EVENT_RULES;
-use kraft::internals::rules::network::protocol::FOREIGN;
 use kraft::internals::schema;
 use kraft::internals::schema::errors::is_routine;
 use kraft::internals::schema::values::ValueNames;
@@ -403,10 +402,7 @@ fn shown(capture: &Path) -> Vec<Pdu> {
     let frames = two_pass_output(capture).pdus.iter();
     let pdus = frames.flat_map(|(&frame, pdus)| pdus.iter().map(move |items| Pdu { frame, items }));
     // Connection findings are in frames without messages. Only a response in another protocol counts as a PDU.
-    let rules = EVENT_RULES
-        .iter()
-        .flat_map(|check| check.rules)
-        .filter(|rule| !FOREIGN.rules.contains(rule));
+    let rules = connection_rules();
     let connection_rules: Vec<&str> = rules.map(|rule| rule.name).collect();
     // A cause that is found with and without TLS may also be shown at a response.
     let is_message = |pdu: &Pdu| pdu.value("kraft.correlation_id").is_some();
@@ -542,7 +538,7 @@ fn findings() -> HashMap<&'static str, (&'static str, &'static str)> {
         Severity::Warn => "Warning",
         Severity::Error => "Error",
     };
-    kraft::internals::rules::rules()
+    kraft::internals::checks::expert_rules()
         .map(|rule| &rule.info)
         .chain(&fault::FAULT_EXPERT_INFOS)
         .map(|rule| (rule.name, (named(rule), rule.summary)))

@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::support::expert_items::connection_rules;
 use kraft::internals::bytes::expert::ExpertGroup;
-use kraft::internals::rules::EVENT_RULES;
-use kraft::internals::rules::network::protocol::FOREIGN;
 
 use crate::support::capture_writer::{CaptureWriter, End, with_ports_mapped};
 use crate::support::corpus::{captures, in_parallel, name, sample};
@@ -18,10 +17,7 @@ use crate::support::tshark::tshark;
 
 /// Returns a filter for all connection findings in frames without messages.
 fn filter() -> String {
-    let rules = EVENT_RULES
-        .iter()
-        .flat_map(|check| check.rules)
-        .filter(|rule| !FOREIGN.rules.contains(rule));
+    let rules = connection_rules();
     rules
         .map(|rule| {
             // A cause that is found with and without TLS may also be shown at a response.

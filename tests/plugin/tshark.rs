@@ -9,8 +9,8 @@ use kraft::internals::analysis::Analysis;
 use kraft::internals::bytes::tape::{ByteRange, FieldId, FieldValue, TapeEvent, contains_hidden, node_events, payload};
 use kraft::internals::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft::internals::decode::sasl::{self, TokenInfo};
-use kraft::internals::findings::problem::Finding;
-use kraft::internals::findings::rule::Evidence;
+use kraft::internals::diagnosis::log::ExpertItem;
+use kraft::internals::diagnosis::rule::Evidence;
 use kraft::internals::net::pdus::NamedBroker;
 use kraft::internals::schema::values::ValueNames;
 use kraft::internals::schema::{self, Direction, FieldSpec, FieldStyle, FieldType, FilterType};
@@ -182,7 +182,7 @@ fn a_column_with_details_shows_both_forms_of_an_id() {
 struct ExpectedTree<'a> {
     dissected: &'a DissectedPdu,
     analysis: &'a Analysis,
-    findings: &'a [Finding],
+    findings: &'a [ExpertItem],
     /// For each open node, the buffer that its offsets refer to.
     open: Vec<&'a [u8]>,
     /// The depth at which offsets begin to refer to a decompressed buffer.
@@ -196,7 +196,7 @@ impl<'a> ExpectedTree<'a> {
         let findings = dissected
             .summary
             .id
-            .map(|id| analysis.journal.findings_of(id))
+            .map(|id| analysis.engine.log.items_of(id))
             .unwrap_or_default();
         let mut tree = ExpectedTree {
             dissected,
@@ -386,7 +386,7 @@ fn payload_of(pdu: &[u8], at: u32, len: u32, value: FieldValue) -> &[u8] {
 }
 
 /// Returns the items of a finding: the expert item, the evidence for its cause, and its occurrences.
-fn finding_items(finding: &Finding, analysis: &Analysis) -> Vec<Item> {
+fn finding_items(finding: &ExpertItem, analysis: &Analysis) -> Vec<Item> {
     let rule = finding.rule;
     let mut items = vec![item(&format!("kraft.expert.{}", rule.name), 0, 0, String::new())];
     if rule.evidence == Evidence::Cause {
@@ -402,7 +402,7 @@ fn finding_items(finding: &Finding, analysis: &Analysis) -> Vec<Item> {
 }
 
 /// Returns a finding's link to an earlier message of the same broker, if it has one.
-fn link(finding: &Finding, analysis: &Analysis) -> Option<Item> {
+fn link(finding: &ExpertItem, analysis: &Analysis) -> Option<Item> {
     let filter = match finding.rule.evidence {
         Evidence::RetryOf => "kraft.retry_of",
         Evidence::PreviousRegistration => "kraft.previous_registration",

@@ -2,7 +2,7 @@
 
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
-use kraft::internals::findings::sentence::Certainty;
+use kraft::internals::diagnosis::sentence::Certainty;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tcp::seen;
 use kraft::internals::report::{NotReadReason, Report, Verdict};
@@ -99,13 +99,13 @@ fn a_resolved_problem_awaits_no_other_success() {
     let connection = scenario.connect(HOST_2);
     scenario.request(connection, 4, &registration(1));
     scenario.respond(connection, &accepted(7));
-    let awaits = [seen::RST, seen::SYN_ACK].map(|server_flag| {
+    let open_episodes = [seen::RST, seen::SYN_ACK].map(|server_flag| {
         let connection = scenario.connect(HOST_1);
         scenario.tcp_frame(connection, seen::SYN, Side::A, 0);
         scenario.tcp_frame(connection, seen::SYN | server_flag, Side::B, 0);
-        scenario.analysis.journal.awaits_any()
+        scenario.analysis.engine.open_count()
     });
-    assert_eq!(awaits, [true, false]);
+    assert_eq!(open_episodes, [1, 0]);
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn harmless_events_do_not_evict_problems() {
 fn the_newest_problems_are_kept_and_the_report_says_that_others_are_missing() {
     let mut scenario = Scenario::new();
     let connection = scenario.connect(HOST_1);
-    for topic in 0..11_010 {
+    for topic in 0..12_010 {
         produce(
             &mut scenario,
             connection,
@@ -162,12 +162,12 @@ fn the_newest_problems_are_kept_and_the_report_says_that_others_are_missing() {
             .problems
             .iter()
             .flat_map(kraft::Entry::with_related)
-            .any(|entry| entry.headline().ends_with("topic 11009"))
+            .any(|entry| entry.headline().ends_with("topic 12009"))
     );
     let limit = report
         .not_read
         .iter()
         .find(|entry| entry.text.text.contains("more problems"))
         .expect("the report should mention the limit");
-    assert_eq!((limit.reason, limit.count), (NotReadReason::Limit, 10));
+    assert_eq!((limit.reason, limit.count), (NotReadReason::Limit, 12_000 / 8));
 }

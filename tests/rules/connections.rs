@@ -420,3 +420,17 @@ fn a_request_timeout_below_the_long_poll_is_reported() {
     assert!(findings_for(2, 5000).is_empty() && findings_for(30, 400).is_empty());
     assert_eq!(findings_for(1, 8000)[0].rule, "request_abandoned");
 }
+
+#[test]
+fn closes_at_the_greeting_are_no_evidence_that_sasl_is_required() {
+    let found = rules(|scenario| {
+        for _ in 0..2 {
+            let connection = scenario.connect(HOST_1);
+            scenario.tcp_frame(connection, OPEN, CLIENT, 0);
+            scenario.request(connection, 3, &ApiVersionsRequest::default());
+            scenario.tcp_frame(connection, OPEN | seen::FIN, SERVER, 0);
+        }
+        request_then_close(scenario, 0, &MetadataRequest::default(), 9, seen::FIN, SERVER);
+    });
+    assert_eq!(found.last(), Some(&"closed_after_api_versions"), "{found:?}");
+}

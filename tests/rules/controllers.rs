@@ -179,12 +179,10 @@ fn refused_connections_are_one_problem_until_the_server_accepts() {
         .connect(FIRST, 2, 5, REFUSED)
         .connect(FIRST, 1, 5, ACCEPTED)
         .connect(FIRST, 1, 5, REFUSED);
-    let problems = client.analysis.journal.problems();
-    let counts: Vec<_> = problems
-        .iter()
-        .map(|(_, problem)| (problem.occurrences.count, problem.resolved_at.is_some()))
-        .collect();
-    assert_eq!(counts, [(2, true), (1, false)]);
+    let items = connection_expert_items(&client.analysis);
+    let counts: Vec<_> = items.iter().map(|(_, item)| item.occurrences).collect();
+    assert_eq!(counts, [Some(2), None]);
+    assert_eq!(client.analysis.engine.open_count(), 1);
 }
 
 #[test]

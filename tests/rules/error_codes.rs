@@ -250,3 +250,40 @@ fn advice_uses_the_setting_names_of_the_client_library() {
         );
     }
 }
+
+#[test]
+fn the_cause_of_an_earlier_error_does_not_explain_another_code() {
+    const NOT_ENOUGH_REPLICAS: i16 = 19;
+    let rules = |later| problem_rules(&produce_with_errors(&[NOT_ENOUGH_REPLICAS, later, later, later], 10).0);
+    assert_eq!(rules(NOT_ENOUGH_REPLICAS), ["not_enough_replicas"]);
+    assert_eq!(rules(6), ["retriable_error"]);
+}
+
+#[test]
+fn errors_that_move_from_one_partition_to_the_next_add_up() {
+    let warnings = |partitions| {
+        let mut scenario = Scenario::new();
+        let connection = scenario.connect(HOST_1);
+        for partition in 0..partitions {
+            for error in [7, 7, 7, 0] {
+                scenario.pause(3000);
+                produce(&mut scenario, connection, "orders", partition..partition + 1, error);
+            }
+        }
+        report(&scenario).warnings.len()
+    };
+    assert_eq!([warnings(2), warnings(3)], [0, 1]);
+}
+
+#[test]
+fn an_outage_of_more_partitions_than_can_be_tracked_is_still_a_problem() {
+    let mut scenario = Scenario::new();
+    let connection = scenario.connect(HOST_1);
+    for _ in 0..3 {
+        for first in (0..14_000).step_by(1000) {
+            produce(&mut scenario, connection, "orders", first..first + 1000, 6);
+        }
+        scenario.pause(11_000);
+    }
+    assert_eq!(problem_rules(&scenario), ["retriable_error"]);
+}

@@ -28,12 +28,13 @@ mod wire;
 use std::collections::BTreeSet;
 
 use edit::bytes_before;
+use kraft::Status;
+use kraft::internals::bytes::expert::ExpertGroup;
 use kraft::internals::bytes::fault::FAULT_EXPERT_INFOS;
 use kraft::internals::bytes::tape::{ByteRange, TapeEvent};
-use kraft::internals::findings::check::Check;
-use kraft::internals::findings::problem::Finding;
-use kraft::internals::findings::rule::Tier;
-use kraft::internals::rules::END_RULES;
+use kraft::internals::checks::expert_rules;
+use kraft::internals::diagnosis::log::ExpertItem;
+use kraft::internals::diagnosis::rule::RuleRole;
 use kraft::internals::state::State;
 use kraft::internals::util::name::NameKind;
 use messages::{
@@ -65,8 +66,10 @@ fn no_rule_applies_where_it_should_not() {
 #[test]
 fn every_rule_has_a_test_case() {
     let tested_rules: BTreeSet<&str> = pairs().map(|pair| pair.rule).collect();
-    let rules = checks()
-        .map(|check| &check.rule.info)
+    // Connections, violations and other protocols have tests of their own.
+    let rules = expert_rules()
+        .filter(|rule| !rule.is_about_connection && rule.group != ExpertGroup::Protocol)
+        .map(|rule| &rule.info)
         .chain(&FAULT_EXPERT_INFOS)
         .map(|rule| rule.name);
     let missing: BTreeSet<&str> = rules.filter(|rule| !tested_rules.contains(rule)).collect();
@@ -74,45 +77,21 @@ fn every_rule_has_a_test_case() {
 }
 
 #[test]
-fn every_cause_that_a_symptom_names_is_a_rule_for_causes() {
-    let source = include_str!("../../src/diagnosis/causes.rs");
-    let (_, from_tables) = source.split_once("fn rules_of").expect("the tables exist");
-    let (tables, _) = from_tables.split_once("fn outcomes_of").expect("the tables end");
-    let named: BTreeSet<&str> = tables.split('"').skip(1).step_by(2).collect();
-
-    let all = kraft::internals::rules::rules().chain(END_RULES.iter().map(|check| &check.rule));
-    let causes: BTreeSet<&str> = all
-        .filter(|rule| rule.tier == Tier::Cause)
-        .map(|rule| rule.name)
-        .collect();
-    assert!(
-        named.len() > 20 && named.is_subset(&causes),
-        "{:?}",
-        named.difference(&causes)
-    );
-}
-
-#[test]
-fn no_rule_that_is_a_mark_guesses() {
-    let marks = kraft::internals::rules::rules().filter(|rule| matches!(rule.tier, Tier::Mark { .. }));
-    let marks: BTreeSet<&str> = marks.map(|rule| rule.name).collect();
-    let of_marks: Vec<&Pair> = pairs().filter(|pair| marks.contains(pair.rule)).collect();
-    assert!(of_marks.len() > 20, "{}", of_marks.len());
-    let guesses = of_marks.iter().filter(|pair| pair.text.contains("likely"));
+fn no_symptom_that_can_be_a_warning_guesses() {
+    let symptoms =
+        expert_rules().filter(|rule| matches!(rule.role, RuleRole::Symptom(Status::Failing | Status::Degraded)));
+    let symptoms: BTreeSet<&str> = symptoms.map(|rule| rule.name).collect();
+    let of_symptoms: Vec<&Pair> = pairs().filter(|pair| symptoms.contains(pair.rule)).collect();
+    assert!(of_symptoms.len() > 20, "{}", of_symptoms.len());
+    let guesses = of_symptoms.iter().filter(|pair| pair.text.contains("likely"));
     assert_no_failures(guesses.map(|pair| format!("{}: {}", pair.rule, pair.text)));
 }
 
 #[test]
 fn rule_names_are_unique() {
-    // Several messages may share a rule, but two different rules must not share a name.
-    let mut by_name = std::collections::BTreeMap::new();
-    for rule in kraft::internals::rules::rules()
-        .map(|rule| &rule.info)
-        .chain(&FAULT_EXPERT_INFOS)
-    {
-        let known = by_name.entry(rule.name).or_insert(rule);
-        let is_same_rule = (known.severity, known.group, known.summary) == (rule.severity, rule.group, rule.summary);
-        assert!(is_same_rule, "two rules are called {}", rule.name);
+    let mut names = BTreeSet::new();
+    for rule in expert_rules().map(|rule| &rule.info).chain(&FAULT_EXPERT_INFOS) {
+        assert!(names.insert(rule.name), "two rules are called {}", rule.name);
     }
 }
 
@@ -121,7 +100,7 @@ fn every_finding_is_attached_to_exactly_one_tree_item() {
     for scenario in pairs().map(Pair::triggering_scenario) {
         for message in &scenario.messages {
             let id = message.summary.id.expect("the PDU should be recorded");
-            for finding in scenario.analysis.journal.findings_of(id).iter() {
+            for finding in scenario.analysis.engine.log.items_of(id).iter() {
                 let events = message.tape.events();
                 let items = events.iter().filter(|event| is_item(event, finding.range)).count();
                 assert!(
@@ -495,11 +474,7 @@ pub fn pairs() -> impl Iterator<Item = &'static Pair> {
     .flatten()
 }
 
-fn checks() -> impl Iterator<Item = &'static Check> {
-    kraft::internals::rules::RULES.iter().flat_map(|rules| rules.checks)
-}
-
-fn rule_name(finding: &Finding) -> &'static str {
+fn rule_name(finding: &ExpertItem) -> &'static str {
     finding.rule.name
 }
 

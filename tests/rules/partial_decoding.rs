@@ -7,7 +7,7 @@ use crate::support::dissection::{analysis_with_connections_of, pdus_of};
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::decode::message::RecordsWanted;
-use kraft::internals::findings::problem::Finding;
+use kraft::internals::diagnosis::log::ExpertItem;
 
 #[test]
 fn info_column_and_findings_do_not_depend_on_the_decoded_records() {
@@ -53,7 +53,7 @@ fn info_column_and_findings_do_not_depend_on_the_decoded_records() {
 struct Dissected {
     /// The text of the Info column.
     info: String,
-    findings: Vec<Finding>,
+    findings: Vec<ExpertItem>,
     /// The number of events on the tape.
     event_count: usize,
 }
@@ -64,7 +64,7 @@ fn dissect(pdu: &Pdu, analysis: &mut Analysis) -> Dissected {
     let summary = analysis.dissect(pdu, Pass::First, &mut tape);
     summary.write_line(pdu.captured, &tape, analysis, &mut info);
     let findings = match summary.id {
-        Some(id) => analysis.journal.findings_of(id).to_vec(),
+        Some(id) => analysis.engine.log.items_of(id).to_vec(),
         None => Vec::new(),
     };
     Dissected {

@@ -4,16 +4,13 @@ use std::ops::Range;
 
 use kraft::internals::analysis::{Analysis, TlsSegment};
 use kraft::internals::bytes::expert::Severity;
+use kraft::internals::checks;
+use kraft::internals::checks::context::{EventContext, NetworkEvent};
 use kraft::internals::facts::client::ClientKey;
-use kraft::internals::findings::check::{EventCheck, EventContext, NetworkEvent};
-use kraft::internals::findings::problem::Site;
-use kraft::internals::findings::reporter::{Reporter, Trigger};
-use kraft::internals::findings::subject::{Subject, Who};
 use kraft::internals::net::certificate::Certificate;
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
-use kraft::internals::rules::EVENT_RULES;
 use kraft::internals::util::pdu::FrameRef;
 use kraft::internals::util::time::Timestamp;
 
@@ -22,27 +19,21 @@ use crate::support::expert_items::{ExpertItem, connection_expert_items};
 
 const DAY_S: i64 = 86_400;
 
-/// The findings if the handshakes of a client fail on three days.
+/// The findings if the handshakes of a client fail three times, one day after the epoch.
 fn findings(failure: &TlsFailure) -> Vec<ExpertItem> {
     let mut analysis = Analysis::new();
-    let Analysis { state, journal, .. } = &mut analysis;
+    let Analysis { state, engine, .. } = &mut analysis;
     let server = state.names.endpoint(([10, 0, 0, 1], 9093).into());
     let client = ClientKey {
         host: state.names.host([10, 0, 0, 9].into()),
         id: None,
     };
-    let subject = Subject {
-        api: None,
-        who: Who::Client(client),
-        scope: None,
-        target: None,
-        server,
-    };
+
     let event = &NetworkEvent::Tls(TlsEvent::Failed(failure.clone()));
-    for day in 1..=3 {
+    for attempt in 1..=3 {
         let at = FrameRef {
-            frame: day,
-            time: Timestamp::from_secs(i64::from(day) * DAY_S),
+            frame: attempt,
+            time: Timestamp::from_secs(DAY_S + i64::from(attempt)),
         };
         let context = EventContext {
             event,
@@ -54,15 +45,7 @@ fn findings(failure: &TlsFailure) -> Vec<ExpertItem> {
             connection: None,
             state,
         };
-        let trigger = Trigger {
-            at,
-            site: Site::Frame(day),
-            event: None,
-            subject,
-            group_or_transaction: None,
-            library: Default::default(),
-        };
-        EventCheck::run_all(EVENT_RULES, &context, &mut Reporter::new(journal, trigger));
+        checks::on_event(&context, None, None, engine);
     }
     connection_expert_items(&analysis)
         .into_iter()

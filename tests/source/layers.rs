@@ -63,6 +63,26 @@ fn files_do_not_import_each_other_in_a_cycle() {
 }
 
 #[test]
+fn a_subject_of_the_checks_uses_only_the_rules_of_another() {
+    let mut shared_rules = 0;
+    for file in rust_files(&in_repository("src/checks")) {
+        let own = module_of(&file);
+        for path in imported_paths(&file)
+            .iter()
+            .filter(|path| path.len() > 2 && path[0] == "checks")
+        {
+            let is_subject = in_repository("src/checks").join(&path[1]).is_dir();
+            if is_subject && own.get(1).is_some_and(|subject| *subject != path[1]) {
+                let item = &path[path.len() - 1];
+                assert_eq!(*item, item.to_uppercase(), "{} imports {path:?}", file.display());
+                shared_rules += 1;
+            }
+        }
+    }
+    assert!(shared_rules > 5, "only {shared_rules} imports were found");
+}
+
+#[test]
 fn a_c_file_calls_only_those_that_its_header_lists_before_it() {
     let header = include_str!("../../src/epan/c/parts.h");
     let mut files = Vec::new();

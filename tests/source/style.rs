@@ -29,7 +29,7 @@ fn each_rule_of_style_is_detected() {
 
 #[test]
 fn rules_and_health_take_their_durations_from_the_thresholds() {
-    let mut files = rust_files(&in_repository("src/rules"));
+    let mut files = rust_files(&in_repository("src/checks"));
     files.extend(rust_files(&in_repository("src/diagnosis")));
     let has_literal = |line: &str| {
         let mut after_calls = ["from_secs(", "from_millis("]

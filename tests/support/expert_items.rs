@@ -5,8 +5,8 @@ use std::fmt::{self, Display, Formatter};
 use kraft::internals::analysis::Analysis;
 use kraft::internals::bytes::expert::ExpertInfo;
 use kraft::internals::bytes::tape::ByteRange;
-use kraft::internals::findings::problem::{Finding, Site};
-use kraft::internals::findings::rule::Evidence;
+use kraft::internals::diagnosis::log::{self, Site};
+use kraft::internals::diagnosis::rule::{Evidence, Rule};
 use kraft::internals::util::pdu::PduId;
 
 /// One expert item of a PDU or connection.
@@ -27,8 +27,9 @@ pub struct ExpertItem {
 /// The expert items that rules have raised for a recorded PDU.
 pub fn pdu_expert_items(analysis: &Analysis, pdu: PduId) -> Vec<ExpertItem> {
     analysis
-        .journal
-        .findings_of(pdu)
+        .engine
+        .log
+        .items_of(pdu)
         .iter()
         .map(|finding| expert_item(analysis, finding))
         .collect()
@@ -37,19 +38,28 @@ pub fn pdu_expert_items(analysis: &Analysis, pdu: PduId) -> Vec<ExpertItem> {
 /// The expert items about connections, each with its frame number.
 #[allow(dead_code, reason = "not all tests look at connections")]
 pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
-    let with_frame = |finding: &Finding| match finding.site {
+    let with_frame = |finding: &log::ExpertItem| match finding.site {
         Site::Frame(frame) => Some((frame, expert_item(analysis, finding))),
         Site::Pdu(_) => None,
     };
     analysis
-        .journal
-        .connection_findings()
+        .engine
+        .log
+        .connection_items()
         .iter()
         .filter_map(with_frame)
         .collect()
 }
 
-fn expert_item(analysis: &Analysis, finding: &Finding) -> ExpertItem {
+/// The rules whose expert items can be in a frame without a message.
+#[allow(dead_code, reason = "not all tests look at connections")]
+pub fn connection_rules() -> impl Iterator<Item = &'static Rule> {
+    const ALSO_OVER_TLS: [&str; 2] = ["sasl_failed", "advertised_name"];
+    kraft::internals::checks::expert_rules()
+        .filter(|rule| rule.is_about_connection || ALSO_OVER_TLS.contains(&rule.name))
+}
+
+fn expert_item(analysis: &Analysis, finding: &log::ExpertItem) -> ExpertItem {
     let mut text = String::new();
     analysis.write_finding(finding, &mut text);
     let evidence = analysis

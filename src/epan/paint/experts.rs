@@ -8,12 +8,12 @@ use super::painter::{ITEMS_PER_FAULT, Painter};
 use crate::analysis::Analysis;
 use crate::bytes::fault::Fault;
 use crate::bytes::tape::{ByteRange, FieldId, TapeEvent};
+use crate::diagnosis::log::ExpertItem;
+use crate::diagnosis::rule::Evidence;
 use crate::epan::frames::FrameNumbers;
 use crate::epan::plugin::Plugin;
-use crate::epan::registry::{ExpertItem, Registry, registry};
+use crate::epan::registry::{RegisteredExpert, Registry, registry};
 use crate::epan::sys;
-use crate::findings::problem::Finding;
-use crate::findings::rule::Evidence;
 use crate::schema::{self, FieldSpec};
 
 /// Shows the findings of a frame about its connection. Each gets a protocol item with an expert item, and a short text
@@ -24,7 +24,7 @@ use crate::schema::{self, FieldSpec};
 pub(in crate::epan) unsafe fn paint_connection(packet: &sys::kraft_pdu, plugin: &mut Plugin) {
     let Some(registry) = registry() else { return };
     let analysis = &plugin.analysis;
-    for finding in analysis.journal.findings_in(packet.frame) {
+    for finding in analysis.engine.log.items_in(packet.frame) {
         // SAFETY: as the caller promises.
         unsafe { paint_connection_finding(packet, registry, analysis, &plugin.frames, finding, &mut plugin.text) };
     }
@@ -35,7 +35,7 @@ unsafe fn paint_connection_finding(
     registry: &Registry,
     analysis: &Analysis,
     frames: &FrameNumbers,
-    finding: &Finding,
+    finding: &ExpertItem,
     text: &mut String,
 ) {
     let Some(expert) = registry.expert(finding.rule) else {
@@ -110,7 +110,7 @@ impl Painter<'_> {
     }
 
     /// Adds what is needed of a finding: its expert item, and its generated fields.
-    unsafe fn add_finding(&mut self, finding: &Finding, item: *mut sys::proto_item) {
+    unsafe fn add_finding(&mut self, finding: &ExpertItem, item: *mut sys::proto_item) {
         let Some(expert) = self.registry.expert(finding.rule) else {
             return;
         };
@@ -130,7 +130,7 @@ impl Painter<'_> {
     }
 
     /// Adds the number of occurrences of a finding, and links to its evidence and to its last occurrence.
-    unsafe fn add_finding_fields(&self, finding: &Finding, item: *mut sys::proto_item) {
+    unsafe fn add_finding_fields(&self, finding: &ExpertItem, item: *mut sys::proto_item) {
         // SAFETY: as the caller promises.
         unsafe {
             // `add_registration_links` shows the other kinds of evidence.
@@ -185,12 +185,12 @@ impl Painter<'_> {
         unsafe { sys::kraft_add_expert_at(tree, self.pinfo, expert, self.tvb, start, captured, text) };
     }
 
-    pub(super) fn needs_expert_text(&self, expert: ExpertItem) -> bool {
+    pub(super) fn needs_expert_text(&self, expert: RegisteredExpert) -> bool {
         self.needs_experts || self.needs(expert.hf())
     }
 
     /// Skips an expert item whose text is not needed, but remembers it if it is the most severe so far.
-    pub(super) fn skip_expert(&mut self, expert: ExpertItem) {
+    pub(super) fn skip_expert(&mut self, expert: RegisteredExpert) {
         if expert.severity() > self.highest_severity {
             self.highest_severity = expert.severity();
             self.worst_skipped_expert = Some(expert);

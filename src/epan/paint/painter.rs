@@ -9,10 +9,10 @@ use super::item::{append_label, set_generated, set_label_with_value};
 use crate::analysis::Analysis;
 use crate::bytes::tape::{ByteRange, FieldId, FoundValue, Tape};
 use crate::decode::avro::AvroDecoder;
+use crate::diagnosis::log::ExpertItem;
 use crate::epan::frames::FrameNumbers;
-use crate::epan::registry::{ExpertItem, HeaderField, Registry};
+use crate::epan::registry::{HeaderField, RegisteredExpert, Registry};
 use crate::epan::sys;
-use crate::findings::problem::Finding;
 use crate::util::pdu::PduId;
 use crate::util::text;
 
@@ -44,7 +44,7 @@ pub(super) struct Painter<'p> {
     pub(super) analysis: &'p Analysis,
     pub(super) frames: &'p FrameNumbers,
     /// The findings about this PDU.
-    pub(super) findings: &'p [Finding],
+    pub(super) findings: &'p [ExpertItem],
     /// The indexes of the findings that were attached to an item.
     pub(super) attached_findings: SmallVec<[usize; 8]>,
     pub(super) pdu_id: Option<PduId>,
@@ -60,7 +60,7 @@ pub(super) struct Painter<'p> {
     /// Whether all expert items are needed with their texts.
     pub(super) needs_experts: bool,
     /// The most severe expert item that was skipped because its text is not needed.
-    pub(super) worst_skipped_expert: Option<ExpertItem>,
+    pub(super) worst_skipped_expert: Option<RegisteredExpert>,
     /// The highest severity so far. A skipped expert item only matters if it is more severe.
     pub(super) highest_severity: c_int,
 

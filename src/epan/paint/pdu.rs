@@ -52,7 +52,7 @@ pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: 
         tape: &plugin.tape,
         analysis,
         frames: &plugin.frames,
-        findings: summary.id.map_or(&[][..], |id| analysis.journal.findings_of(id)),
+        findings: summary.id.map_or(&[][..], |id| analysis.engine.log.items_of(id)),
         attached_findings: SmallVec::new(),
         pdu_id: summary.id,
         sasl_token: summary.sasl_token_field(),

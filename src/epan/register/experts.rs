@@ -8,21 +8,21 @@ use foldhash::HashMap;
 use super::fields::leak_c_string;
 use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
+use crate::checks::expert_rules;
 use crate::decode::avro::AVRO_EXPERT_INFOS;
-use crate::epan::registry::{ExpertItem, INTERNAL_ERROR};
+use crate::epan::registry::{INTERNAL_ERROR, RegisteredExpert};
 use crate::epan::sys;
-use crate::rules;
 use crate::schema::generated;
 
 /// Registers all expert items, and returns them by their names.
 ///
 /// # Safety
 /// Call this only during epan's registration.
-pub(super) unsafe fn register_experts() -> HashMap<&'static str, ExpertItem> {
+pub(super) unsafe fn register_experts() -> HashMap<&'static str, RegisteredExpert> {
     let mut infos: Vec<&'static ExpertInfo> = FAULT_EXPERT_INFOS.iter().collect();
     infos.extend(&AVRO_EXPERT_INFOS);
     infos.push(&INTERNAL_ERROR);
-    for rule in rules::rules() {
+    for rule in expert_rules() {
         // Some messages share rules.
         if infos.iter().all(|info| info.name != rule.info.name) {
             infos.push(&rule.info);
@@ -37,7 +37,7 @@ pub(super) unsafe fn register_experts() -> HashMap<&'static str, ExpertItem> {
         infos
             .iter()
             .enumerate()
-            .map(|(index, info)| (info.name, ExpertItem::new(first.add(index))))
+            .map(|(index, info)| (info.name, RegisteredExpert::new(first.add(index))))
             .collect()
     }
 }

@@ -9,7 +9,7 @@ use foldhash::HashMap;
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
 use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::decode::records::{CONTROL_VALUES, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
-use crate::epan::registry::{AvroItems, ExpertItem, HeaderField, ReferenceFlag, Registry, subtree_range};
+use crate::epan::registry::{AvroItems, HeaderField, ReferenceFlag, RegisteredExpert, Registry, subtree_range};
 use crate::epan::sys;
 use crate::schema::messages::{GENERATED, TAGS};
 use crate::schema::subject::FieldSubject;
@@ -217,7 +217,7 @@ pub(super) unsafe fn register_subtrees() -> &'static [c_int] {
 pub(super) fn build_registry(
     fields: &'static [sys::hf_register_info],
     subtrees: &'static [c_int],
-    experts: HashMap<&'static str, ExpertItem>,
+    experts: HashMap<&'static str, RegisteredExpert>,
 ) -> Registry {
     let extra = |filter| HeaderField::new(&fields[extra_field_index(filter)]);
     let from_schema = |filter: Option<&str>| {

@@ -5,35 +5,11 @@ mod responses;
 
 use crate::bytes::tape::{ByteRange, StructView};
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
-use crate::schema::messages::*;
 use crate::schema::{MessageSpec, error_codes};
 use crate::util::name::{Name, NameKind, NameTable};
 
 pub(crate) use requests::preferred_successors;
 pub(crate) use responses::replicas;
-
-/// The ids of all message types that can be quorum messages.
-pub(crate) const MESSAGES: &[u16] = &[
-    VOTE_REQUEST.id,
-    VOTE_RESPONSE.id,
-    BEGIN_QUORUM_EPOCH_REQUEST.id,
-    BEGIN_QUORUM_EPOCH_RESPONSE.id,
-    END_QUORUM_EPOCH_REQUEST.id,
-    END_QUORUM_EPOCH_RESPONSE.id,
-    FETCH_REQUEST.id,
-    FETCH_RESPONSE.id,
-    FETCH_SNAPSHOT_REQUEST.id,
-    FETCH_SNAPSHOT_RESPONSE.id,
-    DESCRIBE_QUORUM_RESPONSE.id,
-    ADD_RAFT_VOTER_REQUEST.id,
-    ADD_RAFT_VOTER_RESPONSE.id,
-    REMOVE_RAFT_VOTER_REQUEST.id,
-    REMOVE_RAFT_VOTER_RESPONSE.id,
-    UPDATE_RAFT_VOTER_REQUEST.id,
-    UPDATE_RAFT_VOTER_RESPONSE.id,
-    CONTROLLER_REGISTRATION_REQUEST.id,
-    CONTROLLER_REGISTRATION_RESPONSE.id,
-];
 
 /// Kafka's error for an exception in the server.
 pub(crate) const UNKNOWN_SERVER_ERROR: i64 = error_codes::code("UNKNOWN_SERVER_ERROR");

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
-use crate::findings::sentence::Certainty;
+use crate::diagnosis::sentence::Certainty;
 use crate::report::Report;
 use crate::report::entry::EvidenceItem;
 use crate::report::filter::for_people;

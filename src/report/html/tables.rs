@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
-use crate::diagnosis::status::Status;
+use crate::diagnosis::component::Status;
 use crate::report::Report;
 use crate::report::overview::{MAX_OVERVIEW_ROWS, ShownColumn, all_columns, status_of};
 use crate::report::rows::{Cells, ColumnType, FILTER_COLUMN, PROBLEM_COLUMN};

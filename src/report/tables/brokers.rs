@@ -5,7 +5,7 @@ use std::fmt::Write;
 use super::failures;
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::findings::sentence::Argument;
+use crate::diagnosis::sentence::Argument;
 use crate::report::filter;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{

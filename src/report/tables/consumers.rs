@@ -2,16 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use super::counters::sum_of;
-use super::counters::{ClientTimes, TopicCounters, TopicsByClient, latest_name};
+use super::counters::{ClientTimes, TopicCounters, TopicsByClient, latest_name, sum_of};
 use super::replication::ReaderPosition;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::diagnosis::component::ReaderId;
+use crate::diagnosis::sentence::Argument;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchConfig;
-use crate::findings::sentence::Argument;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, observed, optional_seconds, optional_timestamp,

@@ -5,10 +5,10 @@ use std::fmt::Write;
 use super::counters::{Period, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
+use crate::diagnosis::sentence::Argument;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::traffic::CountedError;
-use crate::findings::sentence::Argument;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, status, text, timestamp, write_client,

@@ -3,13 +3,15 @@
 //! A client that is rejected before its first request has no client id, so these rows do not name clients.
 
 use std::fmt::Write;
+use std::rc::Rc;
 
 use foldhash::HashSet;
 
 use super::counters::Period;
 use crate::analysis::Analysis;
 use crate::bytes::expert::ExpertGroup;
-use crate::findings::problem::{Explanation, Problem};
+use crate::diagnosis::finding::LoggedFinding;
+use crate::diagnosis::problems::FailedConnections;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, status, text, timestamp, write_server_filter,
@@ -20,7 +22,8 @@ use crate::util::name::Endpoint;
 #[derive(Clone, Debug)]
 struct FailureRow {
     server: Endpoint,
-    explanation: Explanation,
+    outcome: Option<&'static str>,
+    headline: Rc<LoggedFinding>,
     attempts: u32,
     period: Period,
 }
@@ -33,7 +36,7 @@ impl Row for FailureRow {
             analysis.state.names.write_endpoint(row.server, out);
         }),
         status(),
-        text("State", |row, _, out| out.text.extend(row.explanation.rule.outcome)),
+        text("State", |row, _, out| out.text.extend(row.outcome)),
         timestamp("First seen", |row| row.period.first),
         timestamp("Last seen", |row| row.period.last),
         count("Attempts", |row| row.attempts),
@@ -41,8 +44,8 @@ impl Row for FailureRow {
             write_server_filter(row.server, analysis, out);
         }),
         text("Finding", |row, analysis, out| {
-            row.explanation.write(&analysis.state.names, out);
-            let _ = write!(out.text, " (frame {})", row.explanation.at.frame);
+            row.headline.write(&analysis.state.names, out);
+            let _ = write!(out.text, " (frame {})", row.headline.occasion.location.at.frame);
         }),
     ];
 
@@ -51,36 +54,40 @@ impl Row for FailureRow {
     }
 }
 
-/// The problems that are failed connections, each with its explanation.
-fn failures<'a>(context: &TableContext<'a>) -> impl Iterator<Item = (&'a Problem, &'a Explanation)> + use<'a> {
-    let problems = context.selection.problems(&context.analysis.journal).into_iter();
-    let explained = problems.filter_map(|problem| Some((problem, problem.explanation()?)));
-    explained.filter(|(_, explanation)| explanation.rule.outcome.is_some())
-}
-
 /// The servers that the section has.
 pub(super) fn servers(context: &TableContext) -> HashSet<Endpoint> {
-    failures(context).map(|(problem, _)| problem.subject.server).collect()
+    context
+        .diagnosis
+        .failed_connections
+        .iter()
+        .map(|failed| failed.server)
+        .collect()
 }
 
 /// Builds the section. Each row shows its most severe failure, and of those the last one.
 pub(crate) fn section(context: &TableContext) -> TableSection {
     let mut rows: CountedRows<_, FailureRow> = CountedRows::default();
-    for (problem, explanation) in failures(context) {
+    for FailedConnections {
+        server,
+        episode,
+        headline,
+    } in context.diagnosis.failed_connections
+    {
         let failure = FailureRow {
-            server: problem.subject.server,
-            explanation: explanation.clone(),
-            attempts: problem.occurrences.count,
+            server: *server,
+            outcome: episode.outcome,
+            headline: Rc::clone(headline),
+            attempts: episode.failed_connections,
             period: Period {
-                first: problem.occurrences.first.time,
-                last: problem.occurrences.last.time,
+                first: episode.first.at.time,
+                last: episode.last.at.time,
             },
         };
         // Failures that only TCP shows share one row for each server.
-        let cause = if explanation.rule.group == ExpertGroup::Sequence {
+        let cause = if headline.rule.group == ExpertGroup::Sequence {
             None
         } else {
-            Some(explanation.cause.wording())
+            Some(headline.text.wording())
         };
         let new_row = || FailureRow {
             attempts: 0,
@@ -91,8 +98,10 @@ pub(crate) fn section(context: &TableContext) -> TableSection {
         };
         row.attempts = row.attempts.saturating_add(failure.attempts);
         row.period = row.period.including(Some(failure.period));
-        if row.explanation.rule.severity <= explanation.rule.severity {
-            row.explanation = failure.explanation;
+        let rank = |finding: &LoggedFinding| (!finding.rule.is_only_in_report(), finding.rule.severity);
+        if rank(&row.headline) <= rank(headline) {
+            row.outcome = failure.outcome;
+            row.headline = failure.headline;
         }
     }
     rows.section(context)

@@ -56,7 +56,7 @@ pub(crate) struct Layout {
 pub(crate) fn layouts() -> Vec<Layout> {
     let analysis = Analysis::new();
     let selection = Selection::default();
-    let diagnosis = Diagnosis::new(&[], &analysis.state);
+    let diagnosis = Diagnosis::default();
     let context = TableContext::new(&analysis, &selection, &diagnosis);
     let mut layouts = Vec::new();
     for new_table in TABLES {

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::counters::{is_recent, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
+use crate::diagnosis::sentence::Argument;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::findings::sentence::Argument;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::MAX_ROWS;
 use crate::report::rows::{

@@ -3,13 +3,12 @@
 use foldhash::HashMap;
 
 use super::clients::write_acks;
-use super::counters::sum_of;
-use super::counters::{ClientTimes, Durations, TopicCounters, TopicsByClient, latest_name};
+use super::counters::{ClientTimes, Durations, TopicCounters, TopicsByClient, latest_name, sum_of};
 use super::table::Table;
 use crate::analysis::Analysis;
+use crate::diagnosis::sentence::Argument;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
-use crate::findings::sentence::Argument;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, observed, optional_seconds, optional_timestamp, status, text,

@@ -8,8 +8,8 @@ use super::counters::{is_recent, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::diagnosis::component::ReaderId;
+use crate::diagnosis::sentence::Argument;
 use crate::facts::errors::TopicPartition;
-use crate::findings::sentence::Argument;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, to_total, total,

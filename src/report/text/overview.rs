@@ -4,7 +4,7 @@ use anstyle::AnsiColor::{Red, Yellow};
 use textwrap::{Options, WordSeparator, WordSplitter};
 
 use super::lines::{BOLD, FAINT, Lines, NORMAL, TextStyle, pluralize, sanitize, width_of};
-use crate::diagnosis::status::Status;
+use crate::diagnosis::component::Status;
 use crate::report::overview::{OverviewSection, ShownColumn, status_of};
 use crate::report::rows::{Cell, Cells, ColumnType};
 

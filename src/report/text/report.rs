@@ -8,9 +8,8 @@ use foldhash::HashSet;
 
 use super::lines::{BOLD, FAINT, Lines, NORMAL, Style, TextStyle, TimeFormat, pluralize};
 use super::overview::{OVERVIEW_WIDTH, add_section};
-use crate::diagnosis::component::ComponentKind;
-use crate::diagnosis::status::Status;
-use crate::findings::sentence::Certainty;
+use crate::diagnosis::component::{ComponentKind, Status};
+use crate::diagnosis::sentence::Certainty;
 use crate::report::entry::{Cause, Entry, MAX_ENTRIES_SHOWN, strip_prefixes};
 use crate::report::events::Event;
 use crate::report::overview::MAX_OVERVIEW_ROWS;

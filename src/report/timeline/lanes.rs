@@ -170,9 +170,9 @@ impl LaneBuilder {
 
     /// Returns the lanes, and the number of further lanes that exceed the limits.
     pub(super) fn build(&self, grid: TimeGrid, diagnosis: &Diagnosis, state: &State) -> (Vec<Lane>, u64) {
-        let problem_parties = parties_of_each(&diagnosis.problems);
-        let warning_parties = parties_of_each(&diagnosis.warnings);
-        let resolved_parties = parties_of_each(&diagnosis.resolved);
+        let problem_parties = parties_of_each(&diagnosis.problems, state);
+        let warning_parties = parties_of_each(&diagnosis.warnings, state);
+        let resolved_parties = parties_of_each(&diagnosis.resolved, state);
 
         let mut lanes = Vec::new();
         for (owner, tracks) in self.tracks_by_owner(state) {
@@ -240,8 +240,12 @@ impl LaneBuilder {
 }
 
 /// The affected parties for each entry that a list shows.
-fn parties_of_each(groups: &[EntryGroup]) -> Vec<AffectedParties> {
-    groups.iter().take(MAX_ENTRIES_SHOWN).map(AffectedParties::of).collect()
+fn parties_of_each(groups: &[EntryGroup], state: &State) -> Vec<AffectedParties> {
+    groups
+        .iter()
+        .take(MAX_ENTRIES_SHOWN)
+        .map(|group| AffectedParties::of(group, state))
+        .collect()
 }
 
 /// The indexes of the entries that affect a lane.

@@ -3,7 +3,7 @@
 use foldhash::HashSet;
 
 use crate::diagnosis::fold::EntryGroup;
-use crate::findings::sentence::{Argument, Sentence, say};
+use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::report::entry::build_text;
 use crate::state::State;
 use crate::state::process::ProcessId;
@@ -162,18 +162,15 @@ pub(super) struct AffectedParties {
 
 impl AffectedParties {
     /// Collects the parties of an entry, and of those that are folded under it.
-    pub(super) fn of(group: &EntryGroup) -> AffectedParties {
+    pub(super) fn of(group: &EntryGroup, state: &State) -> AffectedParties {
         let mut parties = AffectedParties::default();
         let members = std::iter::once(group)
             .chain(&group.related)
             .flat_map(|entry| &entry.members);
-        for explained in members.map(|member| member.headline) {
-            let subject = &explained.problem.subject;
-            parties.node_ids.extend(subject.who.id());
-            if subject.who.cluster().is_some() {
-                parties.clusters.extend(subject.scope);
-            }
-            for (_, argument) in explained.explanation.cause.values() {
+        for explained in members.map(|member| &member.headline) {
+            parties.node_ids.extend(explained.occasion.component.node_id());
+            parties.clusters.extend(explained.occasion.involved.cluster_id(state));
+            for (_, argument) in explained.text.values() {
                 match argument {
                     Argument::Node(id) => _ = parties.node_ids.insert(*id),
                     Argument::Nodes(ids) => parties.node_ids.extend(ids.iter()),

@@ -1,21 +1,36 @@
 //! Updates the accounts of producers and readers, one partition at a time. Only a report needs them.
 
-use smallvec::SmallVec;
-
 use crate::facts::errors::TopicPartition;
-use crate::facts::message::SeenMessage;
+use crate::facts::message::Facts;
 use crate::facts::partitions::PartitionEntry;
-use crate::state::State;
+use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE};
 use crate::state::producer_account::{Duplicates, ProducerAccount};
 use crate::state::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
+use crate::state::{State, Transition};
 use crate::thresholds::LATE_RESPONSE;
 use crate::util::pdu::PduId;
 
-/// The changes that one partition of a response makes, each with its account.
-pub(crate) type ReaderChanges = SmallVec<[(ReaderKey, ReaderChange); 2]>;
+/// Counts the partitions of a message, before the other updates.
+pub(crate) fn apply(facts: &Facts, state: &mut State) {
+    if facts.request_info.is_controller_request() {
+        return;
+    }
+    for partition in facts.partitions {
+        match facts.request {
+            None if facts.kind.id == PRODUCE_REQUEST.id => {
+                let duplicates = on_sent(partition, facts, state);
+                state.transitions.extend(duplicates.map(Transition::Duplicates));
+            }
+            None => return,
+            Some(request) if facts.kind.id == PRODUCE_RESPONSE.id => on_result(partition, facts, request, state),
+            Some(_) if facts.kind.id == FETCH_RESPONSE.id => on_fetched(partition, facts, state),
+            Some(_) => on_acquired(partition, facts, state),
+        }
+    }
+}
 
 /// Counts the records in a Produce request. Returns the duplicates if they may now be in the log twice.
-pub(crate) fn on_sent(partition: &PartitionEntry, request: &SeenMessage, state: &mut State) -> Option<Duplicates> {
+fn on_sent(partition: &PartitionEntry, request: &Facts, state: &mut State) -> Option<Duplicates> {
     let target = produced_target(partition, request, state)?;
     let account = state
         .producer_accounts
@@ -24,18 +39,18 @@ pub(crate) fn on_sent(partition: &PartitionEntry, request: &SeenMessage, state: 
 }
 
 /// Counts a result in the response to the Produce `request`.
-pub(crate) fn on_result(partition: &PartitionEntry, response: &SeenMessage, request: PduId, state: &mut State) {
+fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state: &mut State) {
     let Some(target) = produced_target(partition, response, state) else {
         return;
     };
     let is_closed = state.connection(response.connection).is_closed();
     if let Some(account) = state.producer_accounts.get_mut(&(response.client, target)) {
-        account.add_result(request, partition.error.into(), response.at, is_closed);
+        account.add_result(request, partition.error.into(), response.pdu_ref(), is_closed);
     }
 }
 
 /// Resolves a partition, and moves its producer's account from the topic id to the name if that has become known.
-fn produced_target(partition: &PartitionEntry, message: &SeenMessage, state: &mut State) -> Option<TopicPartition> {
+fn produced_target(partition: &PartitionEntry, message: &Facts, state: &mut State) -> Option<TopicPartition> {
     let target = partition.target(&state.names)?;
     let accounts = &mut state.producer_accounts;
     if let Some(former) = target.before_it_was_named(&state.names) {
@@ -49,12 +64,7 @@ fn produced_target(partition: &PartitionEntry, message: &SeenMessage, state: &mu
 }
 
 /// Counts a partition in a Fetch response. The consumer's progress must still be that before the response.
-pub(crate) fn on_fetched(
-    partition: &PartitionEntry,
-    response: &SeenMessage,
-    changes: &mut ReaderChanges,
-    state: &mut State,
-) {
+fn on_fetched(partition: &PartitionEntry, response: &Facts, state: &mut State) {
     let Some(by_id) = partition.target(&state.names) else {
         return;
     };
@@ -67,17 +77,12 @@ pub(crate) fn on_fetched(
     let target = state.inferred_topics.resolve(by_id);
     let key = (reader, target);
     let former = target.before_it_was_named(&state.names).unwrap_or(by_id);
-    move_account((reader, former), key, changes, state);
-    count_fetched(key, partition, response, state, |change| changes.push((key, change)));
+    move_account((reader, former), key, state);
+    count_fetched(key, partition, response, state);
 }
 
-fn count_fetched(
-    key: ReaderKey,
-    partition: &PartitionEntry,
-    response: &SeenMessage,
-    state: &mut State,
-    mut on_change: impl FnMut(ReaderChange),
-) {
+fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, state: &mut State) {
+    let mut on_change = |change| state.transitions.push(Transition::Reader(key, change));
     let connection = state.connections.get(response.connection);
     let config = connection.fetch_config;
     let requested = connection.fetch_offsets.get(&partition.key()).copied();
@@ -85,8 +90,8 @@ fn count_fetched(
     let fetched = partition.to_fetched(position.unwrap_or(-1), config.is_read_committed, &state.names);
 
     let accounts = &mut state.reader_accounts;
-    let account = accounts.get_or_insert_with(key, || ReaderAccount::new(response.at));
-    let previous_response = std::mem::replace(&mut account.last_response, response.at);
+    let account = accounts.get_or_insert_with(key, || ReaderAccount::new(response.pdu_ref()));
+    let previous_response = std::mem::replace(&mut account.last_response, response.pdu_ref());
     let previous = account.cursor.replace(Cursor {
         connection: response.connection,
         server: response.server,
@@ -115,7 +120,7 @@ fn count_fetched(
         return;
     };
     let consumed = state.consumed.get(&(client, target));
-    let is_continuous = previous.is_some() && response.at.time - previous_response.time <= LATE_RESPONSE;
+    let is_continuous = previous.is_some() && response.now - previous_response.time <= LATE_RESPONSE;
     let skipped = match consumed {
         Some(consumed) if is_continuous => account.count_skipped(&fetched, consumed),
         _ => None,
@@ -128,12 +133,7 @@ fn count_fetched(
 }
 
 /// Counts a partition in a ShareFetch response. The broker counts the deliveries itself (KIP-932).
-pub(crate) fn on_acquired(
-    partition: &PartitionEntry,
-    response: &SeenMessage,
-    changes: &mut ReaderChanges,
-    state: &mut State,
-) {
+fn on_acquired(partition: &PartitionEntry, response: &Facts, state: &mut State) {
     let (Some(target), Some(_)) = (partition.target(&state.names), partition.acquired_records().next()) else {
         return;
     };
@@ -141,30 +141,34 @@ pub(crate) fn on_acquired(
     let group = state.clients.get(response.client).and_then(|client| client.group());
     let reader = group.map_or(consumer, ReaderId::ShareGroup);
     let key = (reader, target);
-    changes.push((key, ReaderChange::Acquired));
+    state.transitions.push(Transition::Reader(key, ReaderChange::Acquired));
 
     // The group and the name of the topic may have become known since the last response.
     let former = target.before_it_was_named(&state.names).unwrap_or(target);
     for former_key in [(consumer, former), (consumer, target), (reader, former)] {
-        move_account(former_key, key, changes, state);
+        move_account(former_key, key, state);
     }
     let account = state
         .reader_accounts
-        .get_or_insert_with(key, || ReaderAccount::new(response.at));
-    account.last_response = response.at;
+        .get_or_insert_with(key, || ReaderAccount::new(response.pdu_ref()));
+    account.last_response = response.pdu_ref();
     for acquired in partition.acquired_records() {
-        changes.extend(account.count_acquired(&acquired).map(|change| (key, change)));
+        state.transitions.extend(
+            account
+                .count_acquired(&acquired)
+                .map(|change| Transition::Reader(key, change)),
+        );
     }
 }
 
 /// Moves an account to the better name of its reader or partition. An account that is already there adds it up.
-fn move_account(from: ReaderKey, to: ReaderKey, changes: &mut ReaderChanges, state: &mut State) {
+fn move_account(from: ReaderKey, to: ReaderKey, state: &mut State) {
     if from == to {
         return;
     }
     let accounts = &mut state.reader_accounts;
     let Some(moved) = accounts.remove(&from) else { return };
-    changes.push((from, ReaderChange::Renamed));
+    state.transitions.push(Transition::Reader(from, ReaderChange::Renamed));
     match accounts.get_mut(&to) {
         Some(account) => account.add(&moved),
         None => _ = accounts.insert(to, moved),

@@ -1,4 +1,4 @@
-//! Updates the state from a message, after the rules have seen it.
+//! Updates the state from a message, after the checks have seen it.
 
 pub(crate) mod accounts;
 mod broker;
@@ -16,34 +16,9 @@ use super::topic::DELETED_TOPIC_ERRORS;
 use super::{State, Transition};
 use crate::facts::message::{Facts, MessageContent, PendingCommit, RequestInfo};
 use crate::facts::offsets::OffsetCommit;
+use crate::facts::produce::ProduceInfo;
 use crate::facts::replicas::IsrUpdate;
 use crate::schema::messages::*;
-
-/// The messages that update the state even if no rule applies to them.
-pub(crate) const STATE_ONLY_MESSAGES: [u16; 22] = [
-    FIND_COORDINATOR_RESPONSE.id,
-    OFFSET_FETCH_REQUEST.id,
-    OFFSET_FETCH_RESPONSE.id,
-    LIST_OFFSETS_REQUEST.id,
-    TXN_OFFSET_COMMIT_REQUEST.id,
-    TXN_OFFSET_COMMIT_RESPONSE.id,
-    END_TXN_REQUEST.id,
-    ALTER_PARTITION_RESPONSE.id,
-    SASL_HANDSHAKE_REQUEST.id,
-    API_VERSIONS_REQUEST.id,
-    SASL_HANDSHAKE_RESPONSE.id,
-    BROKER_REGISTRATION_REQUEST.id,
-    BROKER_REGISTRATION_RESPONSE.id,
-    METADATA_REQUEST.id,
-    METADATA_RESPONSE.id,
-    FIND_COORDINATOR_REQUEST.id,
-    INIT_PRODUCER_ID_REQUEST.id,
-    INIT_PRODUCER_ID_RESPONSE.id,
-    ENVELOPE_RESPONSE.id,
-    CREATE_TOPICS_RESPONSE.id,
-    DELETE_TOPICS_RESPONSE.id,
-    DESCRIBE_TOPIC_PARTITIONS_RESPONSE.id,
-];
 
 /// The requests with which a client looks up a topic, a group or a transactional id.
 const LOOKUP_REQUESTS: [u16; 4] = [
@@ -55,6 +30,15 @@ const LOOKUP_REQUESTS: [u16; 4] = [
 
 /// Applies a message to the state. For a request, returns the data to keep until its response.
 pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
+    if facts.kind.id == PRODUCE_REQUEST.id {
+        return RequestInfo::Produce(ProduceInfo::read(
+            &facts.message,
+            facts.partitions,
+            facts.length,
+            facts.now,
+            &state.names,
+        ));
+    }
     let has_deleted_topic_error = facts.errors.with_code(DELETED_TOPIC_ERRORS).next().is_some();
     if facts.kind.id == DELETE_TOPICS_RESPONSE.id || has_deleted_topic_error {
         state.topic_deleted_at = facts.now;
@@ -77,10 +61,7 @@ pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
     if let Some((message, cluster)) = facts.quorum_message {
         info = quorum::on_message(facts, message, cluster, state);
     }
-    if is_from_active_controller(facts) {
-        let connection = state.connection_mut(facts.connection);
-        connection.first_leader_response.get_or_insert(facts.id);
-    }
+
     log::on_message(facts, state);
     info
 }
@@ -109,14 +90,6 @@ fn apply_content(facts: &Facts, state: &mut State) -> RequestInfo {
         MessageContent::Other => apply_other(facts, state),
     }
     RequestInfo::Other
-}
-
-/// Whether the message is a response that only the active controller can give.
-fn is_from_active_controller(facts: &Facts) -> bool {
-    match facts.quorum_message {
-        Some((message, _)) => message.error == 0 && message.content.is_log_response(),
-        None => facts.request_info.is_controller_request() && facts.error_code() == Some(0),
-    }
 }
 
 /// Applies a message that has no [`MessageContent`].

@@ -1,0 +1,188 @@
+//! Checks for the features in BrokerRegistration requests.
+
+use smallvec::SmallVec;
+
+use super::duplicates::for_duplicates;
+use crate::bytes::tape::ByteRange;
+use crate::checks::context::Context;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::facts::message::MessageContent;
+use crate::facts::registration::{Registration, SupportedFeature};
+use crate::schema::feature::METADATA_VERSION;
+use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use crate::util::name::{Name, NameKind};
+use crate::util::pdu::PduId;
+
+rules! {
+    note FEATURE_RANGE_INVERTED = "feature_range_inverted", Error, Request,
+        "Feature with its minimum above its maximum", can_end;
+    note DUPLICATE_FEATURE = "duplicate_feature", Warn, Request, "Feature is listed twice";
+    note NO_METADATA_VERSION = "no_metadata_version", Warn, Request, "No metadata.version in the registration", can_end;
+}
+
+const FEATURES: u16 = REQUEST.ord("Features");
+
+/// The maximum number of unsupported levels that are reported. Kafka has seven features.
+const MAX_LEVELS: usize = 8;
+
+/// Checks a BrokerRegistration request.
+pub(super) fn on_request(context: &Context, out: &mut Recorder) {
+    feature_range_inverted(context, out);
+    duplicate_feature(context, out);
+    no_metadata_version(context, out);
+}
+
+/// The registration in a request.
+pub(super) fn registration<'a>(context: &Context<'a>) -> Option<&'a Registration> {
+    match context.facts.content {
+        MessageContent::Registration(registration) => Some(registration),
+        _ => None,
+    }
+}
+
+/// The features whose minimum is above their maximum, each with its bytes and in words.
+pub(super) fn inverted_ranges(registration: &Registration) -> impl Iterator<Item = (ByteRange, Sentence)> {
+    let inverted = registration.features.iter().filter(|feature| feature.min > feature.max);
+    inverted.map(|&SupportedFeature { name, min, max, range }| {
+        let cause = say!(
+            "{feature} {min}-{max} has its minimum above its maximum, so no level is supported",
+            feature = name,
+            min,
+            max
+        );
+        (range, cause)
+    })
+}
+
+/// Whether a registration is known not to list `metadata.version`.
+pub(super) fn lacks_metadata_version(registration: &Registration, context: &Context) -> bool {
+    registration.lacks_feature(context.name(NameKind::Keyword, METADATA_VERSION))
+}
+
+/// The finalized level of each feature, and the response that has it.
+pub(super) fn finalized_levels(context: &Context) -> SmallVec<[(Name, i64, PduId); 8]> {
+    if let Some((response, levels)) = &context.session.finalized_features {
+        return levels
+            .iter()
+            .map(|&(name, level)| (name, level.into(), *response))
+            .collect();
+    }
+    // The controller has not sent them on this connection, but its metadata log has them, too.
+    let log = context.subject.and_then(|(cluster, _)| context.state.log(cluster));
+    let levels = log.into_iter().flat_map(|log| log.feature_levels.iter());
+    levels
+        .map(|(name, &(level, response))| (name, level.into(), response))
+        .collect()
+}
+
+/// A finalized level that a broker does not support.
+pub(super) struct UnsupportedLevel {
+    /// The level and the broker's range, in words.
+    pub(super) cause: Sentence,
+    /// The bytes of the feature in the request. `None` if it is not listed.
+    pub(super) range: Option<ByteRange>,
+    /// The response that has the finalized level.
+    pub(super) evidence: PduId,
+    /// Whether the feature is `metadata.version`.
+    pub(super) is_metadata_version: bool,
+}
+
+/// The finalized levels outside the ranges of a registration.
+///
+/// If a feature is not listed, the controller assumes 1-1 for `metadata.version`, and 0-0 for any other. Those others
+/// give one result together, because they have the same place and the same remedy.
+pub(super) fn unsupported_levels(registration: &Registration, context: &Context) -> Vec<UnsupportedLevel> {
+    let mut unsupported = Vec::new();
+    let mut missing = Vec::new();
+    for (feature, level, evidence) in finalized_levels(context) {
+        let is_metadata_version = context.state.names.equals(feature, METADATA_VERSION);
+        let (range, min, max) = match registration.features.iter().find(|listed| listed.name == feature) {
+            _ if level == 0 => continue,
+            Some(listed) => (Some(listed.range), i64::from(listed.min), i64::from(listed.max)),
+            None if !registration.lacks_feature(feature) => continue,
+            None if is_metadata_version => (None, 1, 1),
+            None => {
+                missing.push((feature, level, evidence));
+                continue;
+            }
+        };
+        if (min..=max).contains(&level) || unsupported.len() == MAX_LEVELS {
+            continue;
+        }
+        let level = if is_metadata_version {
+            Argument::Level(level)
+        } else {
+            Argument::Number(level)
+        };
+        let cause = say!(
+            "The broker supports {feature} {min}-{max}, but the finalized level is {level}",
+            feature,
+            min,
+            max,
+            level
+        );
+        unsupported.push(UnsupportedLevel {
+            cause,
+            range,
+            evidence,
+            is_metadata_version,
+        });
+    }
+
+    if let Some(&(feature, level, evidence)) = missing.first() {
+        let more = (missing.len() > 1).then(|| {
+            say!(
+                ". It lacks {missing} finalized features in all",
+                missing = missing.len()
+            )
+        });
+        let cause = say!(
+            "The broker does not support {feature}, but level {level} is finalized{more}",
+            feature,
+            level,
+            more
+        );
+        unsupported.push(UnsupportedLevel {
+            cause,
+            range: None,
+            evidence,
+            is_metadata_version: false,
+        });
+    }
+    unsupported
+}
+
+fn feature_range_inverted(context: &Context, out: &mut Recorder) {
+    for (range, cause) in registration(context).into_iter().flat_map(inverted_ranges) {
+        let remedy = "Rejected with UNSUPPORTED_VERSION (35)";
+        out.report_for(context.api(), FEATURE_RANGE_INVERTED.at(range, cause, remedy));
+    }
+}
+
+fn duplicate_feature(context: &Context, out: &mut Recorder) {
+    let Some(registration) = registration(context) else {
+        return;
+    };
+    let known = registration.features.iter().filter(|feature| feature.name.is_known());
+    for_duplicates(known.map(|feature| (feature.range, feature.name)), |range, name| {
+        let cause = say!(
+            "Feature {name} is listed twice; Kafka's own brokers list each feature once",
+            name
+        );
+        out.report(DUPLICATE_FEATURE.at(range, cause, ""));
+    });
+}
+
+fn no_metadata_version(context: &Context, out: &mut Recorder) {
+    let (Some(registration), Some((_, range))) = (registration(context), context.message.count(FEATURES)) else {
+        return;
+    };
+    if lacks_metadata_version(registration, context) {
+        let cause =
+            "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x)";
+        let remedy = "Is this a broker of 3.2 or older?";
+        out.report_for(context.api(), NO_METADATA_VERSION.at(range, cause, remedy));
+    }
+}

@@ -1,0 +1,299 @@
+//! A broker sends no heartbeats, is fenced, or is not unfenced.
+
+use std::collections::BTreeMap;
+
+use super::heartbeat::{answer, beat, broker_id};
+use super::response::timeout;
+use crate::bytes::expert::Severity;
+use crate::checks::context::{Context, broker_of};
+use crate::checks::quorum::fetch::CONTROLLERS_LOST_LOG;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
+use crate::diagnosis::finding::LoggedFinding;
+use crate::diagnosis::recorder::{OpenEpisode, Recorder};
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Extent, say};
+use crate::facts::message::MessageContent;
+use crate::facts::registration::HeartbeatRequest;
+use crate::schema::messages::FETCH_REQUEST;
+use crate::state::State;
+use crate::state::broker::{BrokerStatus, LastHeartbeat};
+use crate::state::heartbeat::SessionEnd;
+use crate::state::life_cycle::Unfencing;
+use crate::state::status::ProcessStatus;
+use crate::thresholds::{PATIENCE, REPEATED};
+use crate::util::pdu::{PduId, PduRef};
+
+rules! {
+    symptom HEARTBEATS_STOPPED = "heartbeats_stopped", "Broker has stopped sending heartbeats", state;
+    symptom BROKER_WAS_FENCED = "broker_was_fenced", "Running broker was fenced", state;
+    symptom BROKER_NOT_UNFENCED = "broker_not_unfenced", "Broker has registered but is not unfenced", state;
+    note HEARTBEAT_GAP = "heartbeat_gap", Warn, Sequence, "No heartbeat for longer than the session timeout", can_end;
+    note STILL_FENCED = "still_fenced", Warn, Sequence, "Broker stays fenced", can_end;
+    note HEARTBEAT_INTERVAL_TOO_LONG = "heartbeat_interval_too_long",
+        "Heartbeat interval of a broker is longer than the session timeout", severity(Severity::Error);
+}
+
+const SILENCE_REMEDY: &str = "Does it hang, has it crashed, or is it cut off from the controllers? See its log";
+
+/// Records that a broker is unfenced. If it was running before, that ends an outage.
+pub(super) fn on_unfenced(broker: Component, id: i32, unfencing: Unfencing, out: &mut Recorder) {
+    if let Some(since) = unfencing.down_since {
+        add_causes(&mut out.episode(broker, fenced(id, unfencing.at).since(since)));
+    }
+    out.recovery(broker.as_node(), &[&HEARTBEAT_GAP, &STILL_FENCED]);
+}
+
+/// Adds the brokers that are silent or fenced at the end.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    for ((cluster, id), life) in state.life_cycles.iter() {
+        // Without the broker's heartbeats, nothing follows its unfencing.
+        if let Some(start) = life.fresh_start {
+            on_unfenced(Component::Broker { cluster, id }, id, start, out);
+        }
+    }
+    out.resolve(&[&HEARTBEAT_GAP, &STILL_FENCED], has_run_since);
+
+    for (broker, failure) in silent_brokers(state).collect::<BTreeMap<_, _>>() {
+        out.failure(broker, failure)
+            .inherit(broker.as_node(), Detail::Whole, &[&HEARTBEAT_GAP]);
+    }
+    for ((cluster, id), life) in state.life_cycles.iter() {
+        let broker = Component::Broker { cluster, id };
+        if life.status != BrokerStatus::Fenced || out.current(broker, &HEARTBEATS_STOPPED).is_some() {
+            continue;
+        }
+        let failure = if life.is_down {
+            fenced(id, life.confirmed).lasting(Persistence::Held)
+        } else {
+            let text = say!(
+                "Broker {id} has registered, but has not been unfenced {long}",
+                id,
+                long = Extent::HowLong
+            );
+            let remedy = "See in its log what it waits for, such as log recovery or the metadata log";
+
+            // How long a start takes depends on the broker's partitions.
+            Failure::new(&BROKER_NOT_UNFENCED, life.confirmed)
+                .saying(text, remedy)
+                .normal_for(PATIENCE)
+        };
+        add_causes(&mut out.failure(broker, failure.since(life.since)));
+    }
+    rare_heartbeats(state, out);
+}
+
+fn fenced(id: i32, at: PduRef) -> Failure {
+    let text = say!("Broker {id} was fenced {long}", id, long = Extent::HowLong);
+    let remedy = "A broker is fenced while it starts and recovers its logs, and if it sends no heartbeat for broker.session.timeout.ms. See its log";
+    Failure::new(&BROKER_WAS_FENCED, at).saying(text, remedy).setback()
+}
+
+/// Adds what the heartbeats and the Fetch requests of a fenced broker have shown.
+fn add_causes(episode: &mut OpenEpisode) {
+    let node = episode.component.as_node();
+    let cluster = match episode.component {
+        Component::Broker { cluster, .. } => cluster,
+        _ => None,
+    };
+    let was_running = *episode.symptom == BROKER_WAS_FENCED;
+    let is_own = |cause: &LoggedFinding| cluster.is_none() || cause.occasion.involved.cluster == cluster;
+    episode.inherit_if(node, Detail::Whole, |cause| {
+        (*cause.rule == STILL_FENCED || (was_running && *cause.rule == HEARTBEAT_GAP)) && is_own(cause)
+    });
+    episode.inherit(node, Detail::Api(FETCH_REQUEST.key), &[&CONTROLLERS_LOST_LOG]);
+}
+
+/// Whether the broker has been unfenced since an episode, or leaves.
+fn has_run_since(episode: &Episode, state: &State) -> bool {
+    broker_of(episode, state).is_some_and(|broker| {
+        broker.running_at >= Some(episode.last.at.time)
+            || matches!(
+                broker.status,
+                BrokerStatus::Running | BrokerStatus::ShuttingDown | BrokerStatus::Gone
+            )
+    })
+}
+
+/// The brokers whose session has ended although they have not asked to shut down.
+fn silent_brokers(state: &State) -> impl Iterator<Item = (Component, Failure)> {
+    state.processes.newest().filter_map(|(id, process)| {
+        let cluster = state.stored_cluster(process.cluster, process.broker)?;
+        let broker = state.broker(cluster, process.broker)?;
+        let ProcessStatus::SessionEnded(heartbeat, end) = state.process_status(id) else {
+            return None;
+        };
+        if broker.shutting_down.is_some() {
+            return None;
+        }
+        let id = process.broker;
+        let text = match end {
+            SessionEnd::FencedInLog(_) => say!("Broker {id} sends no heartbeats, so the controller has fenced it", id),
+            SessionEnd::TimedOut(_) => say!(
+                "Broker {id} has sent no heartbeat for longer than the session timeout",
+                id
+            ),
+        };
+        let failure = Failure::new(&HEARTBEATS_STOPPED, state.pdus.pdu_ref(heartbeat)?)
+            .saying(text, SILENCE_REMEDY)
+            .lasting(Persistence::Final);
+        Some((Component::broker(Some(cluster), id, state), failure))
+    })
+}
+
+/// Detects a heartbeat that comes after the session has ended. Returns the previous heartbeat, and how the session ended.
+fn late_heartbeat(context: &Context) -> Option<(PduId, SessionEnd)> {
+    let (Some(previous), MessageContent::Heartbeat(heartbeat)) = (context.broker?.heartbeat, context.content) else {
+        return None;
+    };
+    let LastHeartbeat { request, history } = previous;
+    // If the epoch has changed, the broker has restarted in between.
+    if heartbeat.epoch != history.last.epoch {
+        return None;
+    }
+    // A controller that restarts starts new sessions, so no broker is fenced.
+    let was_cut_off = context
+        .state
+        .servers
+        .cut_off_at
+        .is_some_and(|cut_off_at| cut_off_at > history.last.time);
+    match context.state.session_end(heartbeat.cluster, &history)? {
+        SessionEnd::TimedOut(_) if was_cut_off => None,
+        end => Some((request, end)),
+    }
+}
+
+/// Checks whether a heartbeat comes after the end of its session.
+pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
+    let Some((previous, end)) = late_heartbeat(context) else {
+        return;
+    };
+    let id = broker_id(context);
+    let cause = match end {
+        SessionEnd::FencedInLog(_) => say!("Broker {id} was fenced, because it sent no heartbeat in time", id),
+        SessionEnd::TimedOut(_) => say!(
+            "Broker {id} was likely fenced, because it sent no heartbeat within the session timeout ({timeout})",
+            id,
+            timeout = timeout(context)
+        )
+        .likely(),
+    };
+    let remedy = "Was it paused, or the controller overloaded?";
+    let cause = HEARTBEAT_GAP.says(cause, remedy).citing(previous);
+
+    let state = context.state;
+    let at = context.pdu_ref();
+    let text = say!("Broker {id} sent no heartbeat {long}", id, long = Extent::HowLong);
+    let failure = Failure::new(&HEARTBEATS_STOPPED, at)
+        .saying(text, SILENCE_REMEDY)
+        .since(state.pdus.pdu_ref(previous).unwrap_or(at))
+        .lasting(Persistence::Final);
+    let cluster = context.subject.map(|(cluster, _)| cluster);
+    out.episode(Component::broker(cluster, id, state), failure)
+        .because(cause);
+}
+
+/// Reported once for each time that a broker stays fenced. A broker asks to stay fenced until it has caught up. Therefore, the
+/// time counts from the first response that leaves it fenced, whatever the broker asks for.
+pub(super) fn still_fenced(context: &Context, out: &mut Recorder) {
+    let (Some(fenced), Some(beat), Some(answer)) = (
+        context.broker.and_then(|broker| broker.fenced),
+        beat(context),
+        answer(context),
+    ) else {
+        return;
+    };
+    let (Some((true, place)), false) = (answer.is_fenced, beat.wants_shutdown) else {
+        return;
+    };
+    if context.now - fenced.began >= PATIENCE && beat.epoch == fenced.epoch {
+        let id = beat.broker;
+        let (why, remedy) = match answer.is_caught_up {
+            true if beat.wants_fence => (": it has caught up, but it is still starting", "See its log"),
+            true => (
+                ", although it has caught up and asks to be unfenced",
+                "Check the controller's log",
+            ),
+            false if beat.offset <= fenced.offset => stuck(context, beat),
+            // Since Kafka 3.3, a broker has caught up when it has reached its own registration. Before, it had to reach the end
+            // of the log (KAFKA-13959).
+            false if beat.offset >= beat.epoch && is_log_longer(context, beat) => (
+                ": the metadata log grows as fast as the broker reads it (KAFKA-13959)",
+                "",
+            ),
+            false if beat.offset >= beat.epoch => (
+                ": it never catches up with the metadata log",
+                "Does the log grow faster (KAFKA-13959)?",
+            ),
+            false => (
+                ": it is still catching up with the metadata log and has not reached its registration",
+                "",
+            ),
+        };
+        let cause = say!("Broker {id} stays fenced{why}", id, why);
+        let finding = STILL_FENCED
+            .at(place, cause, remedy)
+            .citing(fenced.response)
+            .once_per(fenced.response);
+        out.report(finding);
+    }
+}
+
+/// Whether the metadata log is known to go on after what the broker has read.
+fn is_log_longer(context: &Context, beat: &HeartbeatRequest) -> bool {
+    let quorum = context
+        .state
+        .quorum_of(beat.cluster)
+        .and_then(|cluster| context.state.quorums.get(cluster));
+    quorum
+        .and_then(|quorum| quorum.high_watermark())
+        .is_some_and(|end| end > beat.offset)
+}
+
+/// Why a broker does not get on in the metadata log, and what to do: it does not process the records, or does not receive them.
+fn stuck(context: &Context, beat: &HeartbeatRequest) -> (&'static str, &'static str) {
+    let quorums = &context.state.quorums;
+    let node = context
+        .state
+        .quorum_of(beat.cluster)
+        .and_then(|cluster| quorums.node(cluster, beat.broker));
+    let is_stuck = ": it is stuck in the metadata log";
+    // A Fetch request contains the offset after the last record.
+    match node.and_then(|node| node.log_end_offset) {
+        _ if node.is_some_and(|node| node.has_fetch_error) => (
+            ": its Fetch requests for the metadata log fail",
+            "Compare its epoch and its log with those of the controllers",
+        ),
+        Some(next) if next > beat.offset.saturating_add(1) => {
+            (": it fetches the metadata log, but does not process it", "See its log")
+        }
+        _ if is_log_longer(context, beat) => (is_stuck, "Can it reach the controllers? Is its node.id a controller's?"),
+        _ => (is_stuck, "Can it reach the controllers?"),
+    }
+}
+
+/// Explains the brokers whose heartbeat interval is longer than the session timeout (KAFKA-19432).
+///
+/// A broker that pauses or loses its link is late, too. But its gaps differ, and it has normal ones in between.
+fn rare_heartbeats(state: &State, out: &mut Recorder) {
+    for ((cluster, id), broker) in state.brokers.iter() {
+        let Some(heartbeats) = broker.evenly_late_heartbeats.as_deref() else {
+            continue;
+        };
+        if heartbeats.count < REPEATED {
+            continue;
+        }
+        let interval = heartbeats.duration().as_secs_f64() / f64::from(heartbeats.count - 1);
+        let cause = say!(
+            "Broker {id} is fenced again and again: it sends a heartbeat only every {seconds} s, and its session expires sooner",
+            id,
+            seconds = Argument::Measure(interval.round() as i64)
+        );
+        let remedy = "Lower its broker.heartbeat.interval.ms (2 s by default) to well below broker.session.timeout.ms of the controllers (9 s)";
+        let broker = Component::broker(Some(cluster), id, state);
+        let cause = out.conclude(broker, *heartbeats, HEARTBEAT_INTERVAL_TOO_LONG.says(cause, remedy));
+        out.explain(broker, cause, |episode| {
+            [&BROKER_WAS_FENCED, &HEARTBEATS_STOPPED].contains(&episode.symptom)
+        });
+    }
+}

@@ -1,0 +1,58 @@
+//! Checks for requests that a broker forwards to the controller in an Envelope. Brokers do that for administrators: they create topics
+//! and change configurations that way.
+
+use crate::checks::context::{Context, broker_of};
+use crate::diagnosis::episode::Episode;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::say;
+use crate::schema;
+use crate::state::State;
+use crate::thresholds::STALE;
+
+rules! {
+    symptom FORWARDING_STUCK = "forwarding_stuck", Warn, Sequence,
+        "Broker does not forward requests to the new leader", can_end;
+}
+
+/// Ends the episodes of the brokers that forward requests again.
+pub(super) fn at_end(out: &mut Recorder) {
+    out.resolve(&[&FORWARDING_STUCK], forwards_again);
+}
+
+/// Checks a heartbeat. A broker that sends one knows who leads.
+pub(super) fn forwarding_stuck(context: &Context, out: &mut Recorder) {
+    let (Some(forward), Some((_, id))) = (
+        context.known_client().and_then(|client| client.rejected_forward),
+        context.subject,
+    ) else {
+        return;
+    };
+    if context.now - forward.began >= STALE && forward.server != context.server {
+        let api = context
+            .state
+            .pdus
+            .forwarded_api(forward.request)
+            .and_then(|(key, _)| schema::api(key));
+        let such = api.map(|api| say!(", such as {api}", api = api.name));
+        let cause = say!("Broker {id} no longer forwards admin requests{such}", id, such);
+        let remedy = "It only contacted a controller that is not the leader. Restart the broker";
+        let finding = FORWARDING_STUCK
+            .says(cause, remedy)
+            .citing(forward.request)
+            .once_per(forward.request);
+        out.report(finding);
+    }
+}
+
+/// A controller has answered a forwarded request of the broker since.
+fn forwards_again(episode: &Episode, state: &State) -> bool {
+    let client = broker_of(episode, state).and_then(|broker| broker.client);
+    client
+        .and_then(|client| state.clients.get(client))
+        .is_some_and(|client| {
+            client
+                .rejected_forward
+                .is_none_or(|now| now.began > episode.last.at.time)
+        })
+}

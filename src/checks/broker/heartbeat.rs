@@ -1,0 +1,130 @@
+//! A heartbeat has an old epoch, or names a log directory that has failed.
+
+use crate::bytes::tape::ByteRange;
+use crate::checks::context::Context;
+use crate::checks::controller;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::message::{MessageContent, RequestInfo};
+use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, offline_directories};
+use crate::schema::error_codes;
+use crate::schema::messages::BROKER_HEARTBEAT_REQUEST as REQUEST;
+
+rules! {
+    note STALE_EPOCH = "stale_epoch", Warn, Sequence, "Heartbeat with an outdated broker epoch", can_end;
+    symptom LOG_DIR_OFFLINE = "log_dir_offline", Warn, Request, "Log directory has failed";
+    cause EPOCH_UNKNOWN = "stale_broker_epoch", Error, Response, "Broker epoch is unknown to the controller";
+}
+
+const STALE_BROKER_EPOCH: i64 = error_codes::code("STALE_BROKER_EPOCH");
+
+const BROKER_EPOCH: u16 = REQUEST.ord("BrokerEpoch");
+
+/// Checks a BrokerHeartbeat request.
+pub(super) fn on_request(context: &Context, out: &mut Recorder) {
+    stale_epoch(context, out);
+    log_dir_offline(context, out);
+}
+
+/// Checks a BrokerHeartbeat response.
+pub(super) fn on_response(context: &Context, out: &mut Recorder) {
+    controller::on_response(context, cause, out);
+}
+
+/// The reason why a heartbeat is rejected.
+fn cause(context: &Context) -> Option<Finding> {
+    (context.error_code()? == STALE_BROKER_EPOCH).then(|| stale_broker_epoch(context))
+}
+
+/// The id of the broker.
+pub(super) fn broker_id(context: &Context) -> i32 {
+    context.subject.map_or(-1, |(_, id)| id)
+}
+
+fn stale_epoch(context: &Context, out: &mut Recorder) {
+    let accepted = context.broker.and_then(|broker| broker.accepted);
+    let found = context.message.find(BROKER_EPOCH);
+    if let (Some(accepted), Some((found, epoch))) = (accepted, found.and_then(|found| Some((found, found.int()?)))) {
+        if epoch != accepted.epoch {
+            let id = broker_id(context);
+            let cause = say!(
+                "Heartbeat of broker {id} does not have the epoch of its registration: likely rejected with \
+                     STALE_BROKER_EPOCH (77)",
+                id
+            )
+            .likely();
+            let finding = STALE_EPOCH
+                .at(found.range(), cause, "")
+                .citing(accepted.response)
+                .once_per((context.subject, epoch));
+            out.report_for(context.api(), finding);
+        }
+    }
+}
+
+/// Every heartbeat contains all failed directories, but each one is reported only once.
+fn log_dir_offline(context: &Context, out: &mut Recorder) {
+    let is_new = |(id, _): &([u8; 16], ByteRange)| {
+        context
+            .broker
+            .is_none_or(|broker| !broker.offline_directories.contains(id))
+    };
+    for (id, place) in offline_directories(&context.message).filter(is_new) {
+        let cause = say!(
+            "Log directory {directory} of broker {broker} has failed",
+            directory = Argument::Uuid(id),
+            broker = broker_id(context)
+        );
+        let remedy = "Check the broker's log and the disk";
+        out.report(LOG_DIR_OFFLINE.at(place, cause, remedy));
+    }
+}
+
+/// The heartbeat that a response answers.
+pub(super) fn beat<'a>(context: &Context<'a>) -> Option<&'a HeartbeatRequest> {
+    if let RequestInfo::Heartbeat(beat) = context.facts.request_info {
+        Some(beat)
+    } else {
+        None
+    }
+}
+
+/// The response, unless it has an error.
+pub(super) fn answer(context: &Context) -> Option<HeartbeatResponse> {
+    if let (MessageContent::HeartbeatResponse(answer), Some(0)) = (context.content, context.error_code()) {
+        Some(*answer)
+    } else {
+        None
+    }
+}
+
+fn stale_broker_epoch(context: &Context) -> Finding {
+    let place = context.error_range();
+    let id = broker_id(context);
+    let given = context.broker.and_then(|broker| broker.accepted);
+    let sent = beat(context).map(|beat| beat.epoch);
+    let key = (context.subject, sent, given.map(|given| Some(given.epoch) == sent));
+    match (given, sent) {
+        (Some(given), Some(sent)) if given.epoch == sent => {
+            let cause = say!(
+                "The registration of broker {id} was replaced or removed: the controller no longer knows its epoch",
+                id
+            );
+            EPOCH_UNKNOWN.at(place, cause, "").citing(given.response).once_per(key)
+        }
+        (Some(given), Some(_)) => {
+            let cause = say!(
+                "Broker {id} uses an old epoch: either an older process sent this heartbeat, or the broker missed its new epoch",
+                id
+            );
+            EPOCH_UNKNOWN.at(place, cause, "").citing(given.response).once_per(key)
+        }
+        _ => {
+            let cause = say!("The controller does not know broker {id} or its epoch", id);
+            let remedy = "The registration was not captured";
+            EPOCH_UNKNOWN.at(place, cause, remedy).once_per(key)
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! Checks for the listeners in BrokerRegistration requests.
+
+use super::duplicates::{COMPARED, for_duplicates};
+use crate::bytes::tape::FoundValue;
+use crate::checks::context::Context;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Sentence, say};
+use crate::facts::registration::unknown_security_protocols;
+use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use crate::util::name::{NameKind, is_loopback};
+
+rules! {
+    note UNKNOWN_SECURITY_PROTOCOL = "unknown_security_protocol", Error, Request,
+        "Security protocol does not exist", can_end;
+    symptom UNUSABLE_HOST = "unusable_host", Warn, Request, "Listener address that other machines cannot reach";
+    note LOCAL_LISTENER = "local_listener", Note, Request, "Listener for clients on the broker's own machine";
+    symptom PORT_ZERO = "port_zero", Warn, Request, "Listener with port 0";
+    symptom DUPLICATE_LISTENER = "duplicate_listener", Warn, Request, "Listener name is used twice";
+}
+
+const LISTENERS: u16 = REQUEST.ord("Listeners");
+const LISTENER_NAME: u16 = REQUEST.ord("Listeners.Listener.Name");
+const HOST: u16 = REQUEST.ord("Listeners.Listener.Host");
+const PORT: u16 = REQUEST.ord("Listeners.Listener.Port");
+
+/// Checks a BrokerRegistration request.
+pub(super) fn on_request(context: &Context, out: &mut Recorder) {
+    unknown_security_protocol(context, out);
+    unusable_host(context, out);
+    local_listener(context, out);
+    port_zero(context, out);
+    duplicate_listener(context, out);
+}
+
+/// The field `ord` of each listener.
+fn listeners<'a>(context: &Context<'a>, ord: u16) -> impl Iterator<Item = FoundValue<'a>> + use<'a> {
+    context
+        .message
+        .structs(LISTENERS)
+        .filter_map(move |listener| listener.find(ord))
+}
+
+/// Describes a security protocol that does not exist.
+pub(super) fn unknown_protocol(id: i64) -> Sentence {
+    say!(
+        "Security protocol {id} does not exist: the controller responds with UNKNOWN_SERVER_ERROR (-1) and resigns",
+        id
+    )
+}
+
+fn unknown_security_protocol(context: &Context, out: &mut Recorder) {
+    for (id, range) in unknown_security_protocols(&context.message) {
+        out.report_for(
+            context.api(),
+            UNKNOWN_SECURITY_PROTOCOL.at(range, unknown_protocol(id), ""),
+        );
+    }
+}
+
+fn is_wildcard(host: &[u8]) -> bool {
+    matches!(host, b"0.0.0.0" | b"::" | b"0:0:0:0:0:0:0:0")
+}
+
+/// Whether clients on other machines can use this host.
+fn is_for_others(host: &[u8]) -> bool {
+    !host.is_empty() && !is_loopback(host) && !is_wildcard(host)
+}
+
+/// Whether other machines can use at least one listener.
+fn is_reachable(context: &Context) -> bool {
+    let mut hosts = listeners(context, HOST).take(COMPARED).filter_map(|found| found.text());
+    hosts.any(is_for_others)
+}
+
+fn unusable_host(context: &Context, out: &mut Recorder) {
+    // If all nodes run on the same machine, loopback addresses work.
+    let is_unreachable = !context.is_local && !is_reachable(context);
+    for found in listeners(context, HOST).take(COMPARED) {
+        let Some(host) = found.text() else { continue };
+        let mut find = |cause: Sentence| {
+            out.report(UNUSABLE_HOST.at(found.range(), cause, ""));
+        };
+        let name = || context.name(NameKind::Host, host);
+        match host {
+            b"" => find(say!("Listener has no host: check advertised.listeners")),
+            _ if is_unreachable && is_loopback(host) => {
+                find(say!(
+                    "Clients on other machines cannot reach {host}: check advertised.listeners",
+                    host = name()
+                ));
+            }
+            _ if is_wildcard(host) => find(say!(
+                "{host} is a wildcard, which clients cannot connect to: check advertised.listeners",
+                host = name()
+            )),
+            _ => {}
+        }
+    }
+}
+
+fn local_listener(context: &Context, out: &mut Recorder) {
+    let hosts = listeners(context, HOST)
+        .take(COMPARED)
+        .filter_map(|found| Some((found, found.text()?)));
+    let mut local = hosts.filter(|(_, host)| is_loopback(host)).peekable();
+    if local.peek().is_some() && !context.is_local && is_reachable(context) {
+        for (found, host) in local {
+            let host = context.name(NameKind::Host, host);
+            let cause = say!(
+                "Only clients on the broker's own machine can use the listener at {host}; others have another listener",
+                host
+            );
+            out.report(LOCAL_LISTENER.at(found.range(), cause, ""));
+        }
+    }
+}
+
+fn port_zero(context: &Context, out: &mut Recorder) {
+    for found in listeners(context, PORT).filter(|found| found.int() == Some(0)) {
+        let cause = "Clients cannot connect to port 0: check advertised.listeners";
+        out.report(PORT_ZERO.at(found.range(), cause, ""));
+    }
+}
+
+fn duplicate_listener(context: &Context, out: &mut Recorder) {
+    let listeners = context.message.structs(LISTENERS);
+    let names = listeners.filter_map(|listener| Some((listener.range(), listener.text(LISTENER_NAME)?)));
+    for_duplicates(names, |place, name| {
+        let name = context.name(NameKind::Keyword, name);
+        let cause = say!("Listener name {name} is used twice", name);
+        out.report(DUPLICATE_LISTENER.at(place, cause, ""));
+    });
+}

@@ -1,0 +1,144 @@
+//! Checks for what the metadata log says of brokers and feature levels.
+
+use crate::checks::context::Context;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::say;
+use crate::facts::log::{LogEntry, LogRecord};
+use crate::thresholds::LATE_RESPONSE;
+
+rules! {
+    event BROKER_FENCED = "broker_fenced", Note, Sequence, "Controller fenced a broker", of_log;
+    event BROKER_UNREGISTERED = "broker_unregistered", Note, Sequence, "Broker was unregistered", of_log;
+    event LEVEL_FINALIZED = "level_finalized", Chat, Sequence, "Feature level was finalized", of_log;
+    event REGISTERED_ELSEWHERE = "registered_elsewhere", Note, Sequence,
+        "Metadata log names a different process than the registration", of_log;
+}
+
+/// Checks a Fetch response with metadata records.
+pub(super) fn on_records(context: &Context, out: &mut Recorder) {
+    fenced(context, out);
+    unregistered(context, out);
+    finalized(context, out);
+    another_process(context, out);
+}
+
+/// The records with new information.
+fn news<'a>(context: &Context<'a>) -> impl Iterator<Item = &'a LogEntry> {
+    let progress = context
+        .state
+        .log(context.state.cluster_of_log(context.connection))
+        .map(|log| log.progress)
+        .unwrap_or_default();
+    let connection = context.connection;
+    context
+        .log
+        .iter()
+        .filter(move |entry| progress.is_new(entry, connection))
+}
+
+/// The controller that wrote a record: the leader of its epoch, if that is known.
+fn controller(context: &Context, entry: &LogEntry) -> Option<i32> {
+    let quorum = context
+        .state
+        .quorum_of(context.state.cluster_of_log(context.connection))?;
+    let leader = context
+        .state
+        .quorums
+        .get(quorum)?
+        .leader_of(entry.epoch.try_into().ok()?)?;
+    Some(leader.node)
+}
+
+fn fenced(context: &Context, out: &mut Recorder) {
+    for entry in news(context) {
+        let LogRecord::Fenced { broker, fenced: true } = entry.record else {
+            continue;
+        };
+        let known = context
+            .state
+            .cluster_of(context.connection)
+            .and_then(|cluster| context.state.broker_key_for_log(cluster, broker));
+        let known = known.and_then(|(cluster, broker)| context.state.broker(cluster, broker));
+        let beat = known.and_then(|known| known.heartbeat);
+        let seen = beat.map(|beat| beat.request);
+        // A record that comes later ends the session of a broker that was starting, or had shut down.
+        let has_asked = beat.is_some_and(|beat| {
+            let last = beat.history.last;
+            last.is_leaving && entry.written_at(last.time, context.now) - last.time < LATE_RESPONSE
+        });
+        let why = if has_asked {
+            " at its own request (fencing or controlled shutdown)"
+        } else {
+            ""
+        };
+        let text = match controller(context, entry) {
+            Some(controller) => say!(
+                "Controller {controller} fenced broker {broker}{why}",
+                controller,
+                broker,
+                why
+            ),
+            None => say!("Broker {broker} was fenced{why}", broker, why),
+        };
+        out.report(BROKER_FENCED.says(text, "").citing(seen).of(Component::Node(broker)));
+    }
+}
+
+fn unregistered(context: &Context, out: &mut Recorder) {
+    for entry in news(context) {
+        let LogRecord::Unregistered { broker } = entry.record else {
+            continue;
+        };
+        let text = match controller(context, entry) {
+            Some(controller) => say!(
+                "Controller {controller} unregistered broker {broker}",
+                controller,
+                broker
+            ),
+            None => say!("Broker {broker} was unregistered", broker),
+        };
+        out.report(BROKER_UNREGISTERED.says(text, "").of(Component::Node(broker)));
+    }
+}
+
+fn finalized(context: &Context, out: &mut Recorder) {
+    for entry in news(context) {
+        if let LogRecord::FeatureLevel { feature, level } = entry.record {
+            let cause = say!("{feature} was finalized at level {level}", feature, level);
+            out.report(LEVEL_FINALIZED.says(cause, ""));
+        }
+    }
+}
+
+fn another_process(context: &Context, out: &mut Recorder) {
+    let Some(cluster) = context.state.cluster_of(context.connection) else {
+        return;
+    };
+    for entry in news(context) {
+        let LogRecord::Registered {
+            broker,
+            incarnation,
+            epoch,
+            ..
+        } = &entry.record
+        else {
+            continue;
+        };
+        let accepted = context.state.broker(cluster, *broker).and_then(|known| known.accepted);
+        // The registration response is sent when the record is written. The same epoch must therefore belong to the same
+        // process.
+        if let Some(accepted) = accepted.filter(|of| of.epoch == *epoch && of.incarnation != *incarnation) {
+            let cause = say!(
+                "In the metadata log, broker {broker} is another process than the one that registered",
+                broker = *broker
+            );
+            let finding = REGISTERED_ELSEWHERE
+                .says(cause, "")
+                .citing(accepted.request)
+                .of(Component::Node(*broker));
+            out.report(finding);
+        }
+    }
+}

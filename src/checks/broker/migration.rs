@@ -1,0 +1,43 @@
+//! Checks for the migration from ZooKeeper (KIP-866).
+
+use crate::checks::context::Context;
+use crate::diagnosis::episode::Episode;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::state::State;
+use crate::thresholds::PATIENCE;
+
+rules! {
+    symptom MIGRATION_PENDING = "migration_pending", Warn, Sequence, "Migration from ZooKeeper does not begin", can_end;
+}
+
+/// Ends the episodes of the migrations that have begun.
+pub(super) fn at_end(out: &mut Recorder) {
+    out.resolve(&[&MIGRATION_PENDING], has_begun);
+}
+
+/// Checks the heartbeat of a broker that has registered.
+pub(super) fn migration_waits(context: &Context, out: &mut Recorder) {
+    let cluster = context
+        .subject
+        .and_then(|(cluster, _)| context.state.quorum_of(cluster))
+        .or(context.subject.map(|of| of.0));
+    let waiting = cluster.and_then(|cluster| context.state.log(cluster)?.waits_for_migration);
+    let Some((seen, began)) = waiting else { return };
+    // The controller begins as soon as all ZooKeeper brokers have registered.
+    if context.now - began >= PATIENCE {
+        let cause = "Migration from ZooKeeper has not begun: the controller waits for brokers that have not registered";
+        let remedy = "Restart each ZooKeeper broker with zookeeper.metadata.migration.enable=true. The controller's log names them";
+        out.report(MIGRATION_PENDING.says(cause, remedy).citing(seen).once());
+    }
+}
+
+fn has_begun(episode: &Episode, state: &State) -> bool {
+    let cluster = episode
+        .involved
+        .cluster
+        .map(|cluster| state.quorum_of(cluster).unwrap_or(cluster));
+    cluster
+        .and_then(|cluster| state.log(cluster))
+        .is_some_and(|log| log.waits_for_migration.is_none())
+}

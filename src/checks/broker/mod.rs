@@ -1,0 +1,99 @@
+//! A broker works if it is registered, unfenced, and sends heartbeats, or if it has shut down in order. It is one
+//! component across all its processes, so restarts and fencings add up even if each one heals.
+
+mod duplicates;
+mod features;
+mod fencing;
+mod forwarding;
+mod heartbeat;
+mod listeners;
+mod metadata_log;
+mod migration;
+mod processes;
+mod replicas;
+mod request;
+mod response;
+mod restarts;
+mod shutdown;
+
+use crate::checks::context::Context;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::Rule;
+use crate::schema::messages::{
+    BROKER_HEARTBEAT_REQUEST, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_REQUEST, BROKER_REGISTRATION_RESPONSE,
+    FETCH_RESPONSE,
+};
+use crate::state::{State, Transition};
+
+/// The rules of each file.
+pub(super) static RULES: &[&[&Rule]] = &[
+    features::RULES,
+    fencing::RULES,
+    forwarding::RULES,
+    heartbeat::RULES,
+    listeners::RULES,
+    metadata_log::RULES,
+    migration::RULES,
+    processes::RULES,
+    replicas::RULES,
+    request::RULES,
+    response::RULES,
+    restarts::RULES,
+    shutdown::RULES,
+];
+
+/// Checks a registration, a heartbeat, or the records about brokers in the metadata log.
+pub(super) fn on_message(context: &Context, out: &mut Recorder) {
+    match context.kind.id {
+        id if id == BROKER_REGISTRATION_REQUEST.id => {
+            listeners::on_request(context, out);
+            features::on_request(context, out);
+            request::on_request(context, out);
+            processes::on_request(context, out);
+        }
+        id if id == BROKER_REGISTRATION_RESPONSE.id => response::on_response(context, out),
+        id if id == BROKER_HEARTBEAT_REQUEST.id => {
+            fencing::heartbeat_gap(context, out);
+            heartbeat::on_request(context, out);
+            forwarding::forwarding_stuck(context, out);
+            migration::migration_waits(context, out);
+        }
+        id if id == BROKER_HEARTBEAT_RESPONSE.id => {
+            heartbeat::on_response(context, out);
+            fencing::still_fenced(context, out);
+            shutdown::shutdown_pending(context, out);
+        }
+        id if id == FETCH_RESPONSE.id && !context.log.is_empty() => metadata_log::on_records(context, out),
+        _ => {}
+    }
+}
+
+/// Checks something that a message has changed for a broker or a partition.
+pub(super) fn on_transition(transition: &Transition, state: &State, out: &mut Recorder) {
+    match transition {
+        Transition::Broker(cluster, id, steps) => {
+            let broker = Component::broker(Some(*cluster), *id, state);
+            if let Some(unfencing) = steps.completed_start.or(steps.resumed) {
+                fencing::on_unfenced(broker, *id, unfencing, out);
+            }
+            restarts::on_steps(broker, *id, steps, out);
+            if steps.is_running {
+                out.success(broker);
+            }
+        }
+        Transition::Partition(change) => replicas::on_change(change, state, out),
+        _ => {}
+    }
+}
+
+/// Adds the brokers that are not running at the end, or not in sync.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    fencing::at_end(state, out);
+    shutdown::at_end(state, out);
+    restarts::at_end(state, out);
+    response::at_end(state, out);
+    replicas::at_end(state, out);
+    forwarding::at_end(out);
+    migration::at_end(out);
+}

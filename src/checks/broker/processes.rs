@@ -1,0 +1,184 @@
+//! Checks for a registration with the broker id of another process: after a restart, or of a second broker.
+
+use super::request::{BROKER_ID, INCARNATION_ID, id, origin, place};
+use crate::bytes::tape::ByteRange;
+use crate::checks::context::Context;
+use crate::checks::twins::{self, same_id};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::{Evidence, rules};
+use crate::diagnosis::sentence::say;
+use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use crate::state::broker::{AcceptedRegistration, Broker};
+use crate::util::time::TimeDelta;
+
+rules! {
+    event RESTART = "restart", Note, Sequence, "Broker has restarted", evidence(Evidence::PreviousRegistration);
+    event ANOTHER_PROCESS = "another_process", Note, Sequence,
+        "Broker id is registered by another process", evidence(Evidence::PreviousRegistration);
+    symptom SECOND_PROCESS = "second_process", Warn, Sequence,
+        "Broker id is in use by another running process", evidence(Evidence::PreviousRegistration);
+    event UNCLEAN_SHUTDOWN = "unclean_shutdown", Note, Sequence, "Broker was not shut down cleanly";
+    symptom TWO_PROCESSES = "two_processes", Error, Sequence, "Broker id is used by two processes";
+    note TWO_ADDRESSES = "two_addresses", Warn, Sequence, "Broker id is used from two addresses";
+}
+
+const PREVIOUS_EPOCH: u16 = REQUEST.ord("PreviousBrokerEpoch");
+
+/// Checks a BrokerRegistration request.
+pub(super) fn on_request(context: &Context, out: &mut Recorder) {
+    if !are_several(context) {
+        return;
+    }
+    restart(context, out);
+    another_process(context, out);
+    second_process(context, out);
+    unclean_shutdown(context, out);
+    two_processes(context, out);
+    two_addresses(context, out);
+}
+
+/// Whether another process has registered with the broker id, or has tried to.
+fn are_several(context: &Context) -> bool {
+    let is_other = |accepted: AcceptedRegistration| Some(accepted.incarnation) != context.message.uuid(INCARNATION_ID);
+    context
+        .broker
+        .is_some_and(|broker| broker.previous_incarnation.is_some() || broker.accepted.is_some_and(is_other))
+}
+
+/// The state of the process that is registered with the broker id.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RegisteredProcess {
+    Gone,
+    /// The session has not timed out, but the process may have crashed.
+    Unknown,
+    Alive,
+}
+
+impl RegisteredProcess {
+    fn of(context: &Context, broker: &Broker) -> RegisteredProcess {
+        match broker.heartbeat_despite_duplicate() {
+            Some(_) => RegisteredProcess::Alive,
+            None if broker.may_be_alive(context.now, context.state.assumed_session_timeout()) => {
+                RegisteredProcess::Unknown
+            }
+            None => RegisteredProcess::Gone,
+        }
+    }
+}
+
+/// The registered process, if it is another one than that of this request and in this state: its registration, the place of the
+/// incarnation id, and the broker id.
+fn registered_process(context: &Context, wanted: RegisteredProcess) -> Option<(AcceptedRegistration, ByteRange, i32)> {
+    let (broker, (_, id)) = context.broker.zip(context.subject)?;
+    let before = broker.accepted.as_ref()?;
+    let now = context.message.find(INCARNATION_ID)?;
+    let is_it = now.uuid() != Some(before.incarnation) && RegisteredProcess::of(context, broker) == wanted;
+    is_it.then(|| (*before, now.range(), id))
+}
+
+fn restart(context: &Context, out: &mut Recorder) {
+    if let Some((before, place, id)) = registered_process(context, RegisteredProcess::Gone) {
+        let cause = say!("Broker {id} has restarted", id);
+        out.report(RESTART.at(place, cause, "").citing(before.request));
+    }
+}
+
+fn another_process(context: &Context, out: &mut Recorder) {
+    let Some((before, place, id)) = registered_process(context, RegisteredProcess::Unknown) else {
+        return;
+    };
+    let there = before.origin.listener;
+    let here = origin(context).listener;
+    if there.is_known() && there != here {
+        let cause = say!(
+            "Broker {id} is still registered at {there}: is this a second broker, or a restart after a crash?",
+            id,
+            there
+        );
+        out.report(ANOTHER_PROCESS.at(place, cause, "").citing(before.request));
+        return;
+    }
+    let cause = say!(
+        "Broker {id} is still registered: is this a restart after a crash, or a second broker?",
+        id
+    );
+    out.report(ANOTHER_PROCESS.at(place, cause, "").citing(before.request));
+}
+
+fn second_process(context: &Context, out: &mut Recorder) {
+    let Some((before, place, id)) = registered_process(context, RegisteredProcess::Alive) else {
+        return;
+    };
+    let twins = same_id(id, twins::locate(before.origin, origin(context)));
+    out.report(SECOND_PROCESS.at(place, twins, "").citing(before.request));
+}
+
+fn unclean_shutdown(context: &Context, out: &mut Recorder) {
+    let (Some(broker), Some(id), Some(epoch)) = (context.broker, id(context), context.message.int(PREVIOUS_EPOCH))
+    else {
+        return;
+    };
+    let Some(before) = broker.accepted else { return };
+    let is_new = Some(before.incarnation) != context.message.uuid(INCARNATION_ID);
+    // If the other process may still be alive, this may be a second broker.
+    let is_restart = RegisteredProcess::of(context, broker) == RegisteredProcess::Gone;
+    if is_new && is_restart && epoch != before.epoch {
+        let cause = say!(
+            "Broker {id} was not shut down cleanly: its PreviousBrokerEpoch does not match its last broker epoch",
+            id
+        );
+        let finding = UNCLEAN_SHUTDOWN
+            .at(place(context, PREVIOUS_EPOCH), cause, "")
+            .citing(before.request);
+        out.report(finding);
+    }
+}
+
+fn two_processes(context: &Context, out: &mut Recorder) {
+    let (Some(broker), Some(id), Some(now)) = (context.broker, id(context), context.message.uuid(INCARNATION_ID))
+    else {
+        return;
+    };
+    let (Some(last), Some(earlier)) = (broker.last_attempt, broker.previous_incarnation) else {
+        return;
+    };
+    if earlier.incarnation == now && last.incarnation != now {
+        let twins = same_id(id, twins::locate(last.origin, origin(context)));
+        let finding = TWO_PROCESSES
+            .at(place(context, INCARNATION_ID), twins, "")
+            .citing(last.request);
+        out.report(finding);
+    }
+}
+
+fn two_addresses(context: &Context, out: &mut Recorder) {
+    let (Some(broker), Some(id)) = (context.broker, id(context)) else {
+        return;
+    };
+    let Some(before) = broker.accepted else { return };
+    let timeout = context.subject.map_or(TimeDelta::ZERO, |(cluster, _)| {
+        context.state.session_timeout_of(cluster)
+    });
+    let is_alive = broker
+        .heartbeat
+        .is_some_and(|heartbeat| context.now - heartbeat.history.last.time < timeout);
+    if before.origin.sender.host != context.client.host
+        && is_alive
+        && Some(before.incarnation) != context.message.uuid(INCARNATION_ID)
+    {
+        let addresses = [before.origin, origin(context)].map(|origin| origin.sender);
+        let Some([one, other]) = twins::pair(addresses) else {
+            return;
+        };
+        let cause = say!(
+            "Broker {id} registered from {one} and {other}: do two brokers have this node.id, or has it moved?",
+            id,
+            one,
+            other
+        );
+        let finding = TWO_ADDRESSES
+            .at(place(context, BROKER_ID), cause, "")
+            .citing(before.request);
+        out.report(finding);
+    }
+}

@@ -1,0 +1,178 @@
+//! A partition works if it has a leader that comes from its ISR, and all its replicas stay in that ISR.
+
+use std::collections::BTreeMap;
+
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Extent, say};
+use crate::facts::errors::TopicPartition;
+use crate::facts::replicas::NO_LEADER;
+use crate::state::State;
+use crate::state::life_cycle::MAX_LIFE_CYCLES;
+use crate::state::replicas::{IsrSource, OutOfSyncReplica, PartitionChange};
+use crate::thresholds::{BRIEF, METADATA_AGE, PATIENCE};
+
+rules! {
+    symptom PARTITION_OFFLINE = "partition_offline", "Partition has no leader", state;
+    symptom UNCLEAN_ELECTION = "unclean_election", "Replica from outside the in-sync replicas became the leader";
+    symptom ISR_FLAPS = "isr_flaps", "Replica keeps leaving the in-sync replicas";
+    symptom REPLICA_OUT_OF_SYNC = "replica_out_of_sync", "Broker is outside the in-sync replicas", state;
+}
+
+/// Checks a change of the leader or the ISR of a partition.
+pub(super) fn on_change(change: &PartitionChange, state: &State, out: &mut Recorder) {
+    let at = out.occasion().location;
+    let target = change.target;
+    let partition = Component::Partition(target);
+    let update = &change.update;
+    let incarnation = Detail::TopicId(update.topic);
+    match update.leader {
+        // A partition with one replica is offline while its broker restarts.
+        Some(NO_LEADER) if change.is_during_shutdown => {}
+        Some(NO_LEADER) => {
+            let text = say!(
+                "Partition {target} had no leader {long}",
+                target,
+                long = Extent::HowLong
+            );
+            let remedy = "No in-sync replica was available. See kafka-topics.sh --describe --unavailable-partitions";
+
+            let failure = Failure::new(&PARTITION_OFFLINE, at)
+                .saying(text, remedy)
+                .of(incarnation);
+            out.failure(partition, failure.lasting(Persistence::Held).normal_for(BRIEF));
+        }
+        Some(_) => {
+            out.success(partition);
+            // The partition may have gone offline before a message named its topic.
+            for topic in state.names.topic_alias(target.topic).into_iter().chain([target.topic]) {
+                out.recovery_of(
+                    Component::Partition(TopicPartition { topic, ..target }),
+                    incarnation,
+                    |_| true,
+                );
+            }
+        }
+        None => {}
+    }
+
+    if update.is_unclean {
+        let who = update
+            .leader
+            .map_or(say!("A replica"), |leader| say!("Broker {leader}", leader));
+        let text = say!(
+            "{who} became the leader of {target} in an unclean election, so any acknowledged records that it lacks are lost",
+            who,
+            target
+        );
+        let remedy = "Check unclean.leader.election.enable, and why all in-sync replicas were down";
+
+        let failure = Failure::new(&UNCLEAN_ELECTION, at).saying(text, remedy);
+        out.failure(partition, failure.lasting(Persistence::Damage));
+    }
+    // The first change does not say who has left, but each return shows it.
+    for &broker in &change.returned {
+        let text = say!(
+            "Broker {broker} returned to the in-sync replicas (ISR) of {target} {often}",
+            broker,
+            target,
+            often = Extent::HowOften
+        );
+        let remedy = "Each time, it had been fenced or had lagged for replica.lag.time.max.ms. Check its pauses, and its link to the leader";
+
+        let failure = Failure::new(&ISR_FLAPS, at).saying(text, remedy);
+        out.episode(partition, failure.separate_for(broker).setback());
+    }
+}
+
+/// Adds the brokers that are not in sync, and drops the offline partitions of deleted topics.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    out.revise(&[&PARTITION_OFFLINE], |episode, _| {
+        let is_deleted = matches!(episode.detail, Detail::TopicId(id) if state.replicas.deleted.get(&id).is_some());
+        !(is_deleted && episode.is_open())
+    });
+    for (id, failure) in out_of_sync_brokers(state) {
+        out.failure(Component::Broker { cluster: None, id }, failure);
+    }
+}
+
+/// The partitions whose ISR lacks one broker.
+struct Absences {
+    /// The partition that shows it best.
+    target: TopicPartition,
+    replica: OutOfSyncReplica,
+    count: usize,
+}
+
+/// For each broker that is outside of any ISR and has not shut down, one failure for all its partitions.
+fn out_of_sync_brokers(state: &State) -> impl Iterator<Item = (i32, Failure)> {
+    let rank = |replica: &OutOfSyncReplica| (!has_dropped_out(replica, state), replica.occurrences.first.pdu);
+    let mut brokers: BTreeMap<i32, Absences> = BTreeMap::new();
+    for ((topic_id, index), partition) in state.replicas.under_replicated() {
+        let topic = partition
+            .topic
+            .unwrap_or_else(|| state.names.topic_name_or_id(topic_id));
+        let target = TopicPartition {
+            topic: state.names.resolve_placeholder(topic),
+            partition: Some(index),
+        };
+        for &replica in &partition.out_of_sync {
+            if brokers.len() == MAX_LIFE_CYCLES && !brokers.contains_key(&replica.broker) {
+                continue;
+            }
+            let absences = brokers.entry(replica.broker).or_insert(Absences {
+                target,
+                replica,
+                count: 0,
+            });
+            absences.count += 1;
+            if rank(&replica) < rank(&absences.replica) {
+                absences.target = target;
+                absences.replica = replica;
+            }
+        }
+    }
+
+    brokers.retain(|id, _| !state.has_announced_shutdown(*id));
+    brokers
+        .into_iter()
+        .map(|(id, absences)| (id, out_of_sync(id, absences, state)))
+}
+
+fn out_of_sync(id: i32, Absences { target, replica, count }: Absences, state: &State) -> Failure {
+    let more = (count > 1).then(|| say!(" and {others} more", others = count - 1));
+    let failure = Failure::repeated(&REPLICA_OUT_OF_SYNC, replica.occurrences).lasting(Persistence::Final);
+    if has_dropped_out(&replica, state) {
+        let text = say!(
+            "Broker {id} has dropped out of the in-sync replicas (ISR) of {target}{more}, and has not returned",
+            id,
+            target,
+            more
+        );
+        let remedy =
+            "Is it running, and does it reach the leaders (inter.broker.listener.name)? See ReplicaFetcher in its log";
+        return failure.saying(text, remedy);
+    }
+    let text = say!(
+        "Broker {id} was last seen outside the in-sync replicas (ISR) of {target}{more}",
+        id,
+        target,
+        more
+    );
+    let remedy = "It may be catching up. See kafka-topics.sh --describe --under-replicated-partitions";
+    failure.saying(text, remedy).uncertain(true)
+}
+
+/// Whether the capture shows that a replica has been behind for long, and still is.
+fn has_dropped_out(replica: &OutOfSyncReplica, state: &State) -> bool {
+    let seen = replica.occurrences;
+    let is_lasting = match replica.source {
+        // A leader only removes a follower that has not caught up for `replica.lag.time.max.ms`.
+        IsrSource::AlterPartition => true,
+        IsrSource::Log => state.silence_since(seen.first.time) >= PATIENCE,
+        IsrSource::Metadata => seen.duration() >= PATIENCE && state.now - seen.last.time <= METADATA_AGE,
+    };
+    replica.is_lost && is_lasting
+}

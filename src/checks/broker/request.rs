@@ -1,0 +1,356 @@
+//! Checks for BrokerRegistration requests.
+//!
+//! The controller's own checks are in Kafka's `ClusterControlManager.registerBroker`. The rules here say which of
+//! them will fail.
+
+use super::duplicates::{COMPARED, for_duplicates};
+use super::features::{finalized_levels, registration, unsupported_levels};
+use crate::bytes::tape::{ByteRange, FoundValue};
+use crate::checks::context::Context;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::{Evidence, rules};
+use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::facts::message::{Facts, MessageContent};
+use crate::facts::registration::RegistrationOrigin;
+use crate::schema::Direction;
+use crate::schema::feature::METADATA_VERSION;
+use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use crate::state::broker::RegistrationAttempt;
+use crate::state::cluster::Cluster;
+use crate::util::name::Endpoint;
+use crate::util::pdu::PduId;
+
+rules! {
+    note NO_LOG_DIRS = "no_log_dirs", Warn, Request, "No log directories in the registration", can_end;
+    note RESERVED_LOG_DIR = "reserved_log_dir", Warn, Request,
+        "Reserved directory id among the log directories", can_end;
+    note DUPLICATE_LOG_DIR = "duplicate_log_dir", Warn, Request, "Log directory is listed twice", can_end;
+    note FOREIGN_LOG_DIR = "foreign_log_dir", Warn, Request, "Log directory is registered by another broker", can_end;
+    note MANY_LOG_DIRS = "many_log_dirs", Note, Request, "Several log directories below metadata.version 3.7-IV2";
+    note LEVEL_NOT_SUPPORTED = "level_not_supported", Warn, Request,
+        "Finalized feature level outside the broker's range", can_end;
+    note NONSTANDARD_CLUSTER_ID = "nonstandard_cluster_id", Note, Request,
+        "Cluster id is not a UUID as Kafka generates it";
+    note ZK_MIGRATION = "zk_migration", Note, Request, "Broker is migrating from ZooKeeper";
+    note RACK_MISSING = "rack_missing", Note, Request, "Broker has no rack, but others do";
+    event RETRY = "retry", Note, Sequence, "Repeated attempt to register", evidence(Evidence::RetryOf);
+    lint AMENDED = "amended", Chat, Sequence,
+        "Registration updates an earlier one of the same process", evidence(Evidence::PreviousRegistration);
+}
+
+pub(super) const BROKER_ID: u16 = REQUEST.ord("BrokerId");
+const CLUSTER_ID: u16 = REQUEST.ord("ClusterId");
+pub(super) const INCARNATION_ID: u16 = REQUEST.ord("IncarnationId");
+const FEATURES: u16 = REQUEST.ord("Features");
+const RACK: u16 = REQUEST.ord("Rack");
+const IS_MIGRATING: u16 = REQUEST.ord("IsMigratingZkBroker");
+const LOG_DIRS: u16 = REQUEST.ord("LogDirs");
+
+/// The first version with log directories.
+const WITH_LOG_DIRS: i16 = 2;
+/// The first metadata.version with which the controller checks log directories (3.7-IV2, KIP-858).
+const DIRECTORY_ASSIGNMENT: i64 = 17;
+
+/// Checks a BrokerRegistration request.
+pub(super) fn on_request(context: &Context, out: &mut Recorder) {
+    no_log_dirs(context, out);
+    reserved_log_dir(context, out);
+    duplicate_log_dir(context, out);
+    foreign_log_dir(context, out);
+    many_log_dirs(context, out);
+    level_not_supported(context, out);
+    odd_cluster_id(context, out);
+    zk_migration(context, out);
+    rack_missing(context, out);
+    retry(context, out);
+    amended(context, out);
+}
+
+pub(super) fn id(facts: &Facts) -> Option<i32> {
+    facts.broker().map(|(_, id)| id)
+}
+
+/// Where a registration comes from.
+pub(super) fn origin(facts: &Facts) -> RegistrationOrigin {
+    match facts.content {
+        MessageContent::Registration(registration) => registration.origin,
+        _ => RegistrationOrigin {
+            listener: Endpoint::UNKNOWN,
+            sender: Endpoint::host_only(facts.client.host),
+        },
+    }
+}
+
+/// The state of the broker's cluster before the message.
+fn cluster<'a>(context: &Context<'a>) -> Option<&'a Cluster> {
+    context.state.clusters.get(&context.subject?.0)
+}
+
+pub(super) fn place(context: &Context, ord: u16) -> ByteRange {
+    context
+        .message
+        .find(ord)
+        .map_or(ByteRange::WHOLE_PDU, |found| found.range())
+}
+
+fn no_log_dirs(context: &Context, out: &mut Recorder) {
+    if let (WITH_LOG_DIRS.., Some((0, place))) = (context.version, context.message.count(LOG_DIRS)) {
+        let remedy = "Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
+        let cause = "No log directories: check the broker's log for failed directories";
+        out.report_for(context.api(), NO_LOG_DIRS.at(place, cause, remedy));
+    }
+    if let Some((level, seen)) = too_old_for_log_dirs(context) {
+        let version = context.version;
+        let level = Argument::Level(level);
+        let cause = say!(
+            "The broker is too old, upgrade it: metadata.version {level} requires log directories, which registration \
+                 v{version} cannot name",
+            level,
+            version
+        );
+        let remedy = "Likely rejected with INVALID_REGISTRATION (119)";
+        out.report_for(context.api(), NO_LOG_DIRS.says(cause, remedy).citing(seen));
+    }
+}
+
+/// The finalized level, if it requires log directories but this version of the request cannot contain them.
+fn too_old_for_log_dirs(context: &Context) -> Option<(i64, PduId)> {
+    if context.version >= WITH_LOG_DIRS {
+        return None;
+    }
+    finalized_metadata_version(context).filter(|(level, _)| *level >= DIRECTORY_ASSIGNMENT)
+}
+
+/// The finalized metadata.version, and the response with it.
+fn finalized_metadata_version(context: &Context) -> Option<(i64, PduId)> {
+    let (_, level, seen) = finalized_levels(context)
+        .into_iter()
+        .find(|(name, ..)| context.state.names.equals(*name, METADATA_VERSION))?;
+    Some((level, seen))
+}
+
+/// Describes a directory id if it is reserved, and otherwise returns `None`.
+pub(super) fn reserved_directory(id: [u8; 16]) -> Option<Sentence> {
+    // Kafka's DirectoryId reserves ids whose upper half is 0 and whose lower half is less than 100 (as signed numbers).
+    let high = (u128::from_be_bytes(id) >> 64) as i64;
+    let low = u128::from_be_bytes(id) as i64;
+    let directory = Argument::Uuid(id);
+    (high == 0 && low < 100).then(|| {
+        say!(
+            "Directory id {directory} is reserved: check directory.id in meta.properties",
+            directory
+        )
+    })
+}
+
+/// Describes a directory id that is listed twice.
+pub(super) fn duplicate_directory(id: [u8; 16]) -> Sentence {
+    say!(
+        "Log directory {directory} is listed twice",
+        directory = Argument::Uuid(id)
+    )
+}
+
+/// Describes a directory id that another broker has registered, and cites that registration. Otherwise returns `None`.
+pub(super) fn foreign_directory(directory: [u8; 16], context: &Context) -> Option<(Sentence, PduId)> {
+    let &(owner, registration) = cluster(context)?.directories.get(&u128::from_be_bytes(directory))?;
+    if Some(owner) == id(context) {
+        return None;
+    }
+    let directory = Argument::Uuid(directory);
+    Some((
+        say!("Log directory {directory} belongs to broker {owner}", directory, owner),
+        registration,
+    ))
+}
+
+fn reserved_log_dir(context: &Context, out: &mut Recorder) {
+    for (found, id) in directories(context) {
+        if let Some(cause) = reserved_directory(id) {
+            let remedy = "Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
+            out.report_for(context.api(), RESERVED_LOG_DIR.at(found.range(), cause, remedy));
+        }
+    }
+}
+
+fn directories<'a>(context: &Facts<'a>) -> impl Iterator<Item = (FoundValue<'a>, [u8; 16])> + Clone {
+    context
+        .message
+        .values(LOG_DIRS)
+        .take(COMPARED)
+        .filter_map(|found| Some((found, found.uuid()?)))
+}
+
+/// How two log directories get the same id.
+pub(super) const COPIED: &str = "Was it copied with its meta.properties?";
+
+fn duplicate_log_dir(context: &Context, out: &mut Recorder) {
+    for_duplicates(
+        directories(context).map(|(found, id)| (found.range(), id)),
+        |place, id| {
+            let remedy = say!(
+                "{copied} Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+                copied = COPIED
+            );
+            out.report_for(
+                context.api(),
+                DUPLICATE_LOG_DIR.at(place, duplicate_directory(id), remedy),
+            );
+        },
+    );
+}
+
+fn foreign_log_dir(context: &Context, out: &mut Recorder) {
+    for (found, directory) in directories(context) {
+        if let Some((cause, evidence)) = foreign_directory(directory, context) {
+            let remedy = say!(
+                "{copied} Likely rejected with INVALID_REGISTRATION (119)",
+                copied = COPIED
+            );
+            out.report_for(
+                context.api(),
+                FOREIGN_LOG_DIR.at(found.range(), cause, remedy).citing(evidence),
+            );
+        }
+    }
+}
+
+fn many_log_dirs(context: &Context, out: &mut Recorder) {
+    let Some((2.., place)) = context.message.count(LOG_DIRS) else {
+        return;
+    };
+    if let Some((level @ ..DIRECTORY_ASSIGNMENT, seen)) = finalized_metadata_version(context) {
+        let level = Argument::Level(level);
+        let cause = say!(
+            "Several log directories need metadata.version 3.7-IV2 (17), but the finalized level is {level}",
+            level
+        );
+        out.report(MANY_LOG_DIRS.at(place, cause, "").citing(seen));
+    }
+}
+
+fn level_not_supported(context: &Context, out: &mut Recorder) {
+    let (Some(registration), Some((_, list))) = (registration(context), context.message.count(FEATURES)) else {
+        return;
+    };
+    for level in unsupported_levels(registration, context) {
+        // The controller checks log directories first.
+        let remedy = if level.is_metadata_version && too_old_for_log_dirs(context).is_some() {
+            "Upgrade this broker"
+        } else {
+            "Upgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)"
+        };
+        let finding = LEVEL_NOT_SUPPORTED
+            .at(level.range.unwrap_or(list), level.cause, remedy)
+            .citing(level.evidence);
+        out.report_for(context.api(), finding);
+    }
+}
+
+fn odd_cluster_id(context: &Context, out: &mut Recorder) {
+    let Some(id) = context.message.text(CLUSTER_ID) else {
+        return;
+    };
+    let place = place(context, CLUSTER_ID);
+    let mut find = |cause: Sentence| {
+        out.report(NONSTANDARD_CLUSTER_ID.at(place, cause, ""));
+    };
+    let is_base64 = id
+        .iter()
+        .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'));
+    match id.len() {
+        0 => find(say!("Cluster id is empty")),
+        // 22 characters contain 132 bits. Only the upper two bits of the last character belong to the UUID.
+        22 if is_base64 => {
+            if !matches!(id[21], b'A' | b'Q' | b'g' | b'w') {
+                find(say!("Cluster id was likely mistyped or cut off: no 22-character UUID ends like that. It must match the \
+                     controller's exactly").likely());
+            }
+        }
+        _ => find(say!(
+            "Cluster id is not 22 characters of URL-safe base64, as Kafka's tools generate it; it must match the controller's \
+             exactly"
+        )),
+    }
+}
+
+fn zk_migration(context: &Context, out: &mut Recorder) {
+    if context.message.boolean(IS_MIGRATING) == Some(true) {
+        let cause = "The broker is migrating from ZooKeeper: only a controller in migration accepts it";
+        let remedy = "Others respond with BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it";
+        out.report(ZK_MIGRATION.at(place(context, IS_MIGRATING), cause, remedy));
+    }
+}
+
+fn rack_missing(context: &Context, out: &mut Recorder) {
+    let Some(rack) = context.message.find(RACK) else { return };
+    let has_rack = rack.text().is_some_and(|rack| !rack.is_empty());
+    if let (false, Some((other, seen))) = (has_rack, cluster(context).and_then(|cluster| cluster.with_rack)) {
+        if Some(other) != id(context) {
+            let cause = say!("No rack, but broker {other} has one: check broker.rack", other);
+            out.report(RACK_MISSING.at(rack.range(), cause, "").citing(seen));
+        }
+    }
+}
+
+/// The last attempt, if this request repeats it.
+fn last_attempt<'a>(context: &Context<'a>) -> Option<&'a RegistrationAttempt> {
+    let last = context.broker?.last_attempt.as_ref()?;
+    let is_repeated = Some(last.incarnation) == context.message.uuid(INCARNATION_ID) && !last.is_accepted;
+    if is_repeated { Some(last) } else { None }
+}
+
+fn retry(context: &Context, out: &mut Recorder) {
+    let (Some(last), Some(id)) = (last_attempt(context), id(context)) else {
+        return;
+    };
+    let mut find = |cause: Sentence, remedy: &'static str| {
+        out.report(RETRY.says(cause, remedy).citing(last.request));
+    };
+    let known = context.state.connection(last.connection);
+    match (last.error.map(Argument::Error), known.closed_by()) {
+        (Some(error), _) => find(say!("Broker {id} tries to register again after {error}", id, error), ""),
+        (None, by) if known.is_one_sided() || by.is_none() && !known.has_server_data => {
+            find(
+                say!(
+                    "Broker {id} tries to register again: nothing from the controller was captured on the last connection",
+                    id
+                ),
+                "",
+            );
+        }
+        (None, Some(Direction::Response)) => find(
+            say!("Broker {id} got no response: the server closed the last connection", id),
+            "Does the listener require SASL or TLS?",
+        ),
+        (None, Some(Direction::Request)) => find(
+            say!("Broker {id} got no response and closed the last connection", id),
+            "Is the controller overloaded?",
+        ),
+        (None, None) => {
+            find(
+                say!(
+                    "Broker {id} tries to register again: its last attempt has had no response yet",
+                    id
+                ),
+                "",
+            );
+        }
+    }
+}
+
+fn amended(context: &Context, out: &mut Recorder) {
+    let Some(before) = context.broker.and_then(|broker| broker.accepted) else {
+        return;
+    };
+    if let (Some(id), true) = (
+        id(context),
+        Some(before.incarnation) == context.message.uuid(INCARNATION_ID),
+    ) {
+        let cause = say!("Broker {id} updates its registration, without a restart", id);
+        let finding = AMENDED
+            .at(place(context, INCARNATION_ID), cause, "")
+            .citing(before.request);
+        out.report(finding);
+    }
+}

@@ -1,0 +1,397 @@
+//! Checks for BrokerRegistration responses, which explain why a registration was refused.
+//!
+//! The response contains only an error code. The possible reasons come from Kafka's `ControllerApis`, `QuorumController` and
+//! `ClusterControlManager`. Which one applies follows from the request, from earlier responses of the controller, and from
+//! other brokers.
+
+use super::duplicates::for_duplicates;
+use super::features::{inverted_ranges, lacks_metadata_version, unsupported_levels};
+use super::listeners::unknown_protocol;
+use super::request::{COPIED, duplicate_directory, foreign_directory, reserved_directory};
+use crate::bytes::tape::ByteRange;
+use crate::checks::context::Context;
+use crate::checks::controller;
+use crate::checks::twins::{self, same_id};
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Failure, Persistence};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
+use crate::facts::message::RequestInfo;
+use crate::facts::registration::{Registration, RegistrationOrigin};
+use crate::schema::error_codes;
+use crate::schema::messages::BROKER_REGISTRATION_RESPONSE as RESPONSE;
+use crate::state::broker::Broker;
+use crate::state::life_cycle::MAX_LIFE_CYCLES;
+use crate::state::{DEFAULT_SESSION_TIMEOUT, State};
+use crate::util::name::Name;
+use crate::util::pdu::PduId;
+use crate::util::time::TimeDelta;
+
+rules! {
+    symptom CANNOT_REGISTER = "cannot_register", "Broker requests its registration but is not accepted", state;
+    cause UNSUPPORTED_FEATURE = "unsupported_feature", Error, Response,
+        "Broker does not support a finalized feature level";
+    cause DUPLICATE_REGISTRATION = "duplicate_registration", Error, Response, "Broker id is in use by another process";
+    event SESSION_NOT_EXPIRED = "session_not_expired", Note, Response,
+        "Session of a broker that has shut down has not expired yet";
+    cause ID_NOT_REGISTERED = "id_not_registered", Error, Response, "Controller does not accept this kind of broker";
+    cause REGISTRATION_INVALID = "invalid_registration", Error, Response,
+        "Registration is invalid, likely its log directories";
+    cause CONTROLLER_FAILED = "controller_failed", Error, Response,
+        "Controller failed while processing the registration";
+    symptom EPOCH_CHANGED = "epoch_changed", Warn, Sequence, "Broker epoch of a running process has changed";
+    note THROTTLED = "throttled", Note, Response, "Request was throttled by a quota";
+}
+
+const THROTTLE_TIME: u16 = RESPONSE.ord("ThrottleTimeMs");
+const EPOCH: u16 = RESPONSE.ord("BrokerEpoch");
+
+const UNKNOWN_SERVER_ERROR: i64 = error_codes::code("UNKNOWN_SERVER_ERROR");
+const NONE: i64 = error_codes::code("NONE");
+const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
+const DUPLICATE_BROKER_REGISTRATION: i64 = error_codes::code("DUPLICATE_BROKER_REGISTRATION");
+const BROKER_ID_NOT_REGISTERED: i64 = error_codes::code("BROKER_ID_NOT_REGISTERED");
+const INVALID_REGISTRATION: i64 = error_codes::code("INVALID_REGISTRATION");
+
+/// Checks a BrokerRegistration response.
+pub(super) fn on_response(context: &Context, out: &mut Recorder) {
+    controller::on_response(context, cause, out);
+    epoch_changed(context, out);
+    throttled(context, out);
+}
+
+/// The reason why a registration is rejected.
+fn cause(context: &Context) -> Option<Finding> {
+    match context.error_code()? {
+        UNSUPPORTED_VERSION => Some(unsupported(context)),
+        DUPLICATE_BROKER_REGISTRATION => session_lingers(context).or_else(|| Some(duplicate(context))),
+        BROKER_ID_NOT_REGISTERED => Some(migration(context)),
+        INVALID_REGISTRATION => Some(invalid(context)),
+        UNKNOWN_SERVER_ERROR => Some(failed(context)),
+        _ => None,
+    }
+}
+
+/// Adds the brokers that are still registering.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    for ((cluster, id), _) in state.brokers.iter().rev().take(MAX_LIFE_CYCLES) {
+        if let Some(failure) = not_registered(cluster, id, state) {
+            out.failure(Component::broker(Some(cluster), id, state), failure);
+        }
+    }
+}
+
+/// The failure of a broker that has requested its registration, and has been neither accepted nor rejected.
+fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
+    if !state.processes.is_registering(cluster, id) {
+        return None;
+    }
+    let broker = state.broker(cluster, id)?;
+    let attempt = broker.last_attempt?;
+    let is_stuck = state.retrying_since(cluster, id).is_some();
+    let mut failure = Failure::new(&CANNOT_REGISTER, state.pdus.pdu_ref(attempt.request)?)
+        .since(state.pdus.pdu_ref(attempt.first)?)
+        .lasting(Persistence::Final)
+        .uncertain(!is_stuck);
+    failure.attempts = u32::from(attempt.retries) + 1;
+    if !is_stuck {
+        let text = say!("The capture does not show that broker {id} was accepted", id);
+        let remedy = "Capture for longer, or on the machine of the broker";
+        return Some(failure.saying(text, remedy));
+    }
+    let Some(error) = broker.registration_error.map(Argument::Error) else {
+        let text = say!(
+            "Broker {id} cannot register: it has tried {often}, and got no response",
+            id,
+            often = Extent::HowOften
+        );
+        let remedy = "See the log of the controller. Is it overloaded, or does its listener require SASL or TLS?";
+        return Some(failure.saying(text, remedy));
+    };
+    failure.involved.error = broker.registration_error;
+    let text = say!(
+        "Broker {id} cannot register: it has tried {often}, and last got {error}",
+        id,
+        often = Extent::HowOften,
+        error
+    );
+    let remedy = "Check that the quorum has a leader, and that the broker knows all controllers";
+    Some(failure.saying(text, remedy))
+}
+
+/// The registration that is answered: the request, and what it asked for.
+fn waiting<'a>(context: &Context<'a>) -> Option<(PduId, &'a Registration)> {
+    if let RequestInfo::Registration(asked) = context.facts.request_info {
+        Some((context.request?, asked))
+    } else {
+        None
+    }
+}
+
+/// The session timeout of the cluster, as far as it is known.
+pub(super) fn timeout(context: &Context) -> Sentence {
+    match context
+        .subject
+        .map(|(cluster, _)| context.state.session_timeout_of(cluster))
+    {
+        None | Some(DEFAULT_SESSION_TIMEOUT | TimeDelta::MAX) => {
+            say!("default {timeout}", timeout = DEFAULT_SESSION_TIMEOUT)
+        }
+        // It is measured, and not as exact as that.
+        Some(TimeDelta(nanos)) => {
+            say!(
+                "{timeout}",
+                timeout = TimeDelta::from_millis((nanos / 1_000_000 + 50) / 100 * 100)
+            )
+        }
+    }
+}
+
+fn throttled(context: &Context, out: &mut Recorder) {
+    let found = context.message.find(THROTTLE_TIME);
+    if let Some((found, 1..)) = found.and_then(|found| Some((found, found.int()?))) {
+        let cause = "A quota throttled the request";
+        let remedy = "The response says for how long";
+        out.report(THROTTLED.at(found.range(), cause, remedy));
+    }
+}
+
+fn unsupported(context: &Context) -> Finding {
+    let place = context.error_range();
+    if let Some((request, registration)) = waiting(context) {
+        if let Some((_, cause)) = inverted_ranges(registration).next() {
+            return UNSUPPORTED_FEATURE.at(place, cause, "").citing(request);
+        }
+        if let Some(level) = unsupported_levels(registration, context).into_iter().next() {
+            return UNSUPPORTED_FEATURE
+                .at(place, level.cause, "Upgrade this broker")
+                .citing(level.evidence);
+        }
+    }
+    let seen = context.session.finalized_features.as_ref().map(|(seen, _)| *seen);
+    let (cause, remedy) = match seen {
+        Some(_) => (
+            say!("A feature level was likely finalized after the broker had connected"),
+            "Run kafka-features.sh describe: the broker supports all levels in the ApiVersions response",
+        ),
+        None => (
+            say!("A finalized feature level is likely outside the broker's range"),
+            "Run kafka-features.sh describe: no ApiVersions response that names the level was captured on this connection",
+        ),
+    };
+    UNSUPPORTED_FEATURE.at(place, cause.likely(), remedy).citing(seen)
+}
+
+/// The response that allowed the registered process to shut down, if it has.
+fn allowed_shutdown(context: &Context) -> Option<PduId> {
+    context.broker?.shutdown_response()
+}
+
+/// The process that is registered with the broker id, or else the last one that tried: where it came from, and the message that
+/// says so.
+fn holder(context: &Context, waiting: &Registration) -> Option<(RegistrationOrigin, PduId)> {
+    let accepted = context.broker.and_then(|broker| broker.accepted);
+    // The refused broker may have read in the metadata log who has its id.
+    let logged = || context.state.log(waiting.cluster)?.brokers.get(&waiting.broker);
+    let logged = || logged().filter(|logged| logged.incarnation != waiting.incarnation && !logged.fenced);
+    let earlier = || {
+        context
+            .broker?
+            .previous_incarnation
+            .filter(|earlier| earlier.incarnation != waiting.incarnation)
+    };
+    match accepted {
+        Some(accepted) if accepted.incarnation != waiting.incarnation => Some((accepted.origin, accepted.request)),
+        Some(_) => None,
+        None => logged()
+            .map(|logged| logged.registered)
+            .or_else(|| earlier().map(|earlier| (earlier.origin, earlier.request))),
+    }
+}
+
+fn duplicate(context: &Context) -> Finding {
+    let place = context.error_range();
+    let timeout = timeout(context);
+
+    let taken = say!(
+        "Change it if another broker has it; after a restart, wait until the old session times out ({timeout})",
+        timeout = timeout.clone()
+    );
+    let Some((_, waiting)) = waiting(context) else {
+        let cause = say!("This node.id is taken").symptom();
+        return DUPLICATE_REGISTRATION.at(place, cause, taken);
+    };
+    let id = waiting.broker;
+    let here = waiting.origin;
+    let holder = holder(context, waiting);
+    let heartbeat = holder.and(context.broker).and_then(Broker::heartbeat_despite_duplicate);
+    let rival = heartbeat.map(|heartbeat| heartbeat.request);
+    let node = context.state.quorums.node(waiting.cluster, waiting.broker);
+    // Both processes send heartbeats, or both read the metadata log.
+    if let Some(proof) = rival.or_else(|| node?.fetches.proof_of_two_processes()) {
+        let twins = same_id(id, holder.and_then(|(other, _)| twins::locate(here, other)));
+        return DUPLICATE_REGISTRATION.at(place, twins, "").citing(proof);
+    }
+    // After a restart, a broker may have another address, but its listener stays the same.
+    let Some((other, seen)) = holder.filter(|(other, _)| other.listener.is_known() && here.listener.is_known()) else {
+        let cause = say!("node.id {id} is taken", id).symptom();
+        return DUPLICATE_REGISTRATION.at(place, cause, taken);
+    };
+    let (cause, remedy) = restart_or_second_broker(id, [here, other], timeout);
+    DUPLICATE_REGISTRATION.at(place, cause.likely(), remedy).citing(seen)
+}
+
+/// The likely cause and the remedy, if two processes with these origins have registered as one broker.
+fn restart_or_second_broker(id: i32, origins: [RegistrationOrigin; 2], timeout: Sentence) -> (Sentence, Sentence) {
+    match twins::pair(origins.map(|origin| origin.listener)) {
+        Some([one, other]) => (
+            say!(
+                "Two brokers likely have node.id {id}, change one: {one} and {other}",
+                id,
+                one,
+                other
+            ),
+            say!(
+                "If one broker has moved, it is accepted when its old session times out ({timeout})",
+                timeout
+            ),
+        ),
+        None => (
+            say!(
+                "Broker {id} has likely restarted: wait until its old session times out ({timeout})",
+                id,
+                timeout
+            ),
+            say!("If it is still rejected then, look for a second broker with this node.id"),
+        ),
+    }
+}
+
+fn session_lingers(context: &Context) -> Option<Finding> {
+    let answer = allowed_shutdown(context)?;
+    let (_, waiting) = waiting(context)?;
+    let id = waiting.broker;
+    let timeout = timeout(context);
+    let cause = say!(
+        "Broker {id} must wait until its old session times out ({timeout})",
+        id,
+        timeout
+    );
+    let remedy = "It has shut down and restarted, and tries again";
+    Some(
+        SESSION_NOT_EXPIRED
+            .at(context.error_range(), cause, remedy)
+            .citing(answer),
+    )
+}
+
+fn migration(context: &Context) -> Finding {
+    let migrating = waiting(context)
+        .filter(|(_, registration)| registration.is_migrating)
+        .map(|(request, _)| request);
+    let cause = match migrating {
+        Some(_) => say!("The broker is migrating from ZooKeeper, but the controller is not in migration"),
+        None => say!(
+            "The controller likely accepts only ZooKeeper brokers now, as before and during a migration (Kafka 3.4 to 3.9)"
+        )
+        .likely(),
+    };
+    ID_NOT_REGISTERED.at(context.error_range(), cause, "").citing(migrating)
+}
+
+/// The first log directory of a `request` that a controller rejects: the evidence, the cause and the remedy.
+fn invalid_directory(
+    request: PduId,
+    registration: &Registration,
+    context: &Context,
+) -> Option<(PduId, Sentence, &'static str)> {
+    let directories = registration.directories.iter().copied();
+    if let Some(cause) = directories.clone().find_map(reserved_directory) {
+        return Some((request, cause, ""));
+    }
+    let mut duplicate = None;
+    for_duplicates(directories.clone().map(|id| (ByteRange::WHOLE_PDU, id)), |_, id| {
+        duplicate.get_or_insert(id);
+    });
+    if let Some(id) = duplicate {
+        return Some((request, duplicate_directory(id), COPIED));
+    }
+    let (cause, evidence) = directories.clone().find_map(|id| foreign_directory(id, context))?;
+    Some((evidence, cause, COPIED))
+}
+
+/// Reports the first of the controller's checks that the request fails.
+fn invalid(context: &Context) -> Finding {
+    let find = |evidence, cause: Sentence, remedy: &'static str| {
+        REGISTRATION_INVALID
+            .at(context.error_range(), cause, remedy)
+            .citing(evidence)
+    };
+    let of_directory =
+        waiting(context).and_then(|(request, registration)| invalid_directory(request, registration, context));
+    if let Some((evidence, cause, remedy)) = of_directory {
+        return find(Some(evidence), cause, remedy);
+    }
+    let Some((request, registration)) = waiting(context).filter(|(_, registration)| registration.is_complete) else {
+        let cause = say!("A log directory is missing, reserved, listed twice or registered by another broker");
+        return find(None, cause.symptom(), "The request was not captured in full");
+    };
+
+    // Requests up to v1 cannot contain log directories.
+    if registration.directories.is_empty() {
+        let remedy = "Is it older than 3.7, or have all its directories failed? metadata.version 3.7-IV2 and later requires them";
+        find(Some(request), say!("The broker has no log directories"), remedy)
+    } else if registration.is_migrating {
+        let cause = say!(
+            "The migrating broker likely lacks a listener with the controller's inter.broker.listener.name (Kafka 3.4 to 3.9)"
+        );
+        find(Some(request), cause.likely(), "")
+    } else if lacks_metadata_version(registration, context) {
+        let cause = say!("metadata.version is missing in the request, which Kafka 4.x rejects");
+        find(Some(request), cause, "Is this a broker of 3.2 or older?")
+    } else {
+        let cause = say!("A log directory is likely registered by another broker, since before the capture");
+        find(None, cause.likely(), "The controller's log names it")
+    }
+}
+
+fn failed(context: &Context) -> Finding {
+    let place = context.error_range();
+    match waiting(context).and_then(|(_, registration)| registration.unknown_protocol) {
+        Some(id) => CONTROLLER_FAILED
+            .at(place, unknown_protocol(id), "")
+            .citing(context.request),
+        None => {
+            let cause = say!(
+                "Controller {server} failed while processing the registration",
+                server = context.server
+            );
+            let remedy = "See its log for the exception";
+            CONTROLLER_FAILED.at(place, cause.symptom(), remedy)
+        }
+    }
+}
+
+fn epoch_changed(context: &Context, out: &mut Recorder) {
+    let waiting = waiting(context).map(|(_, waiting)| waiting);
+    let before = waiting.and_then(|waiting| {
+        context
+            .broker?
+            .accepted
+            .filter(|accepted| accepted.incarnation == waiting.incarnation)
+    });
+    let found = context.message.find(EPOCH);
+    if let (Some(before), Some(found), Some((NONE, _)), Some((_, id))) = (before, found, context.error, context.subject)
+    {
+        if found.int() != Some(before.epoch) {
+            let cause = say!(
+                "Broker {id} has a new epoch without a restart: heartbeats with the old one will be rejected with \
+                     STALE_BROKER_EPOCH (77), see KAFKA-16952",
+                id
+            );
+            out.report(EPOCH_CHANGED.at(found.range(), cause, "").citing(before.response));
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! A broker starts again and again, or stops right after its start.
+
+use super::fencing::{BROKER_NOT_UNFENCED, BROKER_WAS_FENCED};
+use crate::bytes::expert::Severity;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Failure, Persistence};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
+use crate::state::State;
+use crate::state::life_cycle::LifeCycleSteps;
+use crate::state::starts::{StartSeries, StartStage};
+use crate::thresholds::{FAILED_START, REPEATED};
+
+rules! {
+    symptom BROKER_RESTARTS = "broker_restarts", "Broker keeps restarting";
+    symptom BROKER_STOPS_AFTER_START = "broker_stops_after_start", "Broker shuts down right after its start";
+    note BROKER_RESTART_LOOP = "broker_restart_loop", "Broker is in a restart loop", severity(Severity::Error);
+}
+
+/// Checks the steps that a broker has taken in its life cycle.
+pub(super) fn on_steps(broker: Component, id: i32, steps: &LifeCycleSteps, out: &mut Recorder) {
+    let at = out.occasion().location;
+    if steps.completed_start.is_some() {
+        out.recovery(broker, &[&BROKER_STOPS_AFTER_START]);
+    }
+    if let Some(start) = steps.aborted_start {
+        // A broker that is told to stop while it starts completes its start first, so once may be intended. It is worth
+        // a warning if this start should have ended an outage.
+        let is_repeated = out.current(broker, &BROKER_STOPS_AFTER_START).is_some();
+        let text = say!(
+            "Broker {id} started and requested a shutdown right after it was unfenced, {often}",
+            id,
+            often = Extent::HowOften
+        );
+        let remedy = "Unless somebody has stopped it, see the end of its log. A broker opens its listeners at this point: is a port in use?";
+
+        let failure = Failure::new(&BROKER_STOPS_AFTER_START, at)
+            .saying(text, remedy)
+            .lasting(Persistence::Final)
+            .may_be_intended(!is_repeated)
+            .uncertain(!is_repeated && start.down_since.is_none());
+        out.failure(broker, failure);
+    }
+    if steps.has_registered {
+        let text = say!("Broker {id} started {often}", id, often = Extent::HowOften);
+        let remedy = "See the end of its log before each start, and find out what stops it";
+
+        out.episode(
+            broker,
+            Failure::new(&BROKER_RESTARTS, at).saying(text, remedy).setback(),
+        );
+    }
+}
+
+/// Ends the failed starts that a good one has followed, and explains the restart loops with the stage of each start.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    out.resolve(&[&BROKER_STOPS_AFTER_START], |episode, state| {
+        let Component::Broker { cluster, id } = episode.component else {
+            return false;
+        };
+        let start = state.life_cycles.get(&(cluster, id)).and_then(|life| life.fresh_start);
+        start.is_some_and(|start| state.now - start.at.time >= FAILED_START)
+    });
+
+    for ((cluster, id), broker) in state.brokers.iter() {
+        let Some(starts) = broker.starts.as_deref() else {
+            continue;
+        };
+        if starts.has_ended(state.now) || !is_loop(starts) {
+            continue;
+        }
+        let cause = say!(
+            "Broker {id} has started {times} times, and {stages}",
+            id,
+            times = Argument::Measure(starts.registrations.count.into()),
+            stages = describe_stages(starts)
+        );
+        // The last start may still be under way.
+        let last_finished = starts.stages[starts.stages.len() - 2];
+        let broker = Component::broker(Some(cluster), id, state);
+        let finding = BROKER_RESTART_LOOP.says(cause, remedy(last_finished));
+        let cause = out.conclude(broker, starts.registrations, finding);
+        let symptoms = [
+            &BROKER_RESTARTS,
+            &BROKER_STOPS_AFTER_START,
+            &BROKER_WAS_FENCED,
+            &BROKER_NOT_UNFENCED,
+        ];
+        // An outage that was over before the first of these starts had another cause.
+        out.explain(broker, cause, |episode| {
+            symptoms.contains(&episode.symptom) && episode.last.at.frame >= starts.registrations.first.frame
+        });
+    }
+}
+
+/// Whether the starts are more than one crash and its restart.
+fn is_loop(starts: &StartSeries) -> bool {
+    // The heartbeats may go to a controller whose traffic is not captured.
+    let finished = &starts.stages[..starts.stages.len() - 1];
+    if finished.iter().all(|stage| *stage == StartStage::Registered) {
+        return false;
+    }
+    starts.registrations.count >= REPEATED || !starts.stages.contains(&StartStage::Running)
+}
+
+/// `each time it was last seen catching up with the metadata log`, or the stages one by one if they differ.
+fn describe_stages(starts: &StartSeries) -> Sentence {
+    let first = starts.stages[0];
+    let are_all_stored = starts.registrations.count as usize == starts.stages.len();
+    if starts.stages.iter().all(|stage| *stage == first) {
+        let when = if are_all_stored { "each time" } else { "lately" };
+        return say!("{when} it was last seen {stage}", when, stage = words(first));
+    }
+
+    let mut list = say!("{stage}", stage = words(first));
+    for stage in &starts.stages[1..] {
+        list = say!("{list}; then {next}", list, next = words(*stage));
+    }
+    let which = if are_all_stored { "these" } else { "its latest" };
+    say!("in {which} starts it was last seen {list}", which, list)
+}
+
+const fn words(stage: StartStage) -> &'static str {
+    match stage {
+        StartStage::Registered => "registering",
+        StartStage::CatchingUp => "catching up with the metadata log",
+        StartStage::Recovering => "in log recovery, sending heartbeats that ask to stay fenced",
+        StartStage::Running => "running",
+        StartStage::StoppedAtOnce => "requesting a shutdown right after it was unfenced",
+        StartStage::Stopped => "shutting down",
+    }
+}
+
+const fn remedy(stage: StartStage) -> &'static str {
+    match stage {
+        StartStage::Recovering => {
+            "See the end of its log before each start. If a startup or liveness probe kills it, give it more time; otherwise check its memory and its disks"
+        }
+        StartStage::StoppedAtOnce => {
+            "A broker opens its listeners at this point. See the end of its log before each start: is a port in use?"
+        }
+        StartStage::Registered | StartStage::CatchingUp | StartStage::Running | StartStage::Stopped => {
+            "See the end of its log before each start, and check for OOM kills and liveness probes"
+        }
+    }
+}

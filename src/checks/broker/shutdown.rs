@@ -1,0 +1,88 @@
+//! A controlled shutdown takes long, or has been completed.
+
+use super::fencing::HEARTBEATS_STOPPED;
+use super::heartbeat::{answer, broker_id};
+use crate::bytes::expert::Severity;
+use crate::checks::context::{Context, broker_of};
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Episode, Failure};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Extent, say};
+use crate::state::State;
+use crate::state::broker::BrokerStatus;
+use crate::state::occurrences::Occurrences;
+use crate::state::process::ProcessId;
+use crate::state::status::ProcessStatus;
+use crate::thresholds::PATIENCE;
+use crate::util::pdu::FindingId;
+
+rules! {
+    symptom SHUTDOWN_PENDING = "shutdown_pending", "Broker waits for the permission to shut down", state;
+    note SHUTDOWN_TAKES_LONG = "shutdown_pending", Note, Sequence, "Controlled shutdown takes long", can_end;
+    note BROKER_SHUT_DOWN = "broker_shut_down", "Broker has shut down", severity(Severity::Note);
+}
+
+/// Adds the brokers that are shutting down, or have done so.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    out.resolve(&[&SHUTDOWN_TAKES_LONG], has_shut_down);
+    for ((cluster, id), life) in state.life_cycles.iter() {
+        let broker = Component::Broker { cluster, id };
+        if life.status == BrokerStatus::ShuttingDown && out.current(broker, &HEARTBEATS_STOPPED).is_none() {
+            let text = say!(
+                "Broker {id} has been waiting {long} for the controller to let it shut down",
+                id,
+                long = Extent::HowLong
+            );
+            let remedy = "The controller waits until all running brokers have seen its leaderships move. Compare their metadata offsets (--table brokers)";
+
+            let failure = Failure::new(&SHUTDOWN_PENDING, life.confirmed).saying(text, remedy);
+            // How long a shutdown takes depends on the broker's partitions.
+            out.failure(broker, failure.since(life.since).normal_for(PATIENCE));
+        }
+    }
+    for (number, _) in state.processes.newest() {
+        completed(number, state, out);
+    }
+}
+
+/// Reported once per shutdown.
+pub(super) fn shutdown_pending(context: &Context, out: &mut Recorder) {
+    let (Some((first, since)), Some(answer)) =
+        (context.broker.and_then(|broker| broker.shutting_down), answer(context))
+    else {
+        return;
+    };
+    let Some((false, place)) = answer.should_shut_down else {
+        return;
+    };
+    if context.now - since >= PATIENCE {
+        let id = broker_id(context);
+        let cause = say!(
+            "Broker {id} still waits to shut down: partition leaders are being moved, or another broker is behind in the \
+                 metadata log",
+            id
+        );
+        let finding = SHUTDOWN_TAKES_LONG.at(place, cause, "").citing(first).once_per(first);
+        out.report(finding);
+    }
+}
+
+fn has_shut_down(episode: &Episode, state: &State) -> bool {
+    broker_of(episode, state).is_some_and(|broker| broker.shutting_down.is_none())
+}
+
+/// Notes a broker whose last process has completed a controlled shutdown.
+fn completed(number: ProcessId, state: &State, out: &mut Recorder) -> Option<FindingId> {
+    let process = state.processes.get(number)?;
+    if state.process_status(number) != ProcessStatus::Known(BrokerStatus::Gone) {
+        return None;
+    }
+    let id = process.broker;
+    let cluster = state.stored_cluster(process.cluster, id)?;
+    let (_, response) = state.broker(cluster, id)?.shutdown_granted?;
+    let seen = Occurrences::once(state.pdus.pdu_ref(response)?);
+    let cause = say!("Broker {id} completed a controlled shutdown", id);
+    let broker = Component::broker(Some(cluster), id, state);
+    Some(out.conclude(broker, seen, BROKER_SHUT_DOWN.says(cause, "")))
+}

@@ -1,0 +1,313 @@
+//! The input of a check: a message or an event of a connection, and the state before it.
+
+use std::ops::Deref;
+
+use crate::diagnosis::component::{Component, Involved};
+use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
+use crate::diagnosis::finding::Occasion;
+use crate::diagnosis::rule::Rule;
+use crate::diagnosis::sentence::Argument;
+use crate::facts::client::{ClientKey, is_node_client_id, raft_node_id};
+use crate::facts::message::{Facts, RequestInfo};
+use crate::net::correlation::Exchange;
+use crate::net::framing::ForeignProtocol;
+use crate::net::recognize::Side;
+use crate::net::tcp::{TcpEvent, TcpFrame};
+use crate::net::tls::TlsEvent;
+use crate::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
+use crate::state::State;
+use crate::state::broker::Broker;
+use crate::state::client::Client;
+use crate::state::connection::{Connection, PendingRequest, SaslTurn, Session};
+use crate::state::occurrences::Occurrences;
+use crate::state::server::Server;
+use crate::thresholds::{EPISODE_GAP, PATIENCE, REPEATED};
+use crate::util::name::{Endpoint, Name, NameKind};
+use crate::util::pdu::FrameRef;
+use crate::util::time::Timestamp;
+
+/// A message and what was known before it: the input of a check.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Context<'a> {
+    /// The message.
+    pub(crate) facts: &'a Facts<'a>,
+    /// The state before the message.
+    pub(crate) state: &'a State,
+    /// The session of the connection: versions, user and node ids.
+    pub(crate) session: &'a Session,
+    /// The cluster and the broker that it is about.
+    pub(crate) subject: Option<(Name, i32)>,
+    /// The state of that broker.
+    pub(crate) broker: Option<&'a Broker>,
+    /// For a response: its request, if that was captured.
+    pub(crate) exchange: Option<&'a Exchange<PendingRequest>>,
+}
+
+impl<'a> Context<'a> {
+    /// Combines a message with what was known about its subject.
+    pub(crate) fn new(
+        facts: &'a Facts<'a>,
+        exchange: Option<&'a Exchange<PendingRequest>>,
+        state: &'a State,
+    ) -> Context<'a> {
+        let subject = facts.broker();
+        let session = &state.connection(facts.connection).session;
+        Context {
+            facts,
+            state,
+            session,
+            subject,
+            exchange,
+            broker: subject.and_then(|(cluster, id)| state.broker(cluster, id)),
+        }
+    }
+
+    /// The message as the occasion of findings. They are about the broker, node or client that has sent the request.
+    pub(crate) fn occasion(&self) -> Occasion {
+        let node = self.requesting_node();
+        Occasion {
+            location: self.pdu_ref().into(),
+            event: None,
+            component: node.map_or(self.requests(), |(_, node)| node),
+            involved: Involved {
+                cluster: node.map(|(cluster, _)| cluster),
+                server: Some(self.server),
+                ..Involved::default()
+            },
+        }
+    }
+
+    /// The broker or quorum node that has sent the request, with its cluster.
+    fn requesting_node(&self) -> Option<(Name, Component)> {
+        if let Some((cluster, id)) = self.subject {
+            return Some((cluster, Component::Broker { cluster: None, id }));
+        }
+        if let Some((message, cluster)) = self.quorum_message {
+            let sender = message.content.sender(message.leader).filter(|id| *id >= 0);
+            if let Some(node) = sender.or_else(|| self.request_info.quorum_request()?.node) {
+                return Some((cluster, Component::Node(node)));
+            }
+        }
+        let node = raft_node_id(&self.state.names.bytes(self.client.id?))?;
+        Some((self.state.cluster_of_log(self.connection), Component::Node(node)))
+    }
+
+    /// The requests of the client with the API of the message.
+    pub(crate) fn requests(&self) -> Component {
+        Component::Client(self.client, Some(self.kind.key))
+    }
+
+    /// The detail that ends when a request with the API of the message succeeds as a whole.
+    pub(crate) fn api(&self) -> Detail {
+        Detail::Api(self.kind.key)
+    }
+
+    /// The path from the client's host to the server.
+    pub(crate) fn endpoint(&self) -> Component {
+        Component::Endpoint {
+            client_host: self.client.host,
+            server: self.server,
+        }
+    }
+
+    /// A name in the message.
+    pub(crate) fn name(&self, kind: NameKind, bytes: &[u8]) -> Name {
+        self.state.names.intern(kind, bytes)
+    }
+
+    /// The group or the transactional id that the request of a response is for.
+    pub(crate) fn group_or_transaction(&self) -> Option<Name> {
+        match self.request_info {
+            RequestInfo::Lookup(of) => Some(*of),
+            asked if asked.group_request().is_some() => Some(asked.group_request()?.group),
+            _ if self.kind.id == INIT_PRODUCER_ID_RESPONSE.id => self.known_client()?.transactional_id,
+            _ => None,
+        }
+    }
+
+    /// The state of the client.
+    pub(crate) fn known_client(&self) -> Option<&'a Client> {
+        self.state.clients.get(self.client)
+    }
+}
+
+impl<'a> Deref for Context<'a> {
+    type Target = Facts<'a>;
+
+    fn deref(&self) -> &Facts<'a> {
+        self.facts
+    }
+}
+
+/// An event on a connection, other than a Kafka message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NetworkEvent {
+    /// TCP shows it.
+    Tcp(TcpEvent),
+    /// The records of TLS show it.
+    Tls(TlsEvent),
+    /// The server answers in another protocol.
+    ForeignResponse(ForeignProtocol),
+    /// A name server does not know a name that was first asked for right after the server had answered an encrypted connection.
+    UnknownHost {
+        /// The name.
+        name: Name,
+        /// When that was.
+        since: Timestamp,
+    },
+}
+
+impl NetworkEvent {
+    /// The label of the event in a diagram, and whether the client causes it. That is `None` if either side may.
+    pub(crate) const fn description(&self) -> (&'static str, Option<bool>) {
+        match self {
+            NetworkEvent::Tcp(TcpEvent::Syn) => ("TCP: opens a connection", Some(true)),
+            NetworkEvent::Tcp(TcpEvent::SynRetransmitted) => ("TCP: retransmits the SYN", Some(true)),
+            NetworkEvent::Tcp(TcpEvent::SynAfterAccept) => ("TCP: repeats the SYN after the SYN-ACK", Some(true)),
+            NetworkEvent::Tcp(TcpEvent::Accepted) => ("TCP: accepts the connection", Some(false)),
+            NetworkEvent::Tcp(TcpEvent::Refused) => ("TCP: refuses the connection", Some(false)),
+            NetworkEvent::Tcp(TcpEvent::Closed) => ("TCP: closes the connection", None),
+            NetworkEvent::Tcp(TcpEvent::DataRetransmitted) => ("TCP: retransmits unacknowledged data", Some(true)),
+            NetworkEvent::Tls(TlsEvent::Established) => ("TLS: the handshake succeeds", Some(false)),
+            NetworkEvent::Tls(TlsEvent::Failed(_)) => ("TLS: the handshake fails", None),
+            NetworkEvent::Tls(TlsEvent::RequestRetried) => {
+                ("TLS: sends more data while a request is outstanding", Some(true))
+            }
+            NetworkEvent::Tls(TlsEvent::Undecrypted { .. }) => ("TLS: encrypted data", None),
+            NetworkEvent::ForeignResponse(_) => ("A response in another protocol", Some(false)),
+            NetworkEvent::UnknownHost { .. } => ("DNS: the name does not exist (NXDOMAIN)", None),
+        }
+    }
+}
+
+/// An event of a connection and what was known before it: the input of a check.
+#[derive(Clone, Copy, Debug)]
+pub struct EventContext<'a> {
+    /// The event.
+    pub event: &'a NetworkEvent,
+    /// The frame and its time.
+    pub at: FrameRef,
+    /// The state of TCP after the frame, for an event of TCP.
+    pub tcp: Option<&'a TcpFrame>,
+    /// The side of the client.
+    pub side: Side,
+    /// The client.
+    pub client: ClientKey,
+    /// The server.
+    pub server: Endpoint,
+    /// The connection, if anything was read on it.
+    pub connection: Option<&'a Connection>,
+    /// The state before the event.
+    pub state: &'a State,
+}
+
+impl<'a> EventContext<'a> {
+    /// The path from the client's host to the server.
+    pub(crate) const fn endpoint(&self) -> Component {
+        Component::Endpoint {
+            client_host: self.client.host,
+            server: self.server,
+        }
+    }
+
+    /// The client's host, for the words of a symptom.
+    pub(crate) const fn host(&self) -> Argument {
+        Argument::Party(self.client.host)
+    }
+
+    /// The event as a failed attempt. It only names the client if that has spoken Kafka.
+    pub(crate) fn failure(&self, symptom: &'static Rule) -> Failure {
+        let mut failure = Failure::new(symptom, self.at);
+        failure.involved.server = Some(self.server);
+        if self.connection.is_some_and(|connection| connection.client.is_some()) {
+            failure.of_client(self.client)
+        } else {
+            failure
+        }
+    }
+
+    /// The event as one of a series that only means something if it is long. Its episode has no entry until it gets a finding.
+    pub(crate) fn tally(&self, symptom: &'static Rule) -> Failure {
+        self.failure(symptom).lasting(Persistence::Final).max_gap(EPISODE_GAP)
+    }
+
+    /// The state of TCP, if this is the event.
+    pub(crate) fn after(&self, event: TcpEvent) -> Option<&'a TcpFrame> {
+        if *self.event == NetworkEvent::Tcp(event) {
+            self.tcp
+        } else {
+            None
+        }
+    }
+
+    /// The state of TCP, if the client has closed the connection.
+    pub(crate) fn closed_by_client(&self) -> Option<&'a TcpFrame> {
+        self.after(TcpEvent::Closed).filter(|tcp| tcp.sender == self.side)
+    }
+
+    /// Whether the server may have answered although the capture does not show it.
+    pub(crate) fn may_lack_answer(&self) -> bool {
+        self.connection
+            .is_some_and(|connection| connection.gaps.may_hide_response())
+    }
+
+    /// The state of TCP, if the server has closed the connection.
+    pub(crate) fn closed_by_server(&self) -> Option<&'a TcpFrame> {
+        self.after(TcpEvent::Closed).filter(|tcp| tcp.sender != self.side)
+    }
+
+    /// The call that the server has to answer next. If decryption has stopped, nobody knows.
+    pub(crate) fn pending_request(&self) -> Option<&'a Exchange<PendingRequest>> {
+        self.connection
+            .filter(|connection| !connection.has_stopped_decrypting())?
+            .exchanges
+            .next_expected()
+    }
+
+    /// Whether that is an ApiVersions request. Kafka answers it even before a login.
+    pub(crate) fn asks_versions(&self) -> bool {
+        self.pending_request()
+            .is_some_and(|call| call.api.0 == API_VERSIONS_REQUEST.key)
+    }
+
+    /// Whether that is a request for brokers, sent to a controller. It closes the connection then.
+    pub(crate) fn asks_controller_in_vain(&self) -> bool {
+        let offer = self
+            .connection
+            .and_then(|connection| connection.session.api_versions.as_ref());
+        offer
+            .zip(self.pending_request())
+            .is_some_and(|(offer, call)| offer.is_controller_listener() && !offer.supports(call.api.0))
+    }
+
+    /// Who has to send the next message of an unfinished SASL login.
+    pub(crate) fn pending_sasl_step(&self) -> Option<SaslTurn> {
+        self.connection?.session.sasl_turn
+    }
+
+    /// Whether the client has sent something, and the server nothing. A FIN counts as one byte.
+    pub(crate) fn is_unanswered(&self) -> bool {
+        let has_spoken = |side: Side| Some(self.tcp?.sent[side as usize]? > 1);
+        has_spoken(self.side) == Some(true) && has_spoken(self.side.other()) == Some(false)
+    }
+
+    /// The state of the server before the event.
+    pub(crate) fn known_server(&self) -> Server {
+        self.state.servers.get(self.server)
+    }
+}
+
+/// Whether a client is a broker or a controller.
+pub(super) fn is_node(client: ClientKey, state: &State) -> bool {
+    client.id.is_some_and(|id| is_node_client_id(&state.names.bytes(id)))
+}
+
+/// Whether failures have gone on for too long to pass by themselves.
+pub(super) fn has_lasted(streak: &Occurrences) -> bool {
+    streak.count >= REPEATED && streak.duration() >= PATIENCE
+}
+
+/// The state of the broker that an episode is about.
+pub(super) fn broker_of<'a>(episode: &Episode, state: &'a State) -> Option<&'a Broker> {
+    state.latest_broker(episode.involved.cluster?, episode.component.node_id()?)
+}

@@ -1,0 +1,318 @@
+//! A controller responds with an error, which lasts until the same API succeeds. Brokers and the quorum share this symptom,
+//! and the causes that any request can have.
+//!
+//! The reasons come from Kafka's `ControllerApis`, `QuorumController` and `KafkaRaftClient`.
+
+use super::context::Context;
+use super::request::access::ACCESS_DENIED;
+use super::words::the_client;
+use crate::bytes::tape::ByteRange;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::finding::{Finding, Occasion};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
+use crate::facts::message::{Facts, RequestInfo};
+use crate::facts::redirects::NOT_LEADER;
+use crate::schema::Direction;
+use crate::schema::error_codes::code;
+use crate::schema::messages::{
+    ADD_RAFT_VOTER_RESPONSE, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_RESPONSE, DESCRIBE_QUORUM_RESPONSE,
+    FETCH_RESPONSE, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE, VOTE_RESPONSE,
+};
+use crate::state::quorum::Leader;
+use crate::thresholds::{BRIEF, PATIENCE};
+use crate::util::name::NameKind;
+use crate::util::time::TimeDelta;
+
+rules! {
+    symptom CONTROLLER_ERROR = "controller_error", "Controller responds with an error";
+    cause WRONG_CLUSTER = "wrong_cluster", Error, Response, "Controller belongs to another cluster";
+    event NOT_ACTIVE = "not_controller", Note, Response, "Node is not the active controller";
+    lint QUORUM_NOT_LEADER = "quorum_not_leader", Chat, Response, "Node is not the leader of the quorum";
+    cause TIMED_OUT = "timed_out", Warn, Response, "Controller did not process the request in time", observation;
+    cause CONTROLLER_REJECTED = "controller_rejected", Error, Response,
+        "Controller rejected the request", repeats_error;
+}
+
+/// The responses to brokers and to changes of the voters.
+const BROKERS_AND_VOTERS: [u16; 5] = [
+    BROKER_REGISTRATION_RESPONSE.id,
+    BROKER_HEARTBEAT_RESPONSE.id,
+    ADD_RAFT_VOTER_RESPONSE.id,
+    REMOVE_RAFT_VOTER_RESPONSE.id,
+    UPDATE_RAFT_VOTER_RESPONSE.id,
+];
+
+const REQUEST_TIMED_OUT: i64 = code("REQUEST_TIMED_OUT");
+
+const CLUSTER_AUTHORIZATION_FAILED: i64 = code("CLUSTER_AUTHORIZATION_FAILED");
+const INCONSISTENT_CLUSTER_ID: i64 = code("INCONSISTENT_CLUSTER_ID");
+const NOT_CONTROLLER: i64 = code("NOT_CONTROLLER");
+const INVALID_VOTER_KEY: i64 = code("INVALID_VOTER_KEY");
+
+/// The errors that nodes get whenever the leader changes or a log is cleaned up.
+const PASSING_ERRORS: [i64; 9] = [
+    code("NOT_CONTROLLER"),
+    code("NOT_LEADER_OR_FOLLOWER"),
+    code("FENCED_LEADER_EPOCH"),
+    code("UNKNOWN_LEADER_EPOCH"),
+    code("REQUEST_TIMED_OUT"),
+    code("BROKER_NOT_AVAILABLE"),
+    code("SNAPSHOT_NOT_FOUND"),
+    code("OFFSET_OUT_OF_RANGE"),
+    code("POSITION_OUT_OF_RANGE"),
+];
+
+/// Whether an error of a controller usually passes by itself.
+pub(super) fn is_passing(error: i64) -> bool {
+    PASSING_ERRORS.contains(&error)
+}
+
+/// Whether a message is a controller's response to a node, or to a change of the voters.
+pub(super) fn is_response(context: &Context) -> bool {
+    let is_of_quorum = context.quorum_message.is_some() && context.kind.id != DESCRIBE_QUORUM_RESPONSE.id;
+    context.direction == Direction::Response && (is_of_quorum || BROKERS_AND_VOTERS.contains(&context.kind.id))
+}
+
+/// Records the success or the error in such a response. `own_cause` finds the causes that only its API has.
+pub(super) fn on_response(context: &Context, own_cause: fn(&Context) -> Option<Finding>, out: &mut Recorder) {
+    let Some((code, range)) = context.main_error() else {
+        return;
+    };
+    let Occasion {
+        component, involved, ..
+    } = *out.occasion();
+    let cluster = involved.cluster_id(context.state);
+    let voter = context
+        .request_info
+        .quorum_request()
+        .and_then(|request| request.voter)
+        .map(|(id, _)| Detail::Voter(context.kind.key, id));
+    if code == 0 {
+        for detail in voter.into_iter().chain([context.api()]) {
+            out.recovery_of(component.as_node(), detail, |failure| failure.is_in_scope(cluster));
+        }
+        return;
+    }
+
+    let mut failure = failure(context, component, code);
+    failure.scope = cluster;
+    failure.involved.cluster = involved.cluster;
+    failure.involved.error = Some(code);
+    // What other voters respond says nothing about a request that has reached the wrong one.
+    failure.detail = match voter {
+        Some(voter) if code == INVALID_VOTER_KEY => voter,
+        _ => context.api(),
+    };
+    let cause = own_cause(context).or_else(|| common_cause(context, code, range));
+    out.failure(component.as_node(), failure).maybe_because(cause);
+}
+
+fn failure(context: &Context, sender: Component, code: i64) -> Failure {
+    let grace = grace_of(code, context);
+    // Any controller may return a passing error while the leader changes.
+    let server = if grace.is_none() { Some(context.server) } else { None };
+    let who = match sender {
+        Component::Broker { id, .. } => say!("Broker {id}", id),
+        Component::Node(id) => say!("Node {id}", id),
+        _ => the_client(context.client),
+    };
+    let text = say!(
+        "{who} got {error} in the {api} response{source} {often}",
+        who,
+        error = Argument::Error(code),
+        source = server.map(|server| say!(" of {server}", server)),
+        api = api_name(context.kind.key),
+        often = Extent::HowOften
+    );
+    let remedy = "See the logs of the controllers";
+
+    let failure = Failure::new(&CONTROLLER_ERROR, context.pdu_ref())
+        .saying(text, remedy)
+        .separate_for((code, server));
+    match grace {
+        None => failure.lasting(Persistence::Final),
+        // The reader of the metadata log and the life cycle of a broker have symptoms of their own for these.
+        Some(_) if [FETCH_RESPONSE.id, BROKER_REGISTRATION_RESPONSE.id].contains(&context.kind.id) => {
+            failure.only_for_cause()
+        }
+        Some(grace) => failure.normal_for(grace),
+    }
+}
+
+/// The time for which an error is normal, or `None` if it never is.
+fn grace_of(error: i64, response: &Context) -> Option<TimeDelta> {
+    // A broker is fenced after a few heartbeats that fail.
+    if response.kind.id == BROKER_HEARTBEAT_RESPONSE.id && error == const { code("REQUEST_TIMED_OUT") } {
+        return Some(BRIEF);
+    }
+    // After a controlled shutdown, the next process has to wait until the old session has timed out.
+    let has_shut_down = response
+        .broker
+        .is_some_and(|broker| broker.shutdown_response().is_some());
+    let is_waiting = has_shut_down && error == const { code("DUPLICATE_BROKER_REGISTRATION") };
+    if is_passing(error) || is_late_vote(response) || is_waiting {
+        Some(PATIENCE)
+    } else {
+        None
+    }
+}
+
+/// Each rejected registration shows its reason. Other requests are retried many times per second, so their finding is
+/// shown once and then counted.
+fn common_cause(context: &Context, code: i64, range: ByteRange) -> Option<Finding> {
+    let cause = match code {
+        CLUSTER_AUTHORIZATION_FAILED => access_denied(context, range),
+        INCONSISTENT_CLUSTER_ID => wrong_cluster(context, range),
+        NOT_CONTROLLER => not_controller(context, range),
+        NOT_LEADER => not_leader(context, range),
+        REQUEST_TIMED_OUT if BROKERS_AND_VOTERS.contains(&context.kind.id) => timed_out(context, range),
+        // The requests of the Raft protocol and the registrations of controllers time out in any election.
+        REQUEST_TIMED_OUT => return None,
+        _ if is_late_vote(context) => return None,
+        _ => rejected(context, code, range),
+    };
+    if context.kind.id == BROKER_REGISTRATION_RESPONSE.id {
+        return Some(cause);
+    }
+    let key = (context.server, context.kind.key, cause.text.wording());
+    Some(cause.once_per(key))
+}
+
+/// Whether a response rejects a Vote request only because the epoch already has a leader. A controller that restarts may
+/// be a candidate for a moment, and then follows that leader.
+fn is_late_vote(response: &Facts) -> bool {
+    let Some((message, _)) = response.quorum_message else {
+        return false;
+    };
+    let names_leader = message.leader.is_some_and(|claim| claim.node.is_some());
+    response.kind.id == VOTE_RESPONSE.id && message.error == const { code("INVALID_REQUEST") } && names_leader
+}
+
+fn access_denied(context: &Context, range: ByteRange) -> Finding {
+    let is_voter_change = [ADD_RAFT_VOTER_RESPONSE.id, REMOVE_RAFT_VOTER_RESPONSE.id].contains(&context.kind.id);
+    let right = if is_voter_change { "Alter" } else { "ClusterAction" };
+    match context.user {
+        Some(user) => {
+            let cause = say!(
+                "SASL user {user} is not authorized for {right} on the cluster",
+                user,
+                right
+            );
+            ACCESS_DENIED.at(range, cause, "Check the controller's ACLs and super.users")
+        }
+        None => {
+            let cause = say!("The sender is not authorized for {right} on the cluster", right);
+            let remedy = "Check the controller's ACLs and super.users, and the sender's SASL or TLS identity";
+            ACCESS_DENIED.at(range, cause, remedy)
+        }
+    }
+}
+
+fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
+    const COMPARE: &str = "Compare cluster.id in meta.properties on both, and check the address of the controller";
+    let server = context.server;
+    let requested = match context.request_info {
+        RequestInfo::Registration(registration) => Some(registration.cluster),
+        other => other.quorum_request().and_then(|request| request.cluster),
+    };
+    let accepted = context.state.servers.get(server).cluster;
+
+    let (cause, remedy) = match (requested, accepted) {
+        (Some(cluster), Some((known, _))) if cluster == known => (
+            say!(
+                "Controller {server} rejects cluster id {cluster}, which it accepted before",
+                server,
+                cluster
+            ),
+            "Was the controller reformatted?",
+        ),
+        (Some(cluster), Some((known, _))) => (
+            say!(
+                "Controller {server} belongs to another cluster: it has the id {known}, not {cluster}",
+                server,
+                known,
+                cluster
+            ),
+            COMPARE,
+        ),
+        (Some(cluster), None) => (
+            say!(
+                "Controller {server} belongs to another cluster: it rejects the id {cluster}",
+                server,
+                cluster
+            ),
+            COMPARE,
+        ),
+        (None, _) => (say!("Controller {server} belongs to another cluster", server), COMPARE),
+    };
+    WRONG_CLUSTER
+        .at(range, cause, remedy)
+        .citing(accepted.map(|(_, pdu)| pdu))
+}
+
+fn not_controller(context: &Context, range: ByteRange) -> Finding {
+    let server = context.server;
+    let cluster = context.subject.map(|(cluster, _)| cluster);
+    let rejecting = cluster.and_then(|cluster| context.state.controllers.get(&cluster)?.all_not_controller(server));
+    if let Some((nodes, first)) = rejecting {
+        let cause = say!(
+            "There is likely no active controller: all {nodes} controllers in the capture responded with NOT_CONTROLLER",
+            nodes
+        );
+        return NOT_ACTIVE.at(range, cause.likely(), "Check the quorum").citing(first);
+    }
+
+    let cause = say!("{server} is not the active controller", server);
+    match cluster.and_then(|cluster| context.state.last_leader(cluster)) {
+        Some(Leader { node, pdu, .. }) => {
+            let remedy = say!("The last leader seen here was node {node}", node);
+            NOT_ACTIVE.at(range, cause, remedy).citing(pdu)
+        }
+        None => NOT_ACTIVE.at(range, cause, "The sender will try another one"),
+    }
+}
+
+/// This error is normal during an election, when all nodes look for the leader.
+fn not_leader(context: &Context, range: ByteRange) -> Finding {
+    let claim = context.quorum_message.and_then(|(message, _)| message.leader);
+    let detail = claim.map(|claim| match claim.node {
+        Some(leader) => say!(": node {leader} is", leader),
+        None => say!(", and knows none"),
+    });
+    let cause = say!("{server} is not the leader{detail}", server = context.server, detail);
+    QUORUM_NOT_LEADER.at(range, cause, "")
+}
+
+fn timed_out(context: &Context, range: ByteRange) -> Finding {
+    let cause = say!(
+        "Controller {server} did not process the {api} request in time",
+        server = context.server,
+        api = api_name(context.kind.key)
+    );
+    let remedy = "It may still take effect. Is the controller overloaded, or does it lack a majority of voters that have caught up?";
+    TIMED_OUT.at(range, cause, remedy)
+}
+
+fn rejected(context: &Context, code: i64, range: ByteRange) -> Finding {
+    let message = context
+        .kind
+        .top_level("ErrorMessage")
+        .and_then(|ord| context.message.text(ord));
+    let remedy = match message.filter(|message| !message.is_empty()) {
+        Some(message) => say!(
+            "It says: {words}",
+            words = context.name(NameKind::ServerMessage, message)
+        ),
+        None => say!("See its log for the reason"),
+    };
+    let cause = say!(
+        "Controller {server} rejected the {api} request with {error}",
+        server = context.server,
+        api = api_name(context.kind.key),
+        error = Argument::Error(code)
+    );
+    CONTROLLER_REJECTED.at(range, cause, remedy)
+}

@@ -1,0 +1,52 @@
+//! Delivery works if each record is acknowledged, written once, and read once, and if the committed offsets follow.
+
+mod position;
+mod producer;
+pub(crate) mod reader;
+pub(crate) mod stuck;
+mod transactions;
+mod truncation;
+
+use crate::checks::context::Context;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::Rule;
+use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_RESPONSE};
+use crate::state::{State, Transition};
+
+/// The rules of each file.
+pub(super) static RULES: &[&[&Rule]] = &[
+    position::RULES,
+    producer::RULES,
+    reader::RULES,
+    stuck::RULES,
+    transactions::RULES,
+    truncation::RULES,
+];
+
+/// Checks a Produce or Fetch response.
+pub(super) fn on_message(context: &Context, out: &mut Recorder) {
+    if context.kind.id == FETCH_RESPONSE.id && context.quorum_message.is_none() {
+        position::on_response(context, out);
+        truncation::on_fetch_response(context, out);
+    } else if context.kind.id == PRODUCE_RESPONSE.id && !out.skips_report {
+        producer::on_response(context, out);
+    }
+}
+
+/// Checks something that a message has changed in the account of a producer or a reader.
+pub(super) fn on_transition(context: &Context, transition: &Transition, out: &mut Recorder) {
+    match transition {
+        Transition::Reader(key, change) => reader::on_change(context, *key, *change, out),
+        Transition::Duplicates(duplicates) => producer::on_duplicates(context, duplicates, out),
+        _ => {}
+    }
+}
+
+/// Adds the readers that do not advance, and the records that are lost.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    transactions::at_end(state, out);
+    producer::at_end(state, out);
+    position::at_end(state, out);
+    stuck::at_end(state, out);
+    truncation::at_end(state, out);
+}

@@ -1,0 +1,207 @@
+//! A group starts at the wrong place in a partition, or is far behind.
+
+use super::reader::{damage, offset_in};
+use crate::checks::context::Context;
+use crate::checks::words::counted;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::errors::TopicPartition;
+use crate::facts::fetch::FetchedPartition;
+use crate::facts::message::MessageContent;
+use crate::state::State;
+use crate::state::group::{GroupProgress, LagSample};
+use crate::thresholds::STALE;
+use crate::util::name::Name;
+use crate::util::pdu::FindingId;
+
+rules! {
+    symptom READ_AGAIN = "read_again", "Group without commits has read records again";
+    symptom LAST_RECORD_READ_AGAIN = "last_record_read_again",
+        "New consumer starts at the last record that its group had received";
+    cause NEVER_COMMITS = "never_commits", "Group never commits offsets";
+    cause COMMITS_ONE_SHORT = "commits_one_short", "Group commits one less than the next offset";
+    event CONSUMER_LAG_GROWING = "consumer_lag_growing", Note, Sequence, "Consumer lag is growing", observation;
+    note STARTS_AT_LATEST = "starts_at_latest", Note, Sequence,
+        "Group without an offset starts at the end of a partition";
+}
+
+/// Checks a Fetch response to a consumer.
+pub(super) fn on_response(context: &Context, out: &mut Recorder) {
+    let MessageContent::Fetched(partitions) = context.content else {
+        return;
+    };
+    behind(context, partitions, out);
+    starts_at_end(context, partitions, out);
+    if !out.skips_report {
+        for fetched in partitions {
+            read_again(context, fetched, out);
+            last_record_read_again(context, fetched, out);
+        }
+    }
+}
+
+/// Withdraws the causes that any commit in the capture refutes, including a failed or a later one.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    out.revise(&[&READ_AGAIN, &LAST_RECORD_READ_AGAIN], |episode, _| {
+        let Component::GroupPartition(group, target) = episode.component else {
+            return true;
+        };
+        let holds = state.groups.get(&group).is_some_and(|group| {
+            if *episode.symptom == READ_AGAIN {
+                // A group that may have been evicted has the benefit of the doubt.
+                !group.has_tried_commit && state.groups.evictions() == 0
+            } else {
+                group
+                    .partitions
+                    .all()
+                    .get(&target)
+                    .is_some_and(GroupProgress::commits_one_short)
+            }
+        });
+        if !holds {
+            episode.causes.clear();
+        }
+        true
+    });
+}
+
+fn behind(context: &Context, partitions: &[FetchedPartition], out: &mut Recorder) {
+    let Some(group) = context.known_client().and_then(|client| client.group()) else {
+        return;
+    };
+    let Some(known) = context.state.groups.get(&group) else {
+        return;
+    };
+    for fetched in partitions.iter().filter(|fetched| fetched.lag() > 0) {
+        let now = LagSample::of(fetched, context.now);
+        let target = fetched.target;
+        let pace = known
+            .partitions
+            .all()
+            .get(&target)
+            .and_then(|progress| progress.fetch_trend);
+        if pace.is_some_and(|pace| now.lag >= pace.last.lag && pace.is_behind(now)) {
+            let cause = say!(
+                "Group {group} falls behind: its lag on partition {target} is growing",
+                group,
+                target
+            );
+            let remedy =
+                "The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow";
+            let finding = CONSUMER_LAG_GROWING
+                .at(fetched.range, cause, remedy)
+                .about(target)
+                .once_per(group);
+            out.report(finding);
+        }
+    }
+}
+
+fn starts_at_end(context: &Context, partitions: &[FetchedPartition], out: &mut Recorder) {
+    for fetched in partitions {
+        let target = fetched.target;
+        let resuming = context
+            .state
+            .consumed
+            .get(&(context.client, target))
+            .and_then(|reading| reading.resuming);
+        let group = resuming
+            .filter(|it| it.committed.is_none() && it.has_sought_end)
+            .map(|it| it.group);
+        if let Some((group, start)) = group.zip(fetched.log_start_offset.filter(|start| *start < fetched.fetch_offset))
+        {
+            let records = Argument::Measure(fetched.fetch_offset.saturating_sub(start));
+            let cause = say!(
+                "Group {group} has no offset for {target}, so it starts at the end and skips {records} older records",
+                group,
+                target,
+                records
+            );
+            let remedy =
+                "If it should consume them, let `auto.offset.reset` choose the earliest offset, and reset the group";
+            let finding = STARTS_AT_LATEST
+                .at(fetched.range, cause, remedy)
+                .about(target)
+                .once_per(group);
+            out.report(finding);
+        }
+    }
+}
+
+/// Records a new process of a group without commits that starts at records which the group has had before.
+fn read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder) -> Option<FindingId> {
+    let state = context.state;
+    let resuming = state.consumed.get(&(context.client, fetched.target))?.resuming?;
+    let progress = state
+        .groups
+        .get(&resuming.group)?
+        .partitions
+        .all()
+        .get(&fetched.target)?;
+    let earlier = progress.restarts.as_deref()?.starts.occurrences.last;
+    let reached = progress.fetch_trend?.last;
+    let end = reached.offset.min(fetched.end_offset);
+    if resuming.committed.is_some() || reached.time - earlier.time < STALE || end <= fetched.fetch_offset {
+        return None;
+    }
+    let group = resuming.group;
+    let target = fetched.target;
+    let text = say!(
+        "Group {group} has no committed offset for {target}, so a new consumer has read {records} again",
+        group,
+        target,
+        records = counted(end.abs_diff(fetched.fetch_offset), "record")
+    );
+    let remedy = "Check whether its commits fail, and whether its offsets were deleted";
+
+    let failure = damage(&READ_AGAIN, context.pdu_ref())
+        .saying(text, remedy)
+        .of_client(context.client);
+    // The first consumer may have died before its first commit was due.
+    let cause = say!(
+        "Group {group} never commits offsets: the capture has no attempt to do so",
+        group
+    )
+    .likely();
+    let remedy = "If each record should be processed once, commit offsets: check `enable.auto.commit`. With Sarama, call MarkMessage";
+    let mut episode = out.failure(Component::GroupPartition(group, target), failure);
+    Some(episode.because(NEVER_COMMITS.says(cause, remedy).about(target)))
+}
+
+/// Records a consumer that starts at the last record that its group has received. Any consumer may stop before
+/// it has committed a record, so this only counts if the group has never caught up.
+fn last_record_read_again(context: &Context, fetched: &FetchedPartition, out: &mut Recorder) -> Option<FindingId> {
+    let state = context.state;
+    let resuming = state.consumed.get(&(context.client, fetched.target))?.resuming?;
+    let group = state.groups.get(&resuming.group)?;
+    let offset = group.partitions.all().get(&fetched.target)?.habitual_short_commit()?;
+    if resuming.committed != Some(offset) || fetched.fetch_offset != offset || fetched.data_end.is_none() {
+        return None;
+    }
+    let text = say!(
+        "A new consumer of group {group} started at {place}, so it got the last record of its predecessor again",
+        group = resuming.group,
+        place = offset_in(fetched.target, offset)
+    );
+    let remedy = "Check which offsets the application commits";
+
+    let failure = damage(&LAST_RECORD_READ_AGAIN, context.pdu_ref())
+        .saying(text, remedy)
+        .of_client(context.client);
+    let mut episode = out.failure(Component::GroupPartition(resuming.group, fetched.target), failure);
+    Some(episode.because(one_short(resuming.group, fetched.target)))
+}
+
+/// The cause is only likely: an application may also hold each record back until the next one arrives.
+pub(super) fn one_short(group: Name, target: TopicPartition) -> Finding {
+    let cause = say!(
+        "Group {group} commits one less than the next offset of {target}, so its lag never reaches zero",
+        group,
+        target
+    );
+    let remedy = "Commit the offset of the last processed record plus one";
+    COMMITS_ONE_SHORT.says(cause.likely(), remedy).about(target)
+}

@@ -1,0 +1,195 @@
+//! Records are written twice, dropped after an error, or deleted before anybody could read them.
+
+use foldhash::HashMap;
+
+use super::reader::damage;
+use crate::bytes::expert::Severity;
+use crate::checks::context::Context;
+use crate::checks::words::{counted, the_client};
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::schema::error_codes::ClientReaction;
+use crate::schema::errors::client_reaction;
+use crate::schema::messages::PRODUCE_REQUEST;
+use crate::state::State;
+use crate::state::occurrences::Occurrences;
+use crate::state::partition::ProducedPartition;
+use crate::state::producer_account::{Duplicates, ProducerAccount};
+use crate::util::pdu::PduRef;
+use crate::util::time::Timestamp;
+
+rules! {
+    symptom RECORDS_DUPLICATED = "records_duplicated", "Records without a producer id were sent twice";
+    symptom RECORDS_DROPPED = "records_dropped", "Producer has gone on without records that were rejected";
+    symptom RECORDS_EXPIRED = "records_expired", "Records were deleted soon after they were produced";
+    cause RETRY_WITHOUT_IDEMPOTENCE = "retry_without_idempotence", "Producer retries without idempotence";
+    note OLD_TIMESTAMPS = "old_timestamps",
+        "Records have timestamps older than the retention", severity(Severity::Note);
+    note RECORDS_MISSED = "records_missed", "Records were deleted before a consumer started", severity(Severity::Note);
+}
+
+/// Records that a request may write records for the second time. With a producer id, it would not (KIP-98).
+pub(super) fn on_duplicates(context: &Context, duplicates: &Duplicates, out: &mut Recorder) {
+    let Duplicates { target, records, since } = *duplicates;
+    let client = context.client;
+    let text = say!(
+        "{who} sent {records} to {target} again although the first attempt was not rejected, so they may be written twice",
+        who = the_client(client),
+        records = counted(records, "record"),
+        target
+    );
+    let remedy = "Check for duplicates in the topic";
+
+    let failure = damage(&RECORDS_DUPLICATED, context.pdu_ref())
+        .saying(text, remedy)
+        .since(since);
+    let cause = say!(
+        "Client {client} retries without idempotence: its batches for {target} have no producer id, so the broker cannot detect duplicates",
+        client,
+        target
+    );
+    let remedy =
+        "Turn idempotence on (`enable.idempotence`), and find out why the first attempt got no response in time";
+    out.failure(Component::Producer(client, target), failure)
+        .because(RETRY_WITHOUT_IDEMPOTENCE.says(cause, remedy).about(target));
+}
+
+/// Records the partitions in which a Produce response acknowledges records.
+pub(super) fn on_response(context: &Context, out: &mut Recorder) {
+    let appended = context.partitions.iter().filter(|partition| !partition.has_error());
+    for target in appended.filter_map(|partition| partition.target(&context.state.names)) {
+        out.success(Component::Producer(context.client, target));
+    }
+}
+
+/// Adds the records that were dropped or deleted.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    for (key, account) in state.producer_accounts.iter() {
+        check_dropped(key, account, out);
+    }
+    let starts = starts(state);
+    for (key @ (_, target), produced) in state.produced.iter() {
+        check_retention(key, produced, starts.get(&target).copied(), out);
+    }
+}
+
+/// Adds the records that were rejected for good, if their producer has gone on with later ones.
+fn check_dropped((client, target): (ClientKey, TopicPartition), account: &ProducerAccount, out: &mut Recorder) {
+    let mut records = 0;
+    for batch in &account.open {
+        let Some((code, response)) = batch.rejection else {
+            continue;
+        };
+        let is_fatal = client_reaction(PRODUCE_REQUEST.key, code) == ClientReaction::Fatal;
+        if !is_fatal || batch.timestamps.is_none() || account.last_acknowledged <= Some(response.pdu) {
+            continue;
+        }
+        records += u64::from(batch.records);
+        let text = say!(
+            "{who} had {records} for {target} rejected with {error}, and went on without a retry",
+            who = the_client(client),
+            records = counted(records, "record"),
+            target,
+            error = Argument::Error(code)
+        );
+        let remedy = "Check that the application handles the errors of send()";
+
+        let mut failure = Failure::new(&RECORDS_DROPPED, response).saying(text, remedy);
+        failure.involved.error = Some(code);
+        let requests = Component::Client(client, Some(PRODUCE_REQUEST.key));
+        let mut causes = out.causes_of(requests, Detail::Target(target));
+        causes.extend(out.causes_of(requests, Detail::Target(TopicPartition::topic(target.topic))));
+        causes.retain(|id| {
+            out.log
+                .get(*id)
+                .is_some_and(|cause| cause.rule.violation.is_some() || cause.occasion.involved.error == Some(code))
+        });
+        out.failure(
+            Component::Producer(client, target),
+            failure.lasting(Persistence::Damage),
+        )
+        .explained_by(causes);
+    }
+}
+
+/// For each partition, the consumer that has last started at its first offset, that offset, and the response.
+fn starts(state: &State) -> HashMap<TopicPartition, (ClientKey, i64, PduRef)> {
+    let all = state.consumed.iter().filter_map(|((client, target), reading)| {
+        reading
+            .reset_to_earliest
+            .map(|(start, seen)| (target, (client, start, seen)))
+    });
+    all.collect()
+}
+
+/// Checks whether the first records of a producer are gone, although neither it nor a consumer has got an error.
+/// `start` is the entry of [`starts`] for the partition.
+fn check_retention(
+    (client, target): (ClientKey, TopicPartition),
+    produced: &ProducedPartition,
+    start: Option<(ClientKey, i64, PduRef)>,
+    out: &mut Recorder,
+) {
+    let Some(time) = produced.expired_timestamp else {
+        if let Some((client, _, seen)) = start.filter(|(_, offset, _)| *offset > produced.first_offset) {
+            let text = say!(
+                "Records that were produced to {target} during the capture were deleted before {client} started to consume",
+                target,
+                client
+            );
+            let remedy = "Check retention.ms and retention.bytes of the topic, and who sends DeleteRecords requests";
+            out.conclude(
+                Component::Client(client, None),
+                Occurrences::once(seen),
+                RECORDS_MISSED.says(text, remedy).about(target),
+            );
+        }
+        return;
+    };
+
+    let is_deleted = produced.log_start_offset.max(start.map(|(_, offset, _)| offset)) > Some(produced.first_offset);
+    let remedy = if is_in_seconds(time) {
+        "The producer likely passes seconds, but Kafka wants milliseconds"
+    } else if is_deleted {
+        "Retention counts from the timestamp: raise retention.ms of the topic, or set its message.timestamp.type=LogAppendTime"
+    } else {
+        return;
+    };
+    let cause = say!(
+        "Records of {client} in {target} have the timestamp {day}, so retention.ms likely lets the broker delete them at once",
+        client,
+        target,
+        day = Argument::Day(time)
+    );
+    let finding = OLD_TIMESTAMPS.says(cause.likely(), remedy).about(target);
+    let cause = out.conclude(
+        Component::Client(client, None),
+        Occurrences::once(produced.first_response),
+        finding,
+    );
+    if is_deleted {
+        let text = say!(
+            "Records of {client} in {target} were deleted soon after they were produced",
+            client,
+            target
+        );
+        let remedy = "Check their timestamps, and retention.ms of the topic";
+
+        let failure = Failure::new(&RECORDS_EXPIRED, produced.first_response).saying(text, remedy);
+        out.failure(
+            Component::Producer(client, target),
+            failure.lasting(Persistence::Damage),
+        )
+        .explained_by(Some(cause));
+    }
+}
+
+/// Whether a time is that of these years, if it is taken for seconds instead of milliseconds.
+fn is_in_seconds(time: Timestamp) -> bool {
+    (Timestamp::from_millis(1_000_000_000)..Timestamp::from_millis(4_000_000_000)).contains(&time)
+}

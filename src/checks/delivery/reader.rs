@@ -1,0 +1,139 @@
+//! A reader does not advance, or does not get each record once.
+//!
+//! Within a fetch session, both sides only repeat what has changed (KIP-227). In a capture that begins in the middle, a
+//! quiet partition is therefore invisible, and one that is stuck only shows a growing end.
+
+use crate::checks::context::Context;
+use crate::checks::words::{consumer, counted};
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Failure, Persistence};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::{Rule, rules};
+use crate::diagnosis::sentence::{Extent, Sentence, measured, say};
+use crate::facts::errors::TopicPartition;
+use crate::state::reader_account::{ReaderChange, ReaderId, ReaderKey};
+use crate::thresholds::{MANY_DELIVERIES, PATIENCE, STALE};
+use crate::util::pdu::PduRef;
+
+rules! {
+    symptom FETCH_STALLED = "fetch_stalled", "Fetch offset stands while the log is longer", state;
+    symptom OFFSETS_SKIPPED = "offsets_skipped", "Consumer has skipped offsets";
+    symptom REDELIVERED = "redelivered", "Records were delivered many times";
+    symptom ABORTED_RECORDS_DELIVERED = "aborted_records_delivered",
+        "Consumer has received records of aborted transactions";
+    cause READS_UNCOMMITTED = "reads_uncommitted", "Consumer reads transactions with read_uncommitted";
+}
+
+/// Checks something that a response has changed in the account of a reader.
+pub(super) fn on_change(context: &Context, (reader, target): ReaderKey, change: ReaderChange, out: &mut Recorder) {
+    let component = Component::Reader(reader, target);
+    let at = context.pdu_ref();
+    match change {
+        ReaderChange::Renamed => out.forget_success(component),
+        ReaderChange::Acquired => out.success(component),
+        ReaderChange::Advanced => {
+            out.success(component);
+            out.recovery(component, &[&FETCH_STALLED]);
+        }
+        ReaderChange::Stalled { offset, end } => {
+            out.failure(component, stalled((reader, target), offset, end, at));
+        }
+        ReaderChange::Skipped(count) => {
+            let text = say!(
+                "{who} jumped over {offsets} of {target}",
+                who = subject(reader),
+                offsets = counted(count, "offset"),
+                target
+            );
+            let remedy = "Unless it seeks on purpose, check its error handler and `auto.offset.reset`";
+            out.failure(component, damage(&OFFSETS_SKIPPED, at).saying(text, remedy));
+        }
+        ReaderChange::Aborted(records) => on_aborted(context, (reader, target), records, out),
+        ReaderChange::Redelivered { offset, count, rewinds } => {
+            let text = say!(
+                "{who} had {offsets} delivered {times} times or more, last {place}",
+                who = subject(reader),
+                offsets = counted(count, "offset"),
+                times = MANY_DELIVERIES,
+                place = offset_in(target, offset)
+            );
+            let remedy = "Check in the consumer log whether these records were processed in the end";
+
+            let failure = match rewinds {
+                Some(rewinds) => damage(&REDELIVERED, rewinds.last).since(rewinds.first),
+                None => damage(&REDELIVERED, at).of_client(context.client),
+            };
+            out.failure(component, failure.saying(text, remedy));
+        }
+    }
+}
+
+/// `offset` is `None` if it was sent before the capture began.
+fn stalled((reader, target): ReaderKey, offset: Option<i64>, end: i64, response: PduRef) -> Failure {
+    let at = offset.map(|offset| say!(" at offset {offset}", offset = measured(offset)));
+    let text = say!(
+        "{who} made no progress in {target}{at} {long}, although the partition ends at {end}",
+        who = subject(reader),
+        target,
+        at,
+        long = Extent::HowLong,
+        end = measured(end)
+    );
+    let failure = Failure::new(&FETCH_STALLED, response);
+    if matches!(reader, ReaderId::Replica(_)) {
+        let remedy = "See ReplicaFetcher in its log, and check the replication throttles (kafka-configs.sh)";
+        return failure.saying(text, remedy).normal_for(STALE);
+    }
+    let remedy = "Check `max.partition.fetch.bytes` and the quotas, and see the consumer log";
+    failure.saying(text, remedy).normal_for(PATIENCE)
+}
+
+/// With `read_committed`, the client library discards the records of aborted transactions (KIP-98).
+fn on_aborted(context: &Context, (reader, target): ReaderKey, records: u64, out: &mut Recorder) {
+    if context
+        .state
+        .connection(context.connection)
+        .fetch_config
+        .is_read_committed
+    {
+        return;
+    }
+    let text = say!(
+        "{who} received {records} of {target} from transactions that were aborted",
+        who = subject(reader),
+        records = counted(records, "record"),
+        target
+    );
+    let remedy = "Check whether it should see them";
+
+    let failure = damage(&ABORTED_RECORDS_DELIVERED, context.pdu_ref()).saying(text, remedy);
+    let cause = say!(
+        "Consumer {client} fetches {target} with the isolation level read_uncommitted",
+        client = context.client,
+        target
+    );
+    let remedy = "If it should not see aborted records, switch to read_committed (`isolation.level`)";
+    out.failure(Component::Reader(reader, target), failure)
+        .because(READS_UNCOMMITTED.says(cause, remedy).about(target));
+}
+
+/// Applications seek, retry, read uncommitted records and tolerate duplicates on purpose, too.
+pub(super) fn damage(symptom: &'static Rule, at: PduRef) -> Failure {
+    Failure::new(symptom, at)
+        .lasting(Persistence::Damage)
+        .may_be_intended(true)
+}
+
+/// `offset 3 of orders-0`.
+pub(super) fn offset_in(target: TopicPartition, offset: i64) -> Sentence {
+    say!("offset {offset} of {target}", offset = measured(offset), target)
+}
+
+/// The reader as the subject of a sentence.
+fn subject(reader: ReaderId) -> Sentence {
+    match reader {
+        ReaderId::Consumer(client) => consumer(client),
+        ReaderId::Replica(id) => say!("Node {id}", id),
+        ReaderId::ShareGroup(group) => say!("Share group {group}", group),
+    }
+}

@@ -1,0 +1,128 @@
+//! A partition has lost the records at its end.
+
+use foldhash::HashSet;
+
+use crate::checks::context::Context;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Failure, Persistence};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{measured, say};
+use crate::facts::errors::TopicPartition;
+use crate::state::State;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::PduRef;
+
+rules! {
+    symptom LOG_TRUNCATED = "log_truncated", "Partition has lost records at its end";
+    cause LOST_IN_UNCLEAN_ELECTION = "lost_in_unclean_election", "Records were lost in an unclean election";
+}
+
+/// Records the followers that are told to drop the end of their log (KIP-595). That is normal after a clean change
+/// of the leader, where it only affects records that were never committed.
+pub(super) fn on_fetch_response(response: &Context, out: &mut Recorder) {
+    let state = response.state;
+    if state.replicas.elections.is_empty() {
+        return;
+    }
+    let connection = state.connection(response.connection);
+    let Some(follower) = connection.fetch_config.replica_id else {
+        return;
+    };
+    for partition in response.partitions {
+        let (Some(to), Some(target)) = (partition.diverging_offset(), partition.target(&state.names)) else {
+            continue;
+        };
+        let Some(election) = state
+            .replicas
+            .unclean_election_before(target, response.frame, &state.names)
+        else {
+            continue;
+        };
+        let may_have_been_in_sync = election.previous_isr.is_empty() || election.previous_isr.contains(&follower);
+        let Some(&from) = connection.fetch_offsets.get(&partition.key()) else {
+            continue;
+        };
+        if may_have_been_in_sync && from > to {
+            // A follower may also drop records that it has kept from an earlier, clean change of the leader.
+            let cause = unclean_election(election.leader, target, to, !election.previous_isr.is_empty());
+            out.failure(Component::Partition(target), lost(target, from, to, response.pdu_ref()))
+                .because(cause);
+        }
+    }
+}
+
+/// Adds the partitions that have lost their end.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    let clusters: HashSet<Name> = state
+        .servers
+        .all
+        .values()
+        .filter_map(|server| server.metadata_cluster)
+        .collect();
+    for (target, truncation) in state.truncations.iter() {
+        // Partitions in two clusters have offsets of their own.
+        let client = state.clients.get(truncation.client);
+        if truncation.has_two_logs || client.is_some_and(|client| client.other_cluster.is_some()) {
+            continue;
+        }
+        let election = state
+            .replicas
+            .unclean_election_before(target, truncation.response.frame, &state.names);
+        let is_one_log = truncation
+            .servers
+            .is_none_or(|servers| are_in_one_cluster(servers, clusters.len(), state));
+        let mut failure =
+            lost(target, truncation.from, truncation.to, truncation.response).of_client(truncation.client);
+        if !is_one_log && election.is_none() {
+            let text = say!(
+                "Partition {target} had reached offset {from} on one broker, and then ended at {to} on another",
+                target,
+                from = measured(truncation.from),
+                to = measured(truncation.to)
+            );
+            let remedy = "The capture does not show that both are in the same cluster. If they are, records were lost: check unclean.leader.election.enable, min.insync.replicas and acks";
+            failure = failure.saying(text, remedy).uncertain(true);
+        }
+        out.failure(Component::Partition(target), failure)
+            .maybe_because(election.map(|election| unclean_election(election.leader, target, truncation.to, true)));
+    }
+}
+
+fn lost(target: TopicPartition, from: i64, to: i64, at: PduRef) -> Failure {
+    let text = say!(
+        "Partition {target} has lost records: it had reached offset {from}, and then ended at {to}",
+        target,
+        from = measured(from),
+        to = measured(to)
+    );
+    let remedy = "Check unclean.leader.election.enable, min.insync.replicas and acks";
+    Failure::new(&LOG_TRUNCATED, at)
+        .saying(text, remedy)
+        .lasting(Persistence::Damage)
+}
+
+fn unclean_election(leader: i32, target: TopicPartition, to: i64, is_proven: bool) -> Finding {
+    let text = say!(
+        "Broker {leader} became the leader of {target} in an unclean election, and lacked the records from offset {to} on",
+        leader,
+        target,
+        to = measured(to)
+    );
+    let remedy =
+        "Produce these records again. Check unclean.leader.election.enable, and why all in-sync replicas were down";
+    LOST_IN_UNCLEAN_ELECTION
+        .says(if is_proven { text } else { text.likely() }, remedy)
+        .of(Component::Partition(target))
+        .about(target)
+}
+
+/// Whether Metadata responses show that two servers are brokers of one cluster. They have `cluster_count` cluster ids.
+fn are_in_one_cluster(servers: [Endpoint; 2], cluster_count: usize, state: &State) -> bool {
+    if let [Some(one), Some(other)] = servers.map(|server| state.servers.get(server).metadata_cluster) {
+        return one == other;
+    }
+    let is_advertised = |server: &Endpoint| state.advertised.find(*server, &state.names).is_some();
+    cluster_count <= 1 && servers.iter().all(is_advertised)
+}

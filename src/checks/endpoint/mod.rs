@@ -1,0 +1,126 @@
+//! An endpoint works if connections are accepted, their handshakes succeed, and their requests get a response in time. A
+//! client that sends nothing is a probe.
+
+pub(crate) mod addresses;
+mod churn;
+mod closed;
+mod connect;
+mod encrypted;
+mod foreign;
+mod path;
+mod relevance;
+mod suspect;
+mod tls;
+pub(crate) mod unanswered;
+mod waiting;
+
+use crate::checks::context::{Context, EventContext};
+use crate::diagnosis::component::Component;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::Rule;
+use crate::net::tcp::TcpEvent;
+use crate::net::tls_session::TlsSession;
+use crate::schema::messages::{FIND_COORDINATOR_RESPONSE, METADATA_RESPONSE};
+use crate::state::State;
+use crate::thresholds::REPEATED;
+use crate::util::pdu::FindingId;
+
+/// The rules of each file.
+pub(super) static RULES: &[&[&Rule]] = &[
+    addresses::RULES,
+    churn::RULES,
+    closed::RULES,
+    connect::RULES,
+    foreign::RULES,
+    path::RULES,
+    tls::RULES,
+    unanswered::RULES,
+];
+
+/// Checks a response. The first one after ApiVersions and SASL shows that the endpoint works.
+pub(super) fn on_message(context: &Context, out: &mut Recorder) {
+    let (Some(exchange), false) = (context.exchange, context.is_forwarded) else {
+        return;
+    };
+    let endpoint = context.endpoint();
+    // The broker and the quorum answer for the requests of the control plane.
+    if !context.request_info.is_controller_request() {
+        unanswered::on_response(context, exchange, out);
+    }
+    path::on_response(endpoint, exchange.length.max(context.length), out);
+    if context.state.connection(context.connection).first_regular_response == Some(context.id) {
+        on_served(endpoint, out);
+        foreign::on_served(endpoint, context.client, out);
+        unanswered::on_served(context, out);
+    }
+    if [METADATA_RESPONSE.id, FIND_COORDINATOR_RESPONSE.id].contains(&context.kind.id) {
+        addresses::on_addresses(context, out);
+    }
+}
+
+/// Checks an encrypted response of the recorder's endpoint. After a few of them, the client must be past its login.
+pub(crate) fn on_encrypted_response(session: &TlsSession, out: &mut Recorder) {
+    let endpoint = out.occasion().component;
+    path::on_response(endpoint, 0, out);
+    out.recovery(
+        endpoint,
+        &[&unanswered::ENCRYPTED_UNANSWERED, &unanswered::BROKER_HANGS],
+    );
+    let enough = if session.has_client_hello {
+        encrypted::LOGIN_REQUESTS + 1
+    } else {
+        REPEATED
+    };
+    if session.responses == enough {
+        on_served(endpoint, out);
+    }
+}
+
+/// A new connection that is served ends all that can go wrong before. It says nothing about large messages.
+fn on_served(endpoint: Component, out: &mut Recorder) {
+    out.success(endpoint);
+    let symptoms = [
+        &connect::CANNOT_CONNECT,
+        &connect::HANDSHAKE_INCOMPLETE,
+        &tls::HANDSHAKE_FAILED,
+        &closed::CLOSED_EARLY,
+        &closed::SASL_INCOMPLETE,
+        &unanswered::NO_FIRST_RESPONSE,
+        &unanswered::ENCRYPTED_UNANSWERED,
+    ];
+    out.recovery(endpoint, &symptoms);
+}
+
+/// Checks an event of TCP, TLS or DNS. One event has one cause, so the checks that know more come first, and none guesses
+/// after a `violation` of the protocol.
+pub(super) fn on_event(context: &EventContext, violation: Option<FindingId>, out: &mut Recorder) {
+    addresses::on_event(context, out);
+    connect::on_event(context, out);
+    tls::on_event(context, out);
+    foreign::on_event(context, out);
+    let cause = violation.or_else(|| path::on_event(context, out));
+    if cause.is_none() {
+        unanswered::on_encrypted_event(context, out);
+    }
+
+    if context.closed_by_client().is_some() {
+        unanswered::on_client_close(context, cause, out);
+        churn::on_client_close(context, out);
+    }
+
+    // With TLS, a client may close first after the server's alert.
+    if context.after(TcpEvent::Closed).is_some() {
+        closed::on_close(context, cause, out);
+    }
+}
+
+/// Adds the missing responses, and judges the episodes by what else the capture shows.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    addresses::at_end(state, out);
+    connect::at_end(state, out);
+    path::at_end(state, out);
+    churn::at_end(out);
+    closed::at_end(state, out);
+    relevance::at_end(state, out);
+    unanswered::at_end(state, out);
+}

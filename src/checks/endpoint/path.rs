@@ -1,0 +1,282 @@
+//! Something between a client and a server loses large packets, or forgets idle connections.
+
+use super::encrypted;
+use super::waiting::{given_up, request_of_client};
+use crate::checks::context::EventContext;
+use crate::checks::words::NO_RESPONSE_OUTCOME;
+use crate::diagnosis::component::{Component, Involved};
+use crate::diagnosis::episode::Persistence;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Extent, say};
+use crate::net::correlation::Exchange;
+use crate::net::framing::PduProgress;
+use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, seen};
+use crate::state::State;
+use crate::state::connection::PendingRequest;
+use crate::thresholds::{BRIEF, HANG, SAME_EVENT};
+use crate::util::pdu::FindingId;
+
+rules! {
+    symptom IDLE_CONNECTION_LOST = "idle_connection_lost", "Request is lost on a connection that was idle";
+    symptom TRANSFER_INCOMPLETE = "transfer_incomplete", "Connections are closed in the middle of a large message";
+    symptom DATA_UNACKNOWLEDGED = "data_unacknowledged", "TCP retransmits data without getting an ACK";
+    cause IDLE_CONNECTION_DROPPED = "idle_connection_dropped", Warn, Sequence,
+        "Idle connection was dropped between client and broker", of_connection;
+    note MTU_BLACK_HOLE = "mtu_black_hole", Warn, Sequence,
+        "Large packets get lost, but small ones arrive", of_connection, can_end;
+    note REQUEST_LOST = "request_lost", Warn, Sequence,
+        "Request on an idle connection does not reach the broker", of_connection, can_end, observation;
+}
+
+/// The remedy for idle connections that are dropped.
+const KEEP: &str =
+    "Likely a load balancer, NAT or firewall: set `connections.max.idle.ms` on the clients below its idle timeout";
+
+/// Checks whether an event shows that data gets lost on its way. Returns the cause, which also explains a missing response.
+pub(super) fn on_event(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
+    if let Some(loss) = idle_loss(context) {
+        return Some(on_idle_loss(context, loss, out));
+    }
+    if is_closed_during_large_message(context) {
+        return on_incomplete_transfer(context, out);
+    }
+
+    let tcp = context.after(TcpEvent::DataRetransmitted)?;
+    let is_large = tcp.lost_segment_size[context.side as usize] >= LARGE_SEGMENT;
+    match context.pending_request() {
+        // A whole request in plaintext is judged by its missing response.
+        Some(request) => Some(out.report(why_request_is_lost(context, request, is_large)?)),
+        None => on_unacknowledged(context, is_large, out),
+    }
+}
+
+/// Records a response. `size` is that of the larger message of its exchange in bytes, or 0 if it is unknown.
+pub(super) fn on_response(endpoint: Component, size: u32, out: &mut Recorder) {
+    out.recovery(endpoint, &[&DATA_UNACKNOWLEDGED, &REQUEST_LOST]);
+    if size > 2 * LARGE_SEGMENT {
+        out.recovery(endpoint, &[&MTU_BLACK_HOLE]);
+    }
+}
+
+/// A server that exits loses its idle connections itself.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    let has_exited = |involved: Involved, lost_at| {
+        involved
+            .server
+            .is_some_and(|server| state.servers.get(server).went_down_after(lost_at))
+    };
+    out.revise(&[&IDLE_CONNECTION_LOST], |episode, _| {
+        !has_exited(episode.involved, episode.first.at)
+    });
+    out.withdraw(&IDLE_CONNECTION_DROPPED, |cause| {
+        has_exited(cause.occasion.involved, cause.occurrences.first)
+    });
+}
+
+fn on_idle_loss(context: &EventContext, loss: IdleLoss, out: &mut Recorder) -> FindingId {
+    let endpoint = context.endpoint();
+    if out
+        .current(endpoint, &IDLE_CONNECTION_LOST)
+        .is_some_and(|episode| context.known_server().went_down_after(episode.first.at))
+    {
+        out.retract(endpoint, &IDLE_CONNECTION_LOST);
+    }
+    // A single reset may come from a host that has rebooted.
+    let is_repeated = out.current(endpoint, &IDLE_CONNECTION_LOST).is_some();
+    let text = say!(
+        "{host} lost a request to {server} on a connection that had been idle, {often}",
+        host = context.host(),
+        server = context.server,
+        often = Extent::HowOften
+    );
+    let remedy =
+        "Compare `connections.max.idle.ms` with the idle timeouts of load balancers, NATs and firewalls in between";
+
+    let failure = context
+        .failure(&IDLE_CONNECTION_LOST)
+        .saying(text, remedy)
+        .lasting(Persistence::Damage)
+        .may_be_intended(true)
+        .uncertain(loss == IdleLoss::Reset && !is_repeated)
+        .outcome("closed");
+    let cause = say!(
+        "Idle connections to {server} are likely dropped by a middlebox",
+        server = encrypted::server_name(context)
+    );
+    out.failure(endpoint, failure)
+        .because(IDLE_CONNECTION_DROPPED.says(cause.likely(), KEEP))
+}
+
+/// Small packets do not get lost if the server accepts new connections in between.
+fn on_incomplete_transfer(context: &EventContext, out: &mut Recorder) -> Option<FindingId> {
+    let text = say!(
+        "A connection from {host} to {server} was closed in the middle of a large message {often}",
+        host = context.host(),
+        server = context.server,
+        often = Extent::HowOften
+    );
+    let remedy = "Check the MTU and the speed of all links in between";
+
+    let failure = context
+        .failure(&TRANSFER_INCOMPLETE)
+        .saying(text, remedy)
+        .normal_for(BRIEF)
+        .outcome(NO_RESPONSE_OUTCOME);
+    let mut episode = out.failure(context.endpoint(), failure);
+    let is_reachable = episode.attempts > 1 && context.known_server().accepted_frame > episode.first.at.frame;
+    is_reachable.then(|| episode.because(only_small_packets(context)))
+}
+
+/// A client does not send the rest of a request as long as its first segment is not acknowledged.
+fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder) -> Option<FindingId> {
+    let connection = context
+        .connection
+        .filter(|connection| !connection.is_one_way && !connection.is_closed())?;
+    let is_readable = connection.exchanges.has_seen_response();
+    if !is_readable && !connection.undecrypted()?.has_short_record {
+        return None;
+    }
+    let text = say!(
+        "{host} retransmitted data to {server} {often}, without getting a response",
+        host = context.host(),
+        server = context.server,
+        often = Extent::HowOften
+    );
+    let remedy = "Check the host of the server, and the firewalls and the MTU in between";
+
+    let failure = context
+        .failure(&DATA_UNACKNOWLEDGED)
+        .saying(text, remedy)
+        .lasting(Persistence::Final)
+        .normal_for(HANG)
+        .outcome(NO_RESPONSE_OUTCOME);
+    let mut episode = out.failure(context.endpoint(), failure);
+
+    if encrypted::has_lost_request(context) {
+        return Some(episode.because(lost_when_idle(context)));
+    }
+    if !is_readable || episode.seen().duration() < HANG {
+        return None;
+    }
+    let cause = say!(
+        "A request does not reach {server}: TCP keeps retransmitting its first segment",
+        server = context.server
+    );
+    let remedy = if is_large {
+        "Is the host down, a firewall in between, or the MTU of a link too small?"
+    } else {
+        "Is the host down, or has a firewall, NAT or load balancer dropped the connection?"
+    };
+    Some(episode.because(REQUEST_LOST.says(cause, remedy)))
+}
+
+/// The cause for a request that TCP keeps retransmitting.
+fn why_request_is_lost(context: &EventContext, request: &Exchange<PendingRequest>, is_large: bool) -> Option<Finding> {
+    if context.at.time - request.sent_at < HANG {
+        return None;
+    }
+    let exchanges = &context.connection?.exchanges;
+    let server = context.known_server();
+    let is_reachable = server.accepted_frame > context.state.pdus.frame(request.request)?;
+    // On an idle connection, a small request may be lost as well.
+    let was_busy = exchanges.has_seen_response() && exchanges.idle_time_before(request) < IDLE_THRESHOLD;
+    if was_busy && is_reachable && is_large {
+        return Some(only_small_packets(context));
+    }
+    // What becomes of a new connection says more.
+    let has_tried_again = is_reachable || server.unreachable_frame > server.accepted_frame;
+    (lost_call(context)?.request == request.request && !has_tried_again).then(|| lost_when_idle(context))
+}
+
+fn only_small_packets(context: &EventContext) -> Finding {
+    let cause = say!(
+        "Large packets between {host} and {server} get lost, but small ones arrive",
+        host = context.client.host,
+        server = context.server
+    );
+    let remedy = "Check the MTU of all links in between (VPN, tunnel, overlay network), and let ICMP through firewalls";
+    MTU_BLACK_HOLE.says(cause, remedy)
+}
+
+fn lost_when_idle(context: &EventContext) -> Finding {
+    let cause = say!(
+        "An idle connection to {server} was dropped, or the broker is unreachable",
+        server = encrypted::server_name(context)
+    );
+    REQUEST_LOST.says(cause, KEEP)
+}
+
+/// Whether a connection ends although a large segment is still being retransmitted, or although the client has long had
+/// only the start of a large response. Kafka sends the header of a response in a small segment of its own.
+fn is_closed_during_large_message(context: &EventContext) -> bool {
+    let (Some(tcp), Some(connection)) = (context.after(TcpEvent::Closed), context.connection) else {
+        return false;
+    };
+    if !connection.exchanges.has_seen_response() {
+        return false;
+    }
+    if tcp.lost_segment_size.iter().any(|size| *size >= LARGE_SEGMENT) {
+        return true;
+    }
+    let server = context.side.other() as usize;
+    let progress = tcp.sent[server].and_then(|sent| connection.flows[server].partial_pdu_progress(sent));
+    let is_cut = progress
+        .is_some_and(|PduProgress { size, sent }| sent < LARGE_SEGMENT && size.saturating_sub(sent) >= LARGE_SEGMENT);
+    let has_waited = context
+        .pending_request()
+        .is_some_and(|request| context.at.time - request.sent_at >= LOSS_TIMEOUT);
+    is_cut && has_waited && tcp.sender == context.side && !context.may_lack_answer()
+}
+
+/// The request of this host that still has not reached the server, on an idle connection.
+fn lost_call<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
+    let (connection, request) = context
+        .state
+        .clients
+        .lost_requests
+        .get(&(context.client.host, context.server))?;
+    context
+        .state
+        .connection(*connection)
+        .exchanges
+        .next_expected()
+        .filter(|call| call.request == *request && !context.known_server().is_controller)
+}
+
+/// How a request on an idle connection is lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum IdleLoss {
+    /// The request gets a reset.
+    Reset,
+    /// The request is never acknowledged, and the client gives the connection up.
+    GivenUp,
+}
+
+/// Detects the event that shows that a request was lost on a connection that had been idle.
+fn idle_loss(context: &EventContext) -> Option<IdleLoss> {
+    // If a new connection works, something in between has forgotten the old one.
+    let is_replaced = context.after(TcpEvent::Accepted).is_some() && lost_call(context).is_some();
+    if is_replaced || encrypted::replaces_lost_connection(context) {
+        return Some(IdleLoss::GivenUp);
+    }
+    let tcp = context.after(TcpEvent::Closed)?;
+    if context
+        .connection?
+        .exchanges
+        .idle_time_before(request_of_client(context)?)
+        < IDLE_THRESHOLD
+    {
+        return None;
+    }
+    if tcp.sender != context.side && tcp.has(seen::RST) && !tcp.has(seen::FIN) {
+        // A server that exits resets its busy connections, too.
+        let closed_busy_at = context.known_server().closed_busy_connection_at;
+        let is_exiting = closed_busy_at.is_some_and(|time| context.at.time - time < SAME_EVENT);
+        return if is_exiting { None } else { Some(IdleLoss::Reset) };
+    }
+    given_up(context)
+        .filter(|unacknowledged| *unacknowledged > 1)
+        .map(|_| IdleLoss::GivenUp)
+}

@@ -1,0 +1,185 @@
+//! TLS handshakes that fail, and connections that nobody can read.
+
+use crate::checks::context::{EventContext, NetworkEvent};
+use crate::diagnosis::component::Component;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
+use crate::net::certificate::Certificate;
+use crate::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
+use crate::state::connection::Connection;
+use crate::util::name::{Endpoint, NameKind};
+use crate::util::time::Timestamp;
+
+rules! {
+    symptom HANDSHAKE_FAILED = "handshake_failed", "TLS handshake fails";
+    cause TLS_HANDSHAKE_FAILED = "tls_handshake_failed", Warn, Sequence, "TLS handshake failed", of_connection;
+    event TLS_UNREADABLE = "tls_unreadable", Note, Undecoded,
+        "Encrypted connections cannot be read without their secrets", of_connection;
+}
+
+/// Checks an event of TLS.
+pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
+    let NetworkEvent::Tls(event) = context.event else {
+        return;
+    };
+    match event {
+        // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
+        TlsEvent::Established if !context.may_lack_answer() => out.recovery(context.endpoint(), &[&HANDSHAKE_FAILED]),
+        TlsEvent::Failed(handshake) => {
+            let text = say!(
+                "The handshake of {host} with {server} failed {often}",
+                host = context.host(),
+                server = context.server,
+                often = Extent::HowOften
+            );
+            let remedy = "Compare `security.protocol` and the TLS settings of both sides";
+
+            let failure = context.failure(&HANDSHAKE_FAILED).saying(text, remedy);
+            let (cause, remedy) = explain(handshake, context);
+            let cause = TLS_HANDSHAKE_FAILED.says(cause, remedy).once_per(handshake.cause);
+            out.failure(context.endpoint(), failure.outcome("TLS failed"))
+                .because(cause);
+        }
+        TlsEvent::Undecrypted { has_start } => unreadable(context, *has_start, out),
+        _ => {}
+    }
+}
+
+/// That is no problem, but it explains why there are no messages.
+fn unreadable(context: &EventContext, has_start: bool, out: &mut Recorder) {
+    let Some(session) = context.connection.and_then(Connection::undecrypted) else {
+        return;
+    };
+    let lacks = if has_start {
+        "the capture has no TLS secrets for this one"
+    } else {
+        "the capture lacks the start of this one"
+    };
+    let server = context.state.server_by_sni(context.server, session);
+    let text = say!("{server} encrypts its connections (TLS), and {lacks}", server, lacks);
+    // It does not matter whose connections they are.
+    let any_client = Component::Endpoint {
+        client_host: context.server.host,
+        server: context.server,
+    };
+    let finding = TLS_UNREADABLE.says(text, "To decrypt TLS, see docs/tls.md");
+    out.report(finding.of(any_client).once_per(context.server));
+}
+
+/// The cause, and what to do.
+fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence) {
+    let server = context.server;
+    let client = context.client.host;
+    let (cause, remedy) = match failure.cause {
+        TlsFailureCause::ServerCertificate => {
+            return out_of_date(failure, server, context).unwrap_or_else(|| server_certificate(failure, context));
+        }
+        TlsFailureCause::ClientCertificate => match out_of_date(failure, Endpoint::host_only(client), context) {
+            Some(words) => return words,
+            None => (
+                say!("{server} rejects the certificate of {client}", server, client).symptom(),
+                "Does the truststore of the server have its CA, and is it still valid? See the server log",
+            ),
+        },
+        TlsFailureCause::NoClientCertificate => (
+            say!(
+                "{client} sends no certificate, but {server} requires one",
+                client,
+                server
+            ),
+            "Its keystore has none, or none whose CA is in the truststore of this server",
+        ),
+        TlsFailureCause::NoCommonVersionOrCipher if failure.alert == Some(alert::PROTOCOL_VERSION) => (
+            say!(
+                "{client} and {server} have no common TLS version",
+                client = Argument::Party(client),
+                server
+            ),
+            "Compare ssl.enabled.protocols of both sides",
+        ),
+        TlsFailureCause::NoCommonVersionOrCipher => (
+            say!(
+                "{client} and {server} have no common TLS cipher",
+                client = Argument::Party(client),
+                server
+            ),
+            "Compare ssl.cipher.suites of both sides, and check that the keystore of the server has a key",
+        ),
+    };
+    (cause, remedy.into())
+}
+
+fn server_certificate(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence) {
+    let server = context.server;
+    let client = Argument::Party(context.client.host);
+    let name = |host: &str| context.state.names.intern(NameKind::Host, host.as_bytes());
+    let refuses = say!("{client} rejects the certificate of {server}", client, server);
+    let is_other = |certificate: &&Certificate| {
+        !certificate.names.is_empty()
+            && failure
+                .host
+                .as_deref()
+                .is_some_and(|host| !certificate.matches_host(host))
+    };
+    match (
+        failure.alert,
+        failure.host.as_deref().map(name),
+        failure.certificate.as_ref().filter(is_other),
+    ) {
+        (Some(alert::UNKNOWN_CA), ..) => (
+            say!("{refuses}: unknown authority (CA)", refuses),
+            "Add its CA to ssl.truststore.location of the clients".into(),
+        ),
+        (_, Some(host), Some(Certificate { names, .. })) => {
+            let more = if names.len() > 2 { " ..." } else { "" };
+            let first = name(&names[0]);
+            let second = names.get(1).map(|second| say!(", {second}", second = name(second)));
+            let cause = say!(
+                "The certificate of {server} is not for {host}, only for {first}{second}{more}",
+                server,
+                host,
+                first,
+                second,
+                more
+            );
+            (cause, "Clients must use a name that is in the certificate".into())
+        }
+        (_, Some(host), None) => (
+            refuses.symptom(),
+            say!(
+                "Check that it is for {host}, its dates, and the truststore of the client",
+                host
+            ),
+        ),
+        (_, None, _) => (
+            refuses.symptom(),
+            "Check its host names, its dates, and the truststore of the client".into(),
+        ),
+    }
+}
+
+/// The words if a refused certificate is not valid at the time of the frame.
+fn out_of_date(failure: &TlsFailure, owner: Endpoint, context: &EventContext) -> Option<(Sentence, Sentence)> {
+    let valid = &failure.certificate.as_ref()?.validity;
+    let [start, end] = [valid.start, valid.end].map(Timestamp::from_secs);
+    if context.at.time > end {
+        let cause = say!(
+            "The certificate of {owner} expired on {day}",
+            owner,
+            day = Argument::Day(end)
+        );
+        return Some((cause, "Renew it in the keystore there (ssl.keystore.location)".into()));
+    }
+    (context.at.time < start).then(|| {
+        let cause = say!(
+            "The certificate of {owner} is only valid from {day} on",
+            owner,
+            day = Argument::Day(start)
+        );
+        (
+            cause,
+            "Is the clock wrong there, or where the certificate was made?".into(),
+        )
+    })
+}

@@ -1,0 +1,438 @@
+//! A server responds late or not at all, or its client does not wait for the response.
+
+use super::closed::is_unserved;
+use super::connect::CONTROLLER_UNREACHABLE;
+use super::encrypted;
+use super::path::{MTU_BLACK_HOLE, REQUEST_LOST};
+use super::suspect::Suspect;
+use super::waiting::{given_up, is_response_under_way, request_of_client, why_late};
+use crate::checks::context::{Context, EventContext};
+use crate::checks::words::{NO_RESPONSE_OUTCOME, the_client};
+use crate::diagnosis::component::Component;
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::{Rule, rules};
+use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
+use crate::facts::client::ClientKey;
+use crate::net::correlation::Exchange;
+use crate::net::framing::Framer;
+use crate::net::tcp::LOSS_TIMEOUT;
+use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST};
+use crate::state::State;
+use crate::state::connection::{Connection, PendingRequest, SaslTurn, is_workload_api};
+use crate::state::occurrences::Occurrences;
+use crate::thresholds::{BRIEF, CONNECT_TIMEOUT, HANG, LATE_RESPONSE, REPEATED, RESPONSE_TIMEOUT, STALE};
+use crate::util::name::Endpoint;
+use crate::util::pdu::{FindingId, FrameRef, PduRef};
+use crate::util::time::TimeDelta;
+
+rules! {
+    symptom SLOW_RESPONSES = "slow_responses", "Responses are late";
+    symptom NO_RESPONSE = "no_response", "Request has no response at the end of the capture";
+    symptom NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response";
+    symptom ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response";
+    symptom CLOSED_BEFORE_RESPONSE = "closed_before_response", "Client closes the connection before a response is due";
+    note BROKER_HANGS = "broker_hangs", Warn, Sequence,
+        "Broker receives requests but does not respond", of_connection, can_end, observation;
+    cause SASL_NO_RESPONSE = "sasl_no_response", Note, Sequence,
+        "SASL authentication got no response", of_connection, observation;
+    cause CONTROLLER_UNRESPONSIVE = "controller_unresponsive", Warn, Sequence,
+        "Controller accepts connections but does not respond", of_connection, observation;
+    cause REQUEST_ABANDONED = "request_abandoned", Note, Sequence,
+        "Client abandoned a request that got no response", of_connection, observation;
+    cause TIMEOUT_TOO_SHORT = "request_timeout_too_short", Warn, Sequence,
+        "Client times out before the broker can respond", of_connection, observation;
+}
+
+/// The findings about an endpoint that explain any missing response there.
+static CAUSES_OF_SILENCE: [&Rule; 6] = [
+    &BROKER_HANGS,
+    &CONTROLLER_UNRESPONSIVE,
+    &CONTROLLER_UNREACHABLE,
+    &SASL_NO_RESPONSE,
+    &MTU_BLACK_HOLE,
+    &REQUEST_LOST,
+];
+
+/// Checks whether the response to a client is in time.
+pub(super) fn on_response(context: &Context, exchange: &Exchange<PendingRequest>, out: &mut Recorder) {
+    let state = context.state;
+    let connection = state.connection(context.connection);
+    let late = late_response(
+        exchange,
+        connection,
+        context.client,
+        context.server,
+        context.pdu_ref(),
+        state,
+    );
+    out.recovery_of(context.requests(), Detail::Server(context.server), |failure| {
+        *failure.symptom != SLOW_RESPONSES || late.is_none()
+    });
+    if let Some(failure) = late {
+        out.failure(context.requests(), failure)
+            .inherit(context.endpoint(), Detail::Whole, &CAUSES_OF_SILENCE);
+    }
+    // Other threads of a broker that hangs may still respond to Metadata requests, and to other clients.
+    if is_workload_api(context.kind.key) {
+        out.recovery_of(context.endpoint(), Detail::Whole, |failure| {
+            *failure.symptom == BROKER_HANGS && failure.involved.client == Some(context.client)
+        });
+    }
+}
+
+/// These requests are not repeated on a connection, so no prompt response would end their lateness.
+pub(super) fn on_served(context: &Context, out: &mut Recorder) {
+    for request in [
+        &API_VERSIONS_REQUEST,
+        &SASL_HANDSHAKE_REQUEST,
+        &SASL_AUTHENTICATE_REQUEST,
+    ] {
+        let client = Component::Client(context.client, Some(request.key));
+        out.recovery_of(client, Detail::Server(context.server), |failure| {
+            *failure.symptom == SLOW_RESPONSES
+        });
+    }
+}
+
+/// Checks a connection that its client closes. `known_cause` is one that an earlier check has found in the same event.
+pub(super) fn on_client_close(context: &EventContext, known_cause: Option<FindingId>, out: &mut Recorder) {
+    let (component, failure) = if let Some((api, failure)) = abandoned(context) {
+        (Component::Client(context.client, Some(api)), failure)
+    } else if let Some(failure) = no_first_response(context, out) {
+        (context.endpoint(), failure)
+    } else {
+        return;
+    };
+    let mut episode = out.failure(component, failure);
+    episode.explained_by(known_cause.or_else(|| context.connection?.fatal_violation));
+    if known_cause.is_none() {
+        let streak = episode.streak;
+        let cause = hangs(context)
+            .or_else(|| during_login(context))
+            .or_else(|| silent(context, streak))
+            .or_else(|| why_abandoned(context, streak));
+        episode.maybe_because(cause);
+    }
+    episode.inherit(context.endpoint(), Detail::Whole, &CAUSES_OF_SILENCE);
+}
+
+/// Checks whether an event shows that an encrypted request has had no response.
+pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
+    let Some((server, waited)) = encrypted::unanswered_request(context) else {
+        return;
+    };
+    let text = say!(
+        "{host} waited in vain for an encrypted response of {server} {often}",
+        host = context.host(),
+        server = context.server,
+        often = Extent::HowOften
+    );
+    let remedy = "Check the load and the log of the server, and any load balancer in between";
+
+    let mut failure = context
+        .failure(&ENCRYPTED_UNANSWERED)
+        .saying(text, remedy)
+        .outcome(NO_RESPONSE_OUTCOME);
+    if waited >= CONNECT_TIMEOUT {
+        failure = failure.lasting(Persistence::Final);
+    }
+    let mut episode = out.failure(context.endpoint(), failure);
+    if waited >= CONNECT_TIMEOUT || (episode.attempts >= REPEATED && episode.seen().duration() >= CONNECT_TIMEOUT) {
+        let cause = say!("{server} receives encrypted requests but does not respond", server);
+        let remedy = "It likely hangs: check its process, its load, its disks and its log. If it is a load balancer, check its targets";
+        episode.because(BROKER_HANGS.says(cause, remedy));
+    }
+}
+
+/// Adds the requests that have no response.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    for connection in state.connections() {
+        missing_response(connection, state, out);
+    }
+}
+
+/// The API key and the failure of a request that its client gives up on a connection that has worked.
+fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
+    let connection = context
+        .connection
+        .filter(|connection| connection.first_regular_response.is_some())?;
+    let request = context
+        .pending_request()
+        .filter(|request| !request.fact.info.is_controller_request())?;
+    let (api, _) = request.api;
+    let at = PduRef::new(request.request, context.at);
+    if let Some(failure) = late_response(request, connection, context.client, context.server, at, context.state) {
+        let failure = failure.setback().outcome(NO_RESPONSE_OUTCOME);
+        return Some((api, failure.final_after(HANG + connection.max_wait_of(api))));
+    }
+    abandoned_request(context)?;
+    let text = say!(
+        "{who} closed its connection to {server} before the {api} response was due, {often}",
+        who = the_client(context.client),
+        server = context.server,
+        api = api_name(api),
+        often = Extent::HowOften
+    );
+    let remedy = "Check `request.timeout.ms`";
+
+    let failure = context.failure(&CLOSED_BEFORE_RESPONSE).saying(text, remedy);
+    Some((api, failure.of(Detail::Server(context.server)).normal_for(STALE)))
+}
+
+/// The failure of a new connection that its client gives up.
+fn no_first_response(context: &EventContext, engine: &Engine) -> Option<Failure> {
+    let sent = overdue_request(context, engine);
+    let is_waiting = context.is_unanswered()
+        || (context.pending_sasl_step() == Some(SaslTurn::Server) && !context.may_lack_answer());
+    if sent.is_none() && !(is_waiting && Suspect::controller(context).is_some()) {
+        return None;
+    }
+
+    let text = say!(
+        "{host} closed a new connection to {server} that had not been served, {often}",
+        host = context.host(),
+        server = context.server,
+        often = Extent::HowOften
+    );
+    let remedy = "Check the load and the log of the server, and any load balancer in between";
+
+    let failure = context.failure(&NO_FIRST_RESPONSE).saying(text, remedy);
+    let failure = match sent {
+        Some(sent) => failure.since(sent).final_after(HANG),
+        // The client may just be impatient, so this only counts for a cause.
+        None => failure.separate_for("early").only_for_cause(),
+    };
+    Some(failure.outcome(NO_RESPONSE_OUTCOME))
+}
+
+/// The frame of the request on a new connection, if its response is late.
+fn overdue_request(context: &EventContext, engine: &Engine) -> Option<FrameRef> {
+    let request = context.pending_request().filter(|request| !request.waits_for_group())?;
+    let allowed = context.connection?.max_wait_of(request.api.0) + LATE_RESPONSE;
+    if !is_unserved(context, engine) || context.at.time - request.sent_at < allowed {
+        return None;
+    }
+    context.state.pdus.frame_ref(request.request)
+}
+
+fn hangs(context: &EventContext) -> Option<Finding> {
+    given_up(context).filter(|unacknowledged| *unacknowledged <= 1)?;
+    let request = context.pending_request()?;
+    let cause = say!(
+        "{server} receives {api} requests but does not respond to them",
+        server = context.server,
+        api = api_name(request.api.0)
+    );
+    Some(BROKER_HANGS.says(cause, why_late(request)))
+}
+
+fn during_login(context: &EventContext) -> Option<Finding> {
+    if context.pending_sasl_step()? != SaslTurn::Server {
+        return None;
+    }
+    let cause = say!(
+        "{server} did not respond to SASL authentication before the client closed the connection",
+        server = context.server
+    );
+    let remedy = "If this repeats, check its load, and the service that verifies credentials (LDAP, OAuth, Kerberos)";
+    Some(SASL_NO_RESPONSE.says(cause, remedy))
+}
+
+fn silent(context: &EventContext, streak: Occurrences) -> Option<Finding> {
+    if !context.is_unanswered() {
+        return None;
+    }
+    let suspect = Suspect::controller(context)?;
+
+    let cause = say!(
+        "{server} accepts connections but does not respond",
+        server = context.server
+    );
+    let remedy = "The controller likely hangs: check its process and its load";
+    let has_lasted = streak.count >= REPEATED && streak.duration() >= BRIEF;
+    (suspect.is_certain && has_lasted).then(|| CONTROLLER_UNRESPONSIVE.says(cause, remedy))
+}
+
+/// The request that a client gives up by closing its connection, after the broker has had it for a while.
+fn abandoned_request<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
+    let tcp = context.closed_by_client()?;
+    // The FIN counts as one byte.
+    let has_arrived = tcp.unacknowledged[context.side as usize].is_some_and(|bytes| bytes <= 1);
+    if !has_arrived || context.may_lack_answer() || !context.connection?.exchanges.has_seen_response() {
+        return None;
+    }
+    // Each consumer that exits gives up its last Fetch request at once.
+    request_of_client(context)
+        .filter(|request| is_workload_api(request.api.0) && context.at.time - request.sent_at >= LOSS_TIMEOUT)
+}
+
+fn why_abandoned(context: &EventContext, streak: Occurrences) -> Option<Finding> {
+    let call = abandoned_request(context)?;
+    let connection = context.connection?;
+    if is_response_under_way(context) {
+        return None;
+    }
+    let key = call.api.0;
+    let waited = context.at.time - call.sent_at;
+    let who = the_client(context.client);
+    let server = context.server;
+    let api = api_name(key);
+    let seconds = Argument::Measure(waited.as_secs_f64().round() as i64);
+    let wait = connection.max_wait_of(key);
+    if waited >= wait + LATE_RESPONSE && !call.waits_for_group() {
+        let cause = say!(
+            "{server} did not respond to a {api} request within {seconds} s, so {client} gave up",
+            server,
+            api,
+            seconds,
+            client = context.client
+        );
+        return Some(REQUEST_ABANDONED.says(cause, why_late(call)));
+    } else if streak.count >= REPEATED && streak.duration() >= STALE {
+        let cause = say!(
+            "{who} times out on each {api} request after {seconds} s, before {server} responds",
+            who,
+            api,
+            seconds,
+            server
+        );
+        let remedy = if waited < wait {
+            say!(
+                "The request lets the broker wait {wait}: lower `fetch.max.wait.ms`, or raise `request.timeout.ms`",
+                wait
+            )
+        } else {
+            say!("Raise `request.timeout.ms`")
+        };
+        return Some(TIMEOUT_TOO_SHORT.says(cause, remedy));
+    }
+    None
+}
+
+/// The failure of a request that has waited too long at `at`, or `None` if it has not.
+fn late_response(
+    request: &Exchange<PendingRequest>,
+    connection: &Connection,
+    client: ClientKey,
+    server: Endpoint,
+    at: PduRef,
+    state: &State,
+) -> Option<Failure> {
+    // A server handles the requests of a connection one by one.
+    let started_at = connection
+        .latency
+        .accounted_until
+        .map_or(request.sent_at, |previous| previous.max(request.sent_at));
+    let latency = at.time - started_at - connection.max_wait_of(request.api.0);
+    if latency < LATE_RESPONSE || request.waits_for_group() || !connection.is_complete() {
+        return None;
+    }
+    let sent = state.pdus.pdu_ref(request.request)?;
+    if state.clock.is_interrupted_since(sent.frame) {
+        return None;
+    }
+    let first = if started_at == request.sent_at { sent } else { at };
+    let text = say!(
+        "{client} waited long for the {api} response of {server} {often}, {last_for} {latency}",
+        last_for = Extent::LastFor,
+        server,
+        api = api_name(request.api.0),
+        client,
+        often = Extent::HowOften,
+        latency = Argument::Time(latency)
+    );
+    let remedy = "The latency breakdown (--table latency) shows whether the network or the broker takes the time";
+    let failure = Failure::new(&SLOW_RESPONSES, at).saying(text, remedy);
+    Some(failure.of(Detail::Server(server)).since(first))
+}
+
+/// The request on a connection that is a problem if it waits long enough. Returns `None` if there is none, or if its
+/// response may be missing from the capture.
+pub(crate) fn outstanding_request(connection: &Connection) -> Option<&Exchange<PendingRequest>> {
+    let is_captured_completely = connection.has_server_data
+        && !connection.gaps.may_hide_response()
+        && connection.flows.iter().all(Framer::is_between_messages);
+    if !is_captured_completely || connection.is_closed() {
+        return None;
+    }
+    let request = connection.exchanges.next_expected()?;
+    if request.fact.is_complete && !request.waits_for_group() {
+        Some(request)
+    } else {
+        None
+    }
+}
+
+/// Records the oldest request of a connection, if it is overdue.
+fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) -> Option<()> {
+    let request = outstanding_request(connection)?;
+    let sent = state.pdus.pdu_ref(request.request)?;
+    let side = connection.client?;
+    let client = connection.client_key(side, request.request);
+    let server = connection.endpoints[side.other() as usize];
+    let (api, _) = request.api;
+    if state.clock.is_interrupted_since(sent.frame) || is_replaced(request, client, server, state) {
+        return None;
+    }
+
+    // Each recording of a consumer ends while a Fetch request waits, and it may have been merged with a longer one.
+    let is_retransmitted = connection.retransmitted_at.is_some_and(|at| at > request.sent_at);
+    let allowed = connection.max_wait_of(api);
+    let mut until = state.now;
+    if allowed > TimeDelta::ZERO && !is_retransmitted {
+        let activities = state.connections_of(client).filter_map(|other| other.activity);
+        until = until.min(activities.map(|activity| activity.last_request_at).max()?);
+    }
+    let overdue = state.clock.observed_time(request.sent_at, until) - allowed;
+    if overdue < STALE {
+        return None;
+    }
+
+    let text = say!(
+        "{server} has not responded to a {api} request of client {client} for {seconds} s",
+        server,
+        api = api_name(api),
+        client,
+        seconds = Extent::Seconds
+    );
+    let remedy = if is_retransmitted {
+        "TCP retransmits it without getting an ACK: check the host, and firewalls in between"
+    } else {
+        "Unless it waits for its followers (acks=all), it may hang: check its load, its disks and its log"
+    };
+    let mut failure = Failure::new(&NO_RESPONSE, sent)
+        .saying(text, remedy)
+        .of(Detail::Server(server))
+        .lasting(Persistence::Held)
+        .uncertain(overdue < RESPONSE_TIMEOUT && !is_retransmitted);
+    if is_retransmitted {
+        failure = failure.outcome(NO_RESPONSE_OUTCOME);
+    }
+    let mut episode = out.failure(Component::Client(client, Some(api)), failure);
+    episode.explained_by(connection.fatal_violation);
+    episode.inherit(
+        Component::Endpoint {
+            client_host: client.host,
+            server,
+        },
+        Detail::Whole,
+        &CAUSES_OF_SILENCE,
+    );
+    Some(())
+}
+
+/// Whether a client has given a connection up without closing it, and has sent the same request on a new one.
+fn is_replaced(request: &Exchange<PendingRequest>, client: ClientKey, server: Endpoint, state: &State) -> bool {
+    let Some(client) = state.clients.get(client) else {
+        return false;
+    };
+    state.activity_of(client).any(|(other, activity)| {
+        other.endpoints.contains(&server)
+            && other.has_worked()
+            && activity.api.0 == request.api.0
+            && other.first_regular_response > Some(request.request)
+    })
+}

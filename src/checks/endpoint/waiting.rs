@@ -1,0 +1,61 @@
+//! The request of a client that waits when its connection ends.
+
+use crate::checks::context::EventContext;
+use crate::net::correlation::Exchange;
+use crate::net::tcp::LOSS_TIMEOUT;
+use crate::schema::messages::PRODUCE_REQUEST;
+use crate::state::connection::PendingRequest;
+use crate::thresholds::HANG;
+
+/// The request that waits, if it is that of a broker's client that is not logging in.
+pub(crate) fn request_of_client<'a>(context: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
+    context.pending_request().filter(|call| {
+        !call.fact.info.is_controller_request()
+            && context.pending_sasl_step().is_none()
+            && !context.known_server().is_controller
+    })
+}
+
+/// If the client closes the connection because it has waited too long: the number of its bytes that the server has not received. The FIN
+/// counts as one.
+pub(crate) fn given_up(context: &EventContext) -> Option<u32> {
+    let tcp = context.closed_by_client()?;
+    let call = request_of_client(context)?;
+    let connection = context.connection?;
+    // Old clients do not ask for the versions, so nothing is known of their connections.
+    let is_kafka = connection.session.has_sent_api_versions || connection.exchanges.has_seen_response();
+    let is_late =
+        context.at.time - call.sent_at >= HANG + connection.max_wait_of(call.api.0) && !call.waits_for_group();
+    if !is_kafka || !is_late || is_response_under_way(context) || context.may_lack_answer() {
+        return None;
+    }
+    tcp.unacknowledged[context.side as usize]
+}
+
+/// Whether the server has sent a part of a response, or bytes that start no message. Then it is not silent.
+pub(crate) fn is_response_under_way(context: &EventContext) -> bool {
+    let server = context.side.other() as usize;
+    context
+        .connection
+        .is_some_and(|connection| !connection.flows[server].is_between_messages())
+}
+
+/// Why a server may have received a request and not answered it.
+pub(crate) fn why_late(call: &Exchange<PendingRequest>) -> &'static str {
+    if call.fact.info.produce().is_some_and(|sending| sending.is_acks_all) {
+        "With acks=all it waits for its followers: check that they keep up. Otherwise it hangs: check its load, its disks and its log"
+    } else {
+        "The server likely hangs: check its load, its disks and its log"
+    }
+}
+
+/// Whether the server closes a connection right after records with acks=0. A broker has no other way to reject them.
+pub(crate) fn is_closed_after_records(context: &EventContext) -> bool {
+    let (Some(_), Some(connection)) = (context.closed_by_server(), context.connection) else {
+        return false;
+    };
+    let is_recent_produce = connection
+        .activity
+        .is_some_and(|work| work.api.0 == PRODUCE_REQUEST.key && context.at.time - work.last_request_at < LOSS_TIMEOUT);
+    connection.is_one_way && is_recent_produce
+}

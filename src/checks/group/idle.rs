@@ -1,0 +1,200 @@
+//! A member has nothing to do, or does nothing.
+
+use super::leaving::is_settled;
+use crate::checks::context::Context;
+use crate::checks::words::consumer;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Extent, say};
+use crate::facts::group::{GroupResponse, PendingGroupRequest};
+use crate::net::correlation::Exchange;
+use crate::schema::messages::{FETCH_REQUEST, HEARTBEAT_REQUEST, LIST_OFFSETS_REQUEST, SHARE_GROUP_HEARTBEAT_RESPONSE};
+use crate::state::State;
+use crate::state::client::Client;
+use crate::state::connection::Connection;
+use crate::state::group::GroupMember;
+use crate::thresholds::{BRIEF, PATIENCE, STALE};
+use crate::util::name::{Name, NameKind};
+use crate::util::pdu::PduRef;
+
+rules! {
+    symptom MEMBER_WITHOUT_PARTITION = "member_without_partition", "Consumer has no partition", state;
+    symptom MEMBER_IDLE = "member_idle", "Consumer sends heartbeats but does not fetch", state;
+    symptom SOURCE_TOPICS_MISSING = "source_topics_missing", Warn, Sequence,
+        "Source topics of a Streams application are missing", can_end;
+    note NO_COMMON_VERSION = "no_common_version", Warn, Sequence,
+        "Consumer supports no version of Fetch that Kafka 4 accepts";
+}
+
+/// Checks whether a member has a partition after a successful response.
+pub(super) fn on_success(
+    context: &Context,
+    request: &PendingGroupRequest,
+    response: &GroupResponse,
+    out: &mut Recorder,
+) {
+    let group = request.group;
+    let Some(member) = context.state.member(group, request.member) else {
+        return;
+    };
+    if context.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id || !context.is_complete {
+        return;
+    }
+    let assigned = response.assigned_partitions(context.kind, &context.state.names);
+    let new_count = assigned.map(|partitions| partitions.len() as u32);
+    if new_count > Some(0) {
+        out.recovery_of(Component::Group(group), Detail::Whole, |failure| {
+            *failure.symptom == MEMBER_WITHOUT_PARTITION && failure.involved.client == Some(context.client)
+        });
+    } else if new_count.or(member.assigned.map(|(count, _)| count)) == Some(0) {
+        let text = say!(
+            "{who} had no partition in group {group} {long}, so it gets no records",
+            who = consumer(context.client),
+            group,
+            long = Extent::HowLong
+        );
+        let remedy =
+            "That is so if the group has more members than partitions, or if no topic matches the subscription";
+
+        let failure = Failure::new(&MEMBER_WITHOUT_PARTITION, context.pdu_ref())
+            .saying(text, remedy)
+            .of_client(context.client);
+        out.failure(Component::Group(group), failure.normal_for(STALE).may_be_intended(true));
+    }
+}
+
+/// Adds the first idle member of each stable group.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    out.resolve(&[&SOURCE_TOPICS_MISSING], is_settled);
+    for (name, group) in state.groups.iter().filter(|(_, group)| group.rebalance.is_none()) {
+        for member in group.live_members(state.now) {
+            if let Some(failure) = idle_member(name, member, state) {
+                let heartbeats = Component::Client(member.client, Some(HEARTBEAT_REQUEST.key));
+                out.failure(Component::Group(name), failure)
+                    .inherit(heartbeats, Detail::Whole, &[&NO_COMMON_VERSION]);
+                break;
+            }
+        }
+    }
+}
+
+/// The failure of a member that has partitions, but has neither fetched nor advanced its commits for unusually long.
+fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failure> {
+    let client = state.clients.get(member.client)?;
+    let signs_of_work = [
+        client.fetches.map(|fetches| fetches.last),
+        member.assigned.map(|(_, response)| response),
+        member.last_advance,
+    ];
+    let since = signs_of_work.into_iter().flatten().max_by_key(|sign| sign.pdu)?;
+    let pause = member.last_request.time - since.time;
+    // Some consumers take long for each batch.
+    let is_usual = pause < STALE || client.fetches.is_some_and(|fetches| pause < fetches.longest_pause * 2);
+    let has_partitions = match member.assigned {
+        Some((count, _)) => count > 0,
+        None => member.last_advance.is_some() || (client.group().is_some() && client.fetches.is_some()),
+    };
+    let may_be_fetching = state.connections_of(member.client).any(|connection| {
+        let is_fetch = |request: &Exchange<_>| request.api.0 == FETCH_REQUEST.key;
+        let has_open_fetch = connection.exchanges.next_expected().is_some_and(is_fetch);
+        !connection.is_closed() && (has_open_fetch || connection.gaps.may_hide_response())
+    });
+    if is_usual || !has_partitions || may_be_fetching || state.clock.is_interrupted_since(since.frame) {
+        return None;
+    }
+
+    let is_visible = would_show_fetches(client, member, state);
+    if !is_visible && state.clients.last_traffic_at.is_some() {
+        return None;
+    }
+    let text = say!(
+        "{who} sends heartbeats to group {group}, but the capture has no Fetch of it for the last {seconds} s",
+        who = consumer(member.client),
+        group,
+        seconds = Extent::Seconds
+    );
+    let remedy =
+        "Has it paused its partitions, or does it hang on a record? See its log, and what its threads wait for";
+    let failure = Failure::new(&MEMBER_IDLE, member.last_request)
+        .saying(text, remedy)
+        .since(since)
+        .of_client(member.client);
+    Some(
+        failure
+            .lasting(Persistence::Final)
+            .may_be_intended(true)
+            .uncertain(!is_visible || (pause < PATIENCE && client.fetches.is_some())),
+    )
+}
+
+/// Whether the capture would have the Fetch requests of a member. That of one broker lacks those that go to others.
+fn would_show_fetches(client: &Client, member: &GroupMember, state: &State) -> bool {
+    let is_of_assignment = |response: PduRef| member.assigned.is_none_or(|(_, assigned)| assigned.pdu < response.pdu);
+    let last_connection = client
+        .fetches
+        .filter(|fetches| is_of_assignment(fetches.last))
+        .and_then(|fetches| fetches.connection);
+    let has_stayed = last_connection.is_some_and(|id| !state.connection(id).is_closed());
+
+    let mut servers = state.connections_of(member.client).filter_map(Connection::server);
+    let has_several_brokers = servers.next().is_some_and(|first| servers.any(|other| other != first));
+    // Only the leader of a partition is asked for its offsets.
+    let is_at_leader = state
+        .activity_of(client)
+        .any(|(connection, work)| work.api.0 == LIST_OFFSETS_REQUEST.key && !connection.is_closed());
+    has_stayed
+        || is_at_leader
+        || has_several_brokers
+        || client.brokers.as_ref().is_some_and(|brokers| brokers.count == 1)
+}
+
+/// A consumer fetches as soon as it knows its offsets. If it has no version in common with the broker, it only stays in its group.
+pub(super) fn no_common_version(context: &Context, out: &mut Recorder) {
+    // This is the version of Kafka 0.10.
+    if context.kind.id != HEARTBEAT_REQUEST.id || context.version != 0 {
+        return;
+    }
+    let offer = context.session.api_versions.as_ref();
+    let Some(offer) = offer.filter(|offer| offer.is_kafka_4) else {
+        return;
+    };
+    let work = || {
+        context
+            .known_client()
+            .into_iter()
+            .flat_map(|client| context.state.activity_of(client))
+    };
+    let has_stopped = work().any(|(connection, work)| {
+        let is_idle = context.state.silence_since(work.last_request_at) >= BRIEF && !connection.is_closed();
+        work.api == (LIST_OFFSETS_REQUEST.key, 1) && is_idle
+    });
+    let never_fetches =
+        || work().all(|(it, work)| work.api.0 != FETCH_REQUEST.key && it.is_complete() && it.gaps.missing() == 0);
+    if has_stopped && never_fetches() {
+        let cause = say!(
+            "{client} is likely too old for {server}: it never fetches records",
+            client = context.client,
+            server = context.server
+        )
+        .likely();
+        let remedy = "Upgrade its Kafka library: it sends Kafka 0.10 requests, and Kafka 4 accepts Fetch v4 and higher";
+        let finding = NO_COMMON_VERSION
+            .says(cause, remedy)
+            .citing(offer.response)
+            .once_per(context.server);
+        out.report(finding);
+    }
+}
+
+/// Checks whether a Streams application waits for its topics.
+pub(super) fn source_topics_missing(context: &Context, group: Name, response: &GroupResponse, out: &mut Recorder) {
+    let Some((detail, place)) = response.missing_topics(context.kind) else {
+        return;
+    };
+    let words = context.name(NameKind::ServerMessage, detail.strip_suffix(b".").unwrap_or(detail));
+    let cause = say!("Streams application {group} does not start: {words}", group, words);
+    let remedy = "Create the topics, or check their names";
+    out.report(SOURCE_TOPICS_MISSING.at(place, cause, remedy).once_per(words));
+}

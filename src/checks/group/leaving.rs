@@ -1,0 +1,263 @@
+//! A member has left its group, was removed from it, or joins it again without being asked to.
+
+use crate::bytes::tape::ByteRange;
+use crate::checks::context::Context;
+use crate::checks::words::consumer;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Extent, Sentence, say};
+use crate::facts::client::ClientKey;
+use crate::facts::group::{
+    GroupRequest, GroupResponse, MemberAction, MemberId, MemberTimeouts, PendingGroupRequest, UNKNOWN_MEMBER_ERRORS,
+};
+use crate::facts::message::RequestInfo;
+use crate::schema::Direction;
+use crate::schema::messages::JOIN_GROUP_REQUEST;
+use crate::state::State;
+use crate::state::client::Membership;
+use crate::state::group::GroupMember;
+use crate::util::name::{Name, NameKind};
+use crate::util::pdu::FindingId;
+use crate::util::time::TimeDelta;
+
+rules! {
+    symptom MEMBER_TIMED_OUT = "member_timed_out", "Consumer has lost its membership because of a timeout";
+    symptom MEMBERS_DROPPED = "members_dropped", "Group keeps losing members that have not left";
+    symptom UNPROMPTED_REJOIN = "unprompted_rejoin", "Consumer keeps rejoining its group unprompted";
+    note MAX_POLL_INTERVAL_EXCEEDED = "max_poll_interval_exceeded", Warn, Sequence,
+        "Consumer left its group because it did not call poll() in time", can_end;
+    note REJOIN_LOOP = "rejoin_loop", Warn, Sequence, "Consumer keeps leaving and rejoining its group", can_end;
+    note MEMBER_SESSION_EXPIRED = "member_session_expired", Warn, Response,
+        "Group has removed a consumer that sent no heartbeat", can_end;
+    note COMMIT_AFTER_LEAVE = "commit_after_leave", Warn, Response,
+        "Consumer commits after it has left its group", can_end;
+    note MEMBER_EXITED = "member_exited", Note, Sequence, "Consumer exited without leaving its group";
+}
+
+/// Checks a request of a member.
+pub(super) fn on_request(context: &Context, request: &GroupRequest, out: &mut Recorder) {
+    if request.action == MemberAction::Stay {
+        return;
+    }
+    let group = context.name(NameKind::Group, request.group);
+    for leaving in request.leaving_members() {
+        let Some(range) = leaving.poll_timeout_reason() else {
+            continue;
+        };
+        let member = context.state.member(group, MemberId::of(leaving.member_id));
+        let client = member.map_or(context.client, |member| member.client);
+        let timeouts = member.map_or(request.timeouts, |member| member.timeouts);
+        let text = say!(
+            "{who} left group {group}: it did not call poll() within max.poll.interval.ms{limit}",
+            who = consumer(client),
+            group,
+            limit = shown(timeouts.max_poll_interval)
+        );
+        let cause = MAX_POLL_INTERVAL_EXCEEDED
+            .at(range, text, FEWER)
+            .citing(member.map(|member| member.first_request));
+        timed_out(group, client, cause, out);
+    }
+    if request.action == MemberAction::Join {
+        on_join(context, group, request, out);
+    }
+}
+
+fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Recorder) {
+    let client = context.client;
+    // In the new protocol, and with other clients than Kafka's own, members do not say why they leave.
+    if membership(client, context.state).is_some_and(|membership| membership.is_in_rejoin_loop(context.connection)) {
+        let text = say!(
+            "{who} keeps leaving and rejoining group {group}: it likely calls poll() too late for max.poll.interval.ms{limit}",
+            who = consumer(client),
+            group,
+            limit = shown(request.timeouts.max_poll_interval)
+        );
+        timed_out(group, client, REJOIN_LOOP.says(text.likely(), FEWER), out);
+    }
+
+    let connection = context.state.connection(context.connection);
+    let was_settled = MemberId::of(request.member_id).is_some_and(|id| context.state.rebalances.is_settled(id));
+    let has_left = connection.left_group == Some(group);
+    let is_consumer = context.kind.id != JOIN_GROUP_REQUEST.id || request.subscription().is_some();
+    if (was_settled || has_left) && is_consumer && connection.is_complete() {
+        let text = say!(
+            "{who} rejoined group {group} unprompted {often}",
+            who = consumer(client),
+            group,
+            often = Extent::HowOften
+        );
+        let remedy =
+            "Each time, the group rebalances. See in its log why it ends its session or changes its subscription";
+
+        let failure = Failure::new(&UNPROMPTED_REJOIN, context.pdu_ref()).saying(text, remedy);
+        let mut episode = out.episode(Component::Group(group), failure.of_client(client).setback());
+        // A member that has timed out has left first.
+        if has_left {
+            episode.inherit(
+                Component::Client(client, None),
+                Detail::Whole,
+                &[&MAX_POLL_INTERVAL_EXCEEDED, &REJOIN_LOOP],
+            );
+        }
+    }
+}
+
+/// A member that was removed learns it from its next request. The leader of the group gets a list without it. Returns
+/// the cause of the error in the response.
+pub(super) fn on_response(
+    context: &Context,
+    request: &PendingGroupRequest,
+    response: &GroupResponse,
+    out: &mut Recorder,
+) -> Option<FindingId> {
+    let group = request.group;
+    let client = context.client;
+    let (error, range) = response.error;
+    if error == 0 {
+        for (_, member) in context
+            .state
+            .groups
+            .get(&group)?
+            .unlisted_members(response.listed_members(context.kind))
+        {
+            on_dropped(context, group, member, out);
+        }
+    }
+    if !UNKNOWN_MEMBER_ERRORS.contains(&error) {
+        return None;
+    }
+
+    if request.had_session_expired {
+        let timeouts = context
+            .state
+            .member(group, request.member)
+            .map_or(request.timeouts, |member| member.timeouts);
+        return Some(timed_out(
+            group,
+            client,
+            session_expired(group, client, timeouts, range),
+            out,
+        ));
+    }
+    // The library has left the group while the application was still busy with its records. An application that leaves
+    // commits before.
+    let has_left = membership(client, context.state)?.has_left_without_reason();
+    if !has_left || !matches!(context.request_info, RequestInfo::Commit(_)) {
+        return None;
+    }
+    let text = say!(
+        "{who} has left group {group} before its commit: it likely calls poll() too late for max.poll.interval.ms",
+        who = consumer(client),
+        group
+    );
+    let cause = COMMIT_AFTER_LEAVE.at(range, text.likely(), FEWER);
+    Some(timed_out(group, client, cause, out))
+}
+
+/// A timeout is only over if its consumer has been a stable member since.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    out.resolve(
+        &[
+            &MAX_POLL_INTERVAL_EXCEEDED,
+            &REJOIN_LOOP,
+            &MEMBER_SESSION_EXPIRED,
+            &COMMIT_AFTER_LEAVE,
+        ],
+        is_settled,
+    );
+    out.reopen(&MEMBER_TIMED_OUT, |episode| !is_settled(episode, state));
+}
+
+/// Whether the consumer of an episode is in its group for good.
+pub(super) fn is_settled(episode: &Episode, state: &State) -> bool {
+    let client = episode.involved.client.or(episode.component.client());
+    client
+        .and_then(|client| membership(client, state))
+        .is_some_and(|membership| membership.is_stable(state.now))
+}
+
+/// Records a member that the list for the leader lacks. The state then forgets it, so each is looked at once.
+fn on_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut Recorder) {
+    let client = member.client;
+    let cause = why_dropped(context, group, member, out);
+    let text = say!(
+        "Group {group} lost a member without a LeaveGroup request {often}, most recently {client}",
+        group,
+        often = Extent::HowOften,
+        client
+    );
+    let remedy = "See in the consumer logs whether they crash, are killed, or time out";
+
+    let failure = Failure::new(&MEMBERS_DROPPED, context.pdu_ref()).saying(text, remedy);
+    out.episode(Component::Group(group), failure.of_client(client).setback())
+        .explained_by(cause);
+}
+
+fn why_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut Recorder) -> Option<FindingId> {
+    let client = member.client;
+    let connection = context.state.connection(member.connection);
+    if !member.is_session_expired(context.now) || connection.gaps.lacks_tcp {
+        return None;
+    }
+    // A member that hangs does not close its connection.
+    if connection.closed_by() != Some(Direction::Request) {
+        let cause = session_expired(group, client, member.timeouts, ByteRange::WHOLE_PDU);
+        return Some(timed_out(group, client, cause, out));
+    }
+
+    // Kafka Streams and static members end like this on purpose, and so does each program that is killed.
+    let text = say!(
+        "{who} exited without leaving group {group}, so its partitions waited for the session timeout{limit}",
+        who = consumer(client),
+        group,
+        limit = shown(member.timeouts.session)
+    );
+    let cause = MEMBER_EXITED
+        .says(text, "If it was not stopped on purpose, check its log")
+        .citing(member.first_request);
+    Some(out.report(cause.of(Component::Client(client, None)).once_per(group)))
+}
+
+fn timed_out(group: Name, client: ClientKey, cause: Finding, out: &mut Recorder) -> FindingId {
+    let text = say!(
+        "{who} lost its membership in group {group} {often}",
+        who = consumer(client),
+        group,
+        often = Extent::HowOften
+    );
+    let remedy = "See in its log whether it has exceeded `max.poll.interval.ms` or `session.timeout.ms`";
+
+    let failure = Failure::new(&MEMBER_TIMED_OUT, out.occasion().location)
+        .saying(text, remedy)
+        .of(Detail::Client(client))
+        .lasting(Persistence::Final)
+        .setback();
+    out.episode(Component::Group(group), failure)
+        .because(cause.of(Component::Client(client, None)).once_per(group))
+}
+
+fn session_expired(group: Name, client: ClientKey, timeouts: MemberTimeouts, range: ByteRange) -> Finding {
+    let text = say!(
+        "{who} was removed from group {group}: it sent no heartbeat within the session timeout{limit}",
+        who = consumer(client),
+        group,
+        limit = shown(timeouts.session)
+    );
+    let remedy = "Was it stopped or paused, or its machine overloaded? Otherwise raise `session.timeout.ms`";
+    MEMBER_SESSION_EXPIRED.at(range, text, remedy)
+}
+
+fn membership(client: ClientKey, state: &State) -> Option<Membership> {
+    state.clients.get(client)?.membership
+}
+
+const FEWER: &str = "Process fewer records per poll (Java: max.poll.records), or raise the limit";
+
+/// ` (2.5 s)`, if it is known.
+fn shown(limit: Option<TimeDelta>) -> Option<Sentence> {
+    limit.map(|limit| say!(" ({limit})", limit))
+}

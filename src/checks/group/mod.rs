@@ -1,0 +1,47 @@
+//! A group works if its rebalances end, its members have partitions and fetch them, and each partition has a member.
+
+mod idle;
+mod leaving;
+mod rebalances;
+mod unassigned;
+
+use crate::checks::context::Context;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::Rule;
+use crate::facts::message::MessageContent;
+use crate::schema::messages::JOIN_GROUP_RESPONSE;
+use crate::state::State;
+use crate::util::pdu::FindingId;
+
+/// The rules of each file.
+pub(super) static RULES: &[&[&Rule]] = &[idle::RULES, leaving::RULES, rebalances::RULES, unassigned::RULES];
+
+/// Checks a message of a member. Returns the reason why its group does not know it, if a response says so.
+pub(super) fn on_message(context: &Context, out: &mut Recorder) -> Option<FindingId> {
+    idle::no_common_version(context, out);
+    if let MessageContent::GroupRequest(request) = context.content {
+        leaving::on_request(context, request, out);
+    }
+    let MessageContent::GroupResponse(response) = context.content else {
+        return None;
+    };
+    let request = context.request_info.group_request()?;
+    let (error, _) = response.error;
+    if error == 0 && context.kind.id == JOIN_GROUP_RESPONSE.id {
+        rebalances::on_joined(context, request.group, out);
+    } else if error == 0 {
+        out.success(Component::Group(request.group));
+        idle::on_success(context, request, response, out);
+    }
+    idle::source_topics_missing(context, request.group, response, out);
+    leaving::on_response(context, request, response, out)
+}
+
+/// Adds the groups that do not come to rest, and those that leave records waiting.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    leaving::at_end(state, out);
+    rebalances::at_end(state, out);
+    idle::at_end(state, out);
+    unassigned::at_end(state, out);
+}

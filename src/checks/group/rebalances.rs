@@ -1,0 +1,144 @@
+//! A rebalance takes long, does not end, or keeps coming back.
+
+use crate::checks::context::Context;
+use crate::checks::words::consumer;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Extent, say};
+use crate::net::correlation::Exchange;
+use crate::schema::messages::JOIN_GROUP_REQUEST;
+use crate::state::State;
+use crate::state::connection::Connection;
+use crate::state::group::{ClientOccurrences, ConsumerGroup};
+use crate::thresholds::{LONG, MANY_REBALANCES, PATIENCE, REPEATED, STALE};
+use crate::util::name::Name;
+
+rules! {
+    symptom REBALANCE_STUCK = "rebalance_stuck", "Group does not finish its rebalance", state;
+    symptom JOIN_REJECTED = "join_rejected", "JoinGroup requests of a consumer keep failing", state;
+    symptom REBALANCE_STORM = "rebalance_storm", "Group keeps rebalancing", state;
+}
+
+const WAITS_FOR_MEMBER: &str = "The coordinator waits for a member that does not join again: one that is busy (up to `max.poll.interval.ms`) or dead (up to `session.timeout.ms`)";
+const NO_ASSIGNMENT: &str = "No member gets an assignment. Check in their logs whether the leader fails while it assigns the partitions, or whether they exit before that";
+
+/// Checks how long a successful JoinGroup request has waited.
+pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
+    let sent = context.request.and_then(|pdu| context.state.pdus.pdu_ref(pdu));
+    let Some(sent) = sent.filter(|sent| context.now - sent.time >= LONG) else {
+        return;
+    };
+    let text = say!(
+        "{who} waited for a rebalance of group {group} {long}",
+        who = consumer(context.client),
+        group,
+        long = Extent::HowLong
+    );
+    let failure = Failure::new(&REBALANCE_STUCK, context.pdu_ref()).saying(text, WAITS_FOR_MEMBER);
+    out.episode(Component::Group(group), failure.since(sent).of_client(context.client));
+}
+
+/// Adds the groups that do not come to rest.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    for (name, group) in state.groups.iter() {
+        if let Some(failure) = stuck_rebalance(name, group, state) {
+            let mut episode = out.failure(Component::Group(name), failure);
+            if let (Some(client), Some(code)) = (episode.involved.client, episode.involved.error) {
+                let joins = Component::Client(client, Some(JOIN_GROUP_REQUEST.key));
+                episode.inherit_if(joins, Detail::Key(name), |cause| {
+                    cause.occasion.involved.error == Some(code)
+                });
+            }
+        }
+        if let Some(failure) = rebalance_storm(name, group, state) {
+            out.failure(Component::Group(name), failure);
+        }
+    }
+}
+
+/// The failure of a rebalance that has not ended, or for a client that does not get into the group in the first place.
+fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<Failure> {
+    let ClientOccurrences { occurrences, client } = group.rebalance?;
+    if !state.connections_of(client).all(Connection::is_complete) {
+        return None;
+    }
+    let has_open_join = state.connections_of(client).any(|connection| {
+        !connection.is_closed()
+            && connection
+                .exchanges
+                .next_expected()
+                .is_some_and(Exchange::waits_for_group)
+    });
+    let failure = if let Some((_, code)) = group.rejected_join.filter(|(rejected, _)| *rejected == client) {
+        let text = say!(
+            "{who} cannot join group {group}: its last JoinGroup request got {error}",
+            who = consumer(client),
+            group = name,
+            error = Argument::Error(code)
+        );
+        let remedy = "See the logs of the consumer and of the group's coordinator";
+
+        let mut failure = Failure::repeated(&JOIN_REJECTED, occurrences).saying(text, remedy);
+        failure.involved.error = Some(code);
+        failure
+    } else {
+        let text = say!(
+            "Group {group} has not completed a rebalance in {seconds} s, so {client} gets no partitions",
+            group = name,
+            seconds = Extent::Seconds,
+            client
+        );
+        let is_waiting = has_open_join && occurrences.duration() < STALE;
+        Failure::repeated(&REBALANCE_STUCK, occurrences)
+            .saying(text, if is_waiting { WAITS_FOR_MEMBER } else { NO_ASSIGNMENT })
+    };
+    let persistence = if has_open_join {
+        Persistence::Held
+    } else {
+        Persistence::Final
+    };
+    Some(failure.of_client(client).lasting(persistence).normal_for(PATIENCE))
+}
+
+/// The failure of a group that rebalances until the end. While it advances, its consumers may just be deployed.
+fn rebalance_storm(name: Name, group: &ConsumerGroup, state: &State) -> Option<Failure> {
+    let series = state.rebalances.series(name)?;
+    // First joins do not make a storm, but the sentence counts them, as the tables do.
+    let ClientOccurrences { occurrences, client } = series.of_members?;
+    if occurrences.count < MANY_REBALANCES || !occurrences.is_ongoing(state.now) {
+        return None;
+    }
+    let advances = group.is_caught_up() || group.advanced_at.is_some_and(|at| state.now - at < PATIENCE);
+    // In a rolling restart, each member comes back once.
+    let membership = group
+        .last_joined
+        .and_then(|client| state.clients.get(client)?.membership);
+    let keeps_returning = membership.is_some_and(|membership| membership.join_count > REPEATED);
+    let may_be_deployed = advances && !keeps_returning;
+    let text = if may_be_deployed {
+        say!(
+            "Group {group} has rebalanced {often}",
+            group = name,
+            often = Extent::HowOften
+        )
+    } else {
+        say!(
+            "Group {group} does not become stable: it keeps rebalancing, {often}",
+            group = name,
+            often = Extent::HowOften
+        )
+    };
+    let remedy = "Unless its consumers are being deployed, look for one that keeps restarting or timing out, or that changes its subscription";
+    let failure = Failure::repeated(&REBALANCE_STORM, series.all)
+        .saying(text, remedy)
+        .of_client(client);
+    let time_of_first_joins = series.all.duration() - occurrences.duration();
+    Some(
+        failure
+            .lasting(Persistence::Final)
+            .normal_for(PATIENCE + time_of_first_joins)
+            .uncertain(may_be_deployed),
+    )
+}

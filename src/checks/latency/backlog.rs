@@ -1,0 +1,280 @@
+//! The lag of a consumer grows.
+
+use std::collections::BTreeMap;
+
+use foldhash::{HashMap, HashSet};
+
+use super::breakdowns::{AssessedBreakdown, of_clients, unhindered};
+use super::patterns::commits_each;
+use super::requests::where_time_goes;
+use crate::checks::words::consumer;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Failure, Persistence};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, measured, say};
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::state::State;
+use crate::state::group::{CommitTrend, LagTrend};
+use crate::state::latency::breakdown::{ConnectionRole, Phase};
+use crate::state::occurrences::Occurrences;
+use crate::state::partition::ConsumedPartition;
+use crate::state::reader_account::ReaderId;
+use crate::thresholds::{BRIEF, REPEATED, STALE};
+use crate::util::name::Name;
+use crate::util::pdu::PduRef;
+
+rules! {
+    symptom BACKLOG_GROWING = "backlog_growing", "Consumer processes records more slowly than they are produced", state;
+    cause HOT_PARTITION = "hot_partition", "One partition gets most records";
+    note CONSUMER_SLOW = "consumer_slow", "Consumer takes most of the time itself";
+}
+
+/// Adds the consumers that fall behind, and notes those that are slow while records wait.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    let backlogs = growing(state);
+    let hot = if backlogs.is_empty() {
+        HashMap::default()
+    } else {
+        hot(state)
+    };
+    let mut slow = HashMap::default();
+    for it in self_made(state) {
+        let has_records_waiting = match backlogs.get(&it.key.client) {
+            Some(backlog) => !hot.contains_key(&backlog.target),
+            None => it.fetches.with_backlog >= (it.load.requests / 2).max(1),
+        };
+        slow.insert(
+            it.key.client,
+            it.conclude(has_records_waiting.then(|| slow_consumer(it)), out),
+        );
+    }
+
+    let mut consumers: Vec<_> = of_clients(state)
+        .filter(|it| it.key.role == ConnectionRole::Consumer)
+        .collect();
+    consumers.sort_by_key(|it| it.fetches.with_backlog);
+    let busiest: HashMap<_, _> = consumers.into_iter().map(|it| (it.key.client, it)).collect();
+    for (client, backlog) in backlogs {
+        let component = match backlog.group {
+            Some(group) => Component::GroupPartition(group, backlog.target),
+            None => Component::Reader(ReaderId::Consumer(client), backlog.target),
+        };
+        let mut episode = out.failure(component, failure(&backlog, busiest.get(&client)));
+        episode.explained_by(slow.get(&client).copied().flatten());
+        let is_application_slow = backlog.is_fetched || slow.contains_key(&client);
+        if let (Some(&(share, partitions)), true) = (hot.get(&backlog.target), is_application_slow) {
+            episode.because(hot_partition(backlog.target, share, partitions));
+        }
+    }
+}
+
+/// `busiest` is the breakdown in which the consumer is behind most often.
+fn failure(backlog: &Backlog, busiest: Option<&AssessedBreakdown>) -> Failure {
+    let client = consumer(backlog.client);
+    let who = backlog
+        .group
+        .map_or(client.clone(), |group| say!("Group {group}", group));
+    let (place, remedy) = match busiest {
+        _ if backlog.is_fetched => (
+            say!("{client} gets them in time, so its application is slow", client),
+            PROCESS_FASTER,
+        ),
+        Some(it) => {
+            let (place, remedy) = where_time_goes(&it.phases, it.key.server);
+            let remedy = if it.phases.largest() == Phase::Client {
+                PROCESS_FASTER
+            } else {
+                remedy.unwrap_or("Check the load, the disks and the GC pauses of that broker")
+            };
+            (place, remedy)
+        }
+        None => (
+            say!("The capture does not show where the time goes"),
+            "Capture for longer, and without gaps",
+        ),
+    };
+    let text = say!(
+        "{who} falls behind in {target}: its lag has grown from {from} to {to} records. {place}",
+        who,
+        target = backlog.target,
+        from = measured(backlog.pace.best.lag),
+        to = measured(backlog.pace.last.lag),
+        place
+    );
+    Failure::new(&BACKLOG_GROWING, backlog.seen.last)
+        .saying(text, remedy)
+        .since(backlog.seen.first)
+        .of_client(backlog.client)
+        .lasting(Persistence::Final)
+}
+
+/// A consumer falls behind in a partition.
+#[derive(Clone, Copy, Debug)]
+struct Backlog {
+    /// The consumer.
+    client: ClientKey,
+    /// The partition.
+    target: TopicPartition,
+    /// Whether it fetches in time, and only its commits fall behind. librdkafka fetches ahead of its application.
+    is_fetched: bool,
+    /// The group of the consumer.
+    group: Option<Name>,
+    /// The lowest and the last lag.
+    pace: LagTrend,
+    /// The responses or commits that show the lag.
+    seen: Occurrences<PduRef>,
+}
+
+/// The largest backlog that grows of each consumer.
+fn growing(state: &State) -> BTreeMap<ClientKey, Backlog> {
+    let mut all: Vec<Backlog> = state
+        .consumed
+        .iter()
+        .filter_map(|(key, reading)| Backlog::of(key, reading, state))
+        .collect();
+    all.sort_by_key(|backlog| backlog.pace.last.lag);
+    all.into_iter().map(|backlog| (backlog.client, backlog)).collect()
+}
+
+impl Backlog {
+    fn of(
+        (client, target): (ClientKey, TopicPartition),
+        reading: &ConsumedPartition,
+        state: &State,
+    ) -> Option<Backlog> {
+        let last = reading.last?.response;
+        let group = reading.group.or_else(|| state.clients.get(client)?.group());
+        let progress = group.and_then(|group| state.groups.get(&group)?.partitions.all().get(&target));
+        let own = reading.backlog_trend.as_deref().filter(|backlog| {
+            backlog.fetches >= REPEATED && backlog.trend.last.time - backlog.trend.best.time >= STALE
+        });
+        // Another member may have taken the partition over.
+        let of_group = progress
+            .and_then(|it| it.fetch_trend)
+            .filter(|pace| pace.last.time == last.time);
+        if let Some(pace) = of_group
+            .into_iter()
+            .chain(own.map(|backlog| backlog.trend))
+            .find(LagTrend::is_growing)
+        {
+            return Some(Backlog {
+                client,
+                target,
+                is_fetched: false,
+                group,
+                pace,
+                seen: Occurrences::once(last),
+            });
+        }
+        let CommitTrend {
+            trend: pace,
+            commits: seen,
+        } = **progress?.commit_trend.as_ref()?;
+        let (by, _) = progress?.committed?.by?;
+        let grows =
+            by == client && seen.count >= REPEATED && seen.last.time - pace.best.time >= STALE && pace.is_growing();
+        if !grows {
+            return None;
+        }
+        Some(Backlog {
+            client,
+            target,
+            is_fetched: reading.last?.next_offset >= reading.last?.end_offset,
+            group,
+            pace,
+            seen,
+        })
+    }
+}
+
+/// The accounts in which a consumer takes most of the time itself, the busiest one of each.
+fn self_made(state: &State) -> Vec<AssessedBreakdown<'_>> {
+    let is_slow = |it: &AssessedBreakdown| {
+        let is_steady = it.fetches.pauses >= REPEATED || it.phases[Phase::Client] >= BRIEF;
+        it.phases.percent(&[Phase::Client]) >= 50
+            && is_steady
+            && !state.latency.patterns.get(&it.key.client).is_some_and(commits_each)
+    };
+    let mut all: Vec<AssessedBreakdown> = unhindered(ConnectionRole::Consumer, state).filter(is_slow).collect();
+    let mut known = HashSet::default();
+    all.sort_by_key(|it| std::cmp::Reverse(it.phases[Phase::Client]));
+    all.retain(|it| known.insert(it.key.client));
+    all
+}
+
+/// The partitions that get most records of a topic with several, each with its percentage and the number of all.
+fn hot(state: &State) -> HashMap<TopicPartition, (i64, usize)> {
+    let read = state
+        .consumed
+        .iter()
+        .filter_map(|((_, target), it)| Some((target, it.last?.end_offset.saturating_sub(it.first_end_offset))));
+    let mut added: HashMap<TopicPartition, i64> = HashMap::default();
+    for (target, records) in read.chain(
+        state
+            .produced
+            .iter()
+            .map(|((_, target), it)| (target, it.last.offset.saturating_sub(it.first_offset))),
+    ) {
+        added
+            .entry(target)
+            .and_modify(|known| *known = records.max(*known))
+            .or_insert(records.max(0));
+    }
+    let mut topics: HashMap<Name, (i64, usize)> = HashMap::default();
+    for (target, records) in &added {
+        let (sum, partitions) = topics.entry(target.topic).or_default();
+        *sum = sum.saturating_add(*records);
+        *partitions += 1;
+    }
+    let share = |(target, records): (TopicPartition, i64)| {
+        let (sum, partitions) = topics[&target.topic];
+        let percent = records.saturating_mul(100).checked_div(sum)?;
+        let is_hot = percent >= 60.max(200 / partitions as i64 + 1);
+        if is_hot {
+            Some((target, (percent, partitions)))
+        } else {
+            None
+        }
+    };
+    added.into_iter().filter_map(share).collect()
+}
+
+fn hot_partition(target: TopicPartition, share: i64, partitions: usize) -> Finding {
+    let cause = say!(
+        "{target} is one of {partitions} partitions, but gets {share} % of the records",
+        target,
+        partitions,
+        share = Argument::Measure(share)
+    );
+    let remedy = "Check the keys, and the partitioner. More consumers do not help, because a partition has only one";
+    HOT_PARTITION.says(cause, remedy).about(target)
+}
+
+/// The remedy for a consumer whose application is slow.
+const PROCESS_FASTER: &str =
+    "Process records faster. More consumers only help if the load is spread over at least as many partitions";
+
+fn slow_consumer(it: AssessedBreakdown) -> Finding {
+    let who = consumer(it.key.client);
+    let share = it.percent(&[Phase::Client]);
+    if it.fetches.backoffs >= REPEATED.max(it.fetches.pauses / 5 * 4) {
+        let cause = say!(
+            "{who} pauses for a second between fetches while records wait, {share} % of the time",
+            who,
+            share
+        );
+        let remedy = "librdkafka does that when its queue is full: lower fetch.queue.backoff.ms. Otherwise look at what the application does";
+        return CONSUMER_SLOW.says(cause, remedy);
+    }
+    CONSUMER_SLOW.says(
+        say!(
+            "{who} takes {share} % of the time itself, between its fetches",
+            who,
+            share
+        ),
+        PROCESS_FASTER,
+    )
+}

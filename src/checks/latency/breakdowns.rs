@@ -1,0 +1,213 @@
+//! A client spends much of its time waiting for one thing. This file has what the bottlenecks in the other files share.
+
+use crate::checks::words::the_client;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Extent, measured, say};
+use crate::facts::client::ClientKey;
+use crate::state::State;
+use crate::state::latency::breakdown::{
+    BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTimes, SlowRequests,
+};
+use crate::state::occurrences::Occurrences;
+use crate::thresholds::{BRIEF, FAR, OFTEN, SHORTEST_BREAKDOWN};
+use crate::util::name::Endpoint;
+use crate::util::pdu::{FindingId, PduRef};
+use crate::util::time::TimeDelta;
+
+rules! {
+    symptom HELD_UP = "held_up", "Client spends much of its time waiting for one thing", state;
+}
+
+/// The thing that a slow client waits for most of the time.
+pub(super) struct Bottleneck {
+    /// The words for its time: `holding records back`.
+    pub(super) activity: &'static str,
+    /// Where to look.
+    pub(super) remedy: &'static str,
+    /// How a client batches, and how much it asks of a link, may be intended.
+    pub(super) may_be_intended: bool,
+}
+
+/// The client waits for a response after each record, or after a few.
+pub(super) const ROUND_TRIPS: Bottleneck = Bottleneck {
+    activity: "waiting for round trips that carry few records",
+    remedy: "Let it send, fetch or commit more at a time",
+    may_be_intended: true,
+};
+
+impl Bottleneck {
+    /// The failure of a client that spends `percent` of its time like this. `server` is `None` if that holds for all its brokers.
+    pub(super) fn failure(
+        &self,
+        client: ClientKey,
+        server: Option<Endpoint>,
+        percent: i64,
+        seen: Occurrences<PduRef>,
+    ) -> Failure {
+        let text = say!(
+            "{who} spent {share} % of its time{with} {activity}, over {seconds} s",
+            who = the_client(client),
+            share = measured(percent.clamp(0, 100)),
+            with = server.map(|server| say!(" with {server}", server)),
+            activity = self.activity,
+            seconds = Extent::Span
+        );
+        Failure::new(&HELD_UP, seen.last)
+            .saying(text, self.remedy)
+            .of(server.map_or(Detail::Whole, Detail::Server))
+            .separate_for(self.activity)
+            .since(seen.first)
+            .lasting(Persistence::Final)
+            .may_be_intended(self.may_be_intended)
+    }
+}
+
+/// The account of a client with a broker.
+#[derive(Clone, Copy)]
+pub(crate) struct AssessedBreakdown<'a> {
+    /// Whose it is.
+    pub(crate) key: BreakdownKey,
+    account: &'a LatencyBreakdown,
+}
+
+impl std::ops::Deref for AssessedBreakdown<'_> {
+    type Target = LatencyBreakdown;
+
+    fn deref(&self) -> &LatencyBreakdown {
+        self.account
+    }
+}
+
+/// The accounts of clients that are long enough. A quota has a rule of its own, and explains all the rest.
+pub(crate) fn of_clients(state: &State) -> impl Iterator<Item = AssessedBreakdown<'_>> {
+    let all = state
+        .latency
+        .breakdowns
+        .iter()
+        .map(|(key, account)| AssessedBreakdown { key, account });
+    all.filter(|it| {
+        it.key.role != ConnectionRole::Cluster
+            && it.phases.captured() >= SHORTEST_BREAKDOWN
+            && it.phases.percent(&[Phase::Throttle]) < 20
+    })
+}
+
+/// The breakdowns of clients with this role whose connections neither lose packets nor stall.
+pub(crate) fn unhindered(job: ConnectionRole, state: &State) -> impl Iterator<Item = AssessedBreakdown<'_>> {
+    of_clients(state).filter(move |it| it.is_unhindered(job))
+}
+
+impl AssessedBreakdown<'_> {
+    /// The number of retransmissions, and that of segments with new data.
+    pub(crate) fn repeats(&self) -> (u32, u32) {
+        (
+            self.sent.retransmits.saturating_add(self.received.retransmits),
+            self.sent.segments.saturating_add(self.received.segments),
+        )
+    }
+
+    /// Whether loss costs time. A link without any also has a few retransmissions, when an acknowledgment is late.
+    pub(crate) fn loses_packets(&self) -> bool {
+        let (repeats, segments) = self.repeats();
+        repeats >= 5 && repeats >= segments / 100 && self.phases.percent(&[Phase::Retransmission]) >= 5
+    }
+
+    /// Whether the client often leaves its socket full.
+    pub(crate) fn is_unread(&self) -> bool {
+        self.phases.percent(&[Phase::ClientZeroWindow]) >= 20
+    }
+
+    /// The round trip time, if it is long and the transfer of large messages takes most of the time.
+    pub(crate) fn transfer_bound_round_trip(&self) -> Option<TimeDelta> {
+        self.round_trip
+            .filter(|time| *time >= FAR && self.phases.percent(&[Phase::Transfer]) >= 50)
+    }
+
+    /// The mean size of a consumer's responses, if it is nearly always behind and yet waits for small responses most of the time.
+    pub(crate) fn small_response_size(&self) -> Option<u64> {
+        const MAX_SMALL: u64 = 64 << 10;
+        let behind = self.fetches.with_backlog;
+        let is_waiting = self.phases.percent(&[Phase::Network, Phase::Broker]) >= 50;
+        if behind < OFTEN.max(self.load.requests / 5 * 4) || !is_waiting {
+            return None;
+        }
+        self.fetches
+            .bytes
+            .checked_div(behind.into())
+            .filter(|bytes| *bytes <= MAX_SMALL)
+    }
+
+    /// Whether the client nearly always has a call that it waits for.
+    pub(crate) fn is_saturated(&self) -> bool {
+        self.phases.percent(&Phase::BUSY) >= 70
+    }
+
+    /// The last slow calls, if they were a problem; and whether fast ones have followed for a while.
+    pub(crate) fn slow_requests(&self) -> Option<(&SlowRequests, bool)> {
+        let slow = self.slow.as_deref().filter(|slow| slow.is_sustained())?;
+        Some((slow, self.exchanges.last.time - slow.responses.last.time >= BRIEF))
+    }
+
+    /// The share of some owners, for a text.
+    pub(crate) fn percent(&self, owners: &[Phase]) -> Argument {
+        Argument::Measure(self.phases.percent(owners))
+    }
+
+    /// Whether the client has this role, and its connections neither lose packets nor stall.
+    pub(super) fn is_unhindered(&self, role: ConnectionRole) -> bool {
+        self.key.role == role && !self.loses_packets() && !self.is_unread()
+    }
+
+    /// The client.
+    pub(super) const fn component(&self) -> Component {
+        Component::Client(self.key.client, None)
+    }
+
+    /// Records a finding about the whole breakdown. It is a note, unless it explains that the client is held up.
+    pub(super) fn conclude(&self, finding: Option<Finding>, out: &mut Recorder) -> Option<FindingId> {
+        Some(out.conclude(self.component(), self.exchanges, finding?))
+    }
+
+    /// Records that the client spends its time with this server in some `phases`, unless something else holds it up there.
+    pub(super) fn hold_up(&self, by: &Bottleneck, phases: &[Phase], cause: Option<FindingId>, out: &mut Recorder) {
+        if !self.is_held_up(out) {
+            let failure = by.failure(
+                self.key.client,
+                Some(self.key.server),
+                self.phases.percent(phases),
+                self.exchanges,
+            );
+            out.failure(self.component(), failure.separate_for(self.key.role))
+                .explained_by(cause);
+        }
+    }
+
+    /// Whether a bottleneck of this breakdown was recorded.
+    pub(super) fn is_held_up(&self, engine: &Engine) -> bool {
+        let mut episodes = engine
+            .open_episodes(self.component(), Detail::Server(self.key.server))
+            .iter();
+        episodes.any(|episode| *episode.symptom == HELD_UP && episode.last == self.exchanges.last.into())
+    }
+}
+
+/// The remedy for slow writes to `server`, if the capture does not tell whether the leader or a follower is slow.
+pub(crate) fn where_to_look(phases: &PhaseTimes, server: Endpoint, state: &State) -> &'static str {
+    if phases[Phase::Replication] <= phases[Phase::Broker] {
+        "Check its load, its disks and its GC pauses"
+    } else if state.latency.follower_acks.get(&server.host).is_none() {
+        "With acks=all, the leader or a follower may be slow. Capture at this broker to tell which"
+    } else {
+        "Check the load, the disks and the GC pauses of the brokers, and the links between them"
+    }
+}
+
+/// How many there are a second.
+pub(crate) fn rate(count: u64, time: TimeDelta) -> Argument {
+    Argument::Measure((count as f64 / time.as_secs_f64().max(1e-9)).round() as i64)
+}

@@ -1,0 +1,93 @@
+//! A consumer gets its records late, or too few at a time.
+
+use super::breakdowns::{AssessedBreakdown, ROUND_TRIPS, of_clients};
+use crate::checks::words::consumer;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::fetch::FetchLimits;
+use crate::state::State;
+use crate::state::latency::breakdown::{ConnectionRole, Phase, TimedResponses};
+use crate::thresholds::{BRIEF, REPEATED};
+
+rules! {
+    note BEHIND_LONG_POLL = "behind_long_poll", "Requests wait behind a long poll";
+    note FETCH_MIN_BYTES_DELAY = "fetch_min_bytes_delay", "Broker delays records until fetch.min.bytes is reached";
+    note FETCHES_TOO_SMALL = "fetches_too_small", "Consumer fetches little although it is behind";
+}
+
+/// Adds the consumers that their own Fetch requests hold up.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    for it in of_clients(state) {
+        if let Some(queued) = it.behind_fetch.as_deref().filter(|queued| queued.responses.count >= 5) {
+            out.conclude(it.component(), queued.responses, behind_fetch(it, *queued));
+        }
+        it.conclude(min_bytes(it), out);
+        let cause = it.conclude(small(it), out);
+        if it.small_response_size().is_some() && it.phases.captured() >= BRIEF {
+            it.hold_up(&ROUND_TRIPS, &[Phase::Network, Phase::Broker], cause, out);
+        }
+    }
+}
+
+fn behind_fetch(it: AssessedBreakdown, queued: TimedResponses) -> Finding {
+    let TimedResponses {
+        responses: seen,
+        total: queue,
+    } = queued;
+    let client = it.key.client;
+    let queue = Argument::Time(queue / seen.count.into());
+    let cause = say!(
+        "Other requests of {client} wait for {queue} behind its Fetch requests, because they share a connection",
+        client,
+        queue
+    );
+    BEHIND_LONG_POLL.says(cause, "If they should be faster, lower `fetch.max.wait.ms`")
+}
+
+fn min_bytes(it: AssessedBreakdown) -> Option<Finding> {
+    if it.fetches.held_back < REPEATED {
+        return None;
+    }
+    let client = it.key.client;
+    let wait = Argument::Time(it.fetches.held_max_wait);
+    let bytes = Argument::Size(it.fetches.held_min_bytes.into());
+    let cause = say!(
+        "Records reach {client} up to {wait} late, because it asks the broker to wait for {bytes}",
+        client,
+        wait,
+        bytes
+    );
+    Some(FETCH_MIN_BYTES_DELAY.says(
+        cause,
+        "If they should come sooner, lower `fetch.min.bytes` or `fetch.max.wait.ms`",
+    ))
+}
+
+fn small(it: AssessedBreakdown) -> Option<Finding> {
+    if !it.is_unhindered(ConnectionRole::Consumer) {
+        return None;
+    }
+    let FetchLimits {
+        per_partition: of_partition,
+        total: of_all,
+    } = it.fetches.limits;
+    let (limit, setting) = if (1..=of_all).contains(&of_partition) {
+        (of_partition, "`max.partition.fetch.bytes`")
+    } else {
+        (of_all, "`fetch.max.bytes`")
+    };
+    let bytes = it
+        .small_response_size()
+        .filter(|bytes| limit <= 64 << 10 && bytes * 2 >= limit.into())?;
+    let bytes = Argument::Size(bytes as i64);
+    let each = Argument::Time(it.phases.captured() / it.load.requests.into());
+    let cause = say!(
+        "{who} is behind, but fetches only {bytes} at a time, once in {each}",
+        who = consumer(it.key.client),
+        bytes,
+        each
+    );
+    Some(FETCHES_TOO_SMALL.says(cause, say!("Raise {setting}, which is {limit}", setting, limit)))
+}

@@ -1,0 +1,207 @@
+//! Something slows a connection down, whatever it carries.
+
+use super::breakdowns::{AssessedBreakdown, Bottleneck, of_clients};
+use crate::checks::words::the_client;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::facts::library::Library;
+use crate::net::tcp::WindowScale;
+use crate::net::tcp_timing::SegmentStats;
+use crate::state::State;
+use crate::state::latency::breakdown::{ConnectionRole, Phase};
+use crate::thresholds::{COSTLY_LOSS, FAR, LATE_RESPONSE};
+
+rules! {
+    note PACKET_LOSS = "packet_loss", "Network loses packets";
+    note ZERO_WINDOW = "zero_window", "Client advertises a zero window: it does not read its socket";
+    note WINDOW_TOO_SMALL = "window_too_small", "Socket buffer is too small for the round trip";
+    note NAGLE_DELAY = "nagle_delay", "Small requests wait for the acknowledgment of earlier ones";
+}
+
+/// TCP retransmits lost segments.
+pub(super) const RETRANSMISSIONS: Bottleneck = Bottleneck {
+    activity: "waiting for retransmissions",
+    remedy: "Look for drops on the way, and at both hosts (ip -s link)",
+    may_be_intended: false,
+};
+/// The client does not read its socket.
+pub(super) const FULL_WINDOW: Bottleneck = Bottleneck {
+    activity: "with a full receive window",
+    remedy: "Look at its CPU, its GC pauses, and what its threads wait for",
+    may_be_intended: false,
+};
+/// Large messages are in transit.
+pub(super) const TRANSFER: Bottleneck = Bottleneck {
+    activity: "transferring large messages",
+    remedy: "The link may be full, or one side slow to read or write. Compress the records, and compare with a capture at the other end",
+    may_be_intended: true,
+};
+
+/// Adds the clients that their connections hold up.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    for it in of_clients(state) {
+        let loss = it.conclude(loss(it), out);
+        if loss.is_some() && it.phases[Phase::Retransmission] >= COSTLY_LOSS {
+            it.hold_up(&RETRANSMISSIONS, &[Phase::Retransmission], loss, out);
+        }
+        let unread = it.conclude(unread(it), out);
+        if unread.is_some() && it.phases[Phase::ClientZeroWindow] >= LATE_RESPONSE {
+            it.hold_up(&FULL_WINDOW, &[Phase::ClientZeroWindow], unread, out);
+        }
+        let window = it.conclude(window(it), out);
+        if it.transfer_bound_round_trip().is_some() && it.is_saturated() {
+            it.hold_up(&TRANSFER, &[Phase::Transfer], window, out);
+        }
+        it.conclude(nagle(it, state), out);
+    }
+}
+
+fn loss(it: AssessedBreakdown) -> Option<Finding> {
+    if !it.loses_packets() {
+        return None;
+    }
+    let client = it.key.client;
+    let server = it.key.server;
+    let (repeats, segments) = it.repeats();
+    let repeats = Argument::Measure(repeats.into());
+    let segments = Argument::Measure(segments.into());
+    let share = it.percent(&[Phase::Retransmission]);
+    let cause = say!(
+        "Packets between {client} and {server} get lost: {repeats} of {segments} are retransmitted, which takes {share} % of the time",
+        client,
+        server,
+        repeats,
+        segments,
+        share
+    );
+    let remedy = if it.phases.percent(&[Phase::Transfer]) >= 30 {
+        say!(
+            "Is the link full? It carries {speed} per second here: compress the records, or send less. Otherwise look for drops (ip -s link)",
+            speed = Argument::Size(
+                (it.sent.continuation_bytes.max(it.received.continuation_bytes) as f64
+                    / it.phases.captured().as_secs_f64()) as i64
+            )
+        )
+    } else {
+        "Look for drops on the way, and at both hosts (ip -s link). No Kafka setting helps".into()
+    };
+    Some(PACKET_LOSS.says(cause, remedy))
+}
+
+fn unread(it: AssessedBreakdown) -> Option<Finding> {
+    if !it.is_unread() {
+        return None;
+    }
+    let who = the_client(it.key.client);
+    let share = it.percent(&[Phase::ClientZeroWindow]);
+    let cause = say!(
+        "{who} does not read the responses that have arrived: it advertises a zero window {share} % of the time",
+        who,
+        share
+    );
+    Some(ZERO_WINDOW.says(
+        cause,
+        "Is the process paused or short of CPU, or does the thread that reads also handle the records?",
+    ))
+}
+
+fn window(it: AssessedBreakdown) -> Option<Finding> {
+    if !it.is_unhindered(ConnectionRole::Producer) && !it.is_unhindered(ConnectionRole::Consumer) {
+        return None;
+    }
+    let round_trip = it.transfer_bound_round_trip()?;
+    // The first segments of a response come at once. A producer sends the next request while the last one is on its way.
+    let (traffic, starts, does) = if it.key.role == ConnectionRole::Consumer {
+        (it.received, it.load.requests, "gets")
+    } else {
+        (it.sent, 0, "sends")
+    };
+    let bytes = (traffic.continuation_bytes as f64
+        / (traffic.transfer_time.as_secs_f64() / round_trip.as_secs_f64() + f64::from(starts)).max(1.0))
+        as i64;
+    let (why, remedy) = limit(&traffic, bytes, it.key.role)?;
+    let who = the_client(it.key.client);
+    let speed = Argument::Size((bytes as f64 / round_trip.as_secs_f64()) as i64);
+    let bytes = Argument::Size(bytes);
+    let round_trip = Argument::Time(round_trip);
+    let cause = say!(
+        "{who} {does} only {bytes} per round trip of {round_trip}, {speed} per second: {why}",
+        who,
+        does,
+        bytes,
+        round_trip,
+        speed,
+        why
+    );
+    Some(WINDOW_TOO_SMALL.says(cause, remedy))
+}
+
+/// The limit that holds a sender to so many bytes per round trip, and the remedy. A full link has no pauses, and no buffer helps there.
+fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sentence, Sentence)> {
+    let (receive, send) = match job {
+        ConnectionRole::Consumer => ("`receive.buffer.bytes`", "socket.send.buffer.bytes of the broker"),
+        _ => ("socket.receive.buffer.bytes of the broker", "`send.buffer.bytes`"),
+    };
+    let window = i64::from(traffic.max_window.unscaled);
+    let scale = traffic.max_window.scale;
+    // Each ACK releases two segments. With fewer than eight in a round trip, a full link leaves such pauses, too.
+    let has_pauses = traffic.ack_wait_time * 3 >= traffic.transfer_time && bytes >= 8 * 1460;
+    Some(match scale {
+        WindowScale::Off if bytes > 40_000 => (
+            say!("TCP window scaling is off"),
+            "Turn on net.ipv4.tcp_window_scaling at both hosts. A firewall on the way may remove the option".into(),
+        ),
+        WindowScale::Shift(bits) if bytes * 10 >= (window << bits.min(14)) * 7 => (
+            say!(
+                "the receive window of {window} is full",
+                window = Argument::Size(window << bits.min(14))
+            ),
+            say!("Raise {receive}, and net.core.rmem_max on the same host", receive),
+        ),
+        WindowScale::Unknown if has_pauses => (
+            say!("a socket buffer is likely too small").likely(),
+            say!(
+                "Raise {send} and {receive}. A capture with the start of the connection tells which one",
+                send,
+                receive
+            ),
+        ),
+        _ if has_pauses => (
+            say!("the send buffer is likely too small").likely(),
+            say!("Raise {send}, and net.core.wmem_max on the same host", send),
+        ),
+        _ => return None,
+    })
+}
+
+fn nagle(it: AssessedBreakdown, state: &State) -> Option<Finding> {
+    if !it.is_unhindered(ConnectionRole::Producer) {
+        return None;
+    }
+    let SegmentStats {
+        small_segments: small,
+        small_before_ack: early,
+        small_right_after_ack: prompt,
+        ..
+    } = it.sent;
+    let round_trip = it.round_trip.filter(|time| *time >= FAR)?;
+    let waits_for_acks = early <= small / 50 && prompt >= small / 10 * 3;
+    if it.load.coalesced < 10 || small < it.sent.segments / 4 || !waits_for_acks {
+        return None;
+    }
+    let client = it.key.client;
+    let round_trip = Argument::Time(round_trip);
+    let cause = say!(
+        "Small requests of {client} wait up to a round trip of {round_trip} until the ones before are acknowledged (Nagle's algorithm)",
+        client,
+        round_trip
+    );
+    let remedy = if state.library_of(client) == Library::Librdkafka {
+        "Set socket.nagle.disable=true"
+    } else {
+        "Set TCP_NODELAY on its sockets, and on those of a proxy"
+    };
+    Some(NAGLE_DELAY.says(cause, remedy))
+}

@@ -1,0 +1,38 @@
+//! Slow is a way of not working. A client is slow if its lag grows, if its requests take seconds, or if it spends much of
+//! its time waiting for one thing while it has more to do. These checks read the [latency breakdown](crate::state::latency).
+//!
+//! A share alone is no symptom: a healthy producer far away spends most of its time on the network. Unless a client is
+//! held up, the findings are notes.
+
+mod backlog;
+mod breakdowns;
+mod fetch;
+mod link;
+mod patterns;
+mod produce;
+mod requests;
+
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::Rule;
+use crate::state::State;
+
+/// The rules of each file.
+pub(super) static RULES: &[&[&Rule]] = &[
+    backlog::RULES,
+    breakdowns::RULES,
+    fetch::RULES,
+    link::RULES,
+    patterns::RULES,
+    produce::RULES,
+    requests::RULES,
+];
+
+/// Adds the clients that are slow. The first bottleneck that is found between a client and a server counts.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    link::at_end(state, out);
+    let slow_writes = produce::at_end(state, out);
+    fetch::at_end(state, out);
+    requests::at_end(&slow_writes, state, out);
+    patterns::at_end(state, out);
+    backlog::at_end(state, out);
+}

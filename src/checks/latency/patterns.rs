@@ -1,0 +1,271 @@
+//! A client does something once for each record, although once for many would do.
+
+use super::breakdowns::{Bottleneck, ROUND_TRIPS, rate};
+use crate::checks::words::{consumer, the_client};
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::Failure;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::client::ClientKey;
+use crate::state::State;
+use crate::state::latency::breakdown::TimedResponses;
+use crate::state::latency::patterns::{ClientPatterns, CommitPattern, ProducePattern};
+use crate::state::occurrences::Occurrences;
+use crate::thresholds::{
+    BRIEF, LONG_LINGER, METADATA_STORM_INTERVAL, OFTEN, SAME_EVENT, SHORTEST_BREAKDOWN, SLOW_RECORD,
+};
+use crate::util::pdu::PduRef;
+use crate::util::time::TimeDelta;
+
+rules! {
+    note SYNCHRONOUS_SEND = "synchronous_send", "Producer sends synchronously, one record at a time";
+    note TRANSACTION_PER_RECORD = "transaction_per_record", "Producer uses one transaction per record";
+    note LINGER_DELAY = "linger_delay", "Producer holds records back before it sends them";
+    note COMMIT_PER_RECORD = "commit_per_record", "Consumer commits after each record";
+    note METADATA_STORM = "metadata_storm", "Client requests metadata many times per second";
+}
+
+/// The share of its time, in percent, from which a client does little else than wait.
+const SATURATED: i64 = 70;
+
+const LINGER: Bottleneck = Bottleneck {
+    activity: "holding records back",
+    remedy: "Check `linger.ms`",
+    may_be_intended: true,
+};
+
+/// Adds the clients that have such a habit. It only holds them up if they have more to do.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    for (client, patterns) in state.latency.patterns.iter() {
+        let component = Component::Client(client, None);
+        if let Some(sends) = patterns.produce.as_deref() {
+            check_sends(client, sends, out);
+        }
+        if let (Some(commits), true) = (patterns.commits.as_deref(), commits_each(patterns)) {
+            let cause = out.conclude(component, commits.responses, each_commit(client, commits));
+            let has_backlog = commits.with_backlog >= commits.responses.count / 4 * 3;
+            if let (Some(failure), true) = (
+                waiting(client, &ROUND_TRIPS, commits.busy, commits.responses, SATURATED / 2),
+                has_backlog,
+            ) {
+                out.failure(component, failure).explained_by(Some(cause));
+            }
+        }
+        if let Some(storm) = metadata_storm(patterns) {
+            let cause = out.conclude(component, storm.responses, lookups(client, storm));
+            let failure = waiting(client, &ROUND_TRIPS, storm.total, storm.responses, SATURATED / 2);
+            if let (Some(failure), true) = (failure, patterns.produce.is_some()) {
+                out.failure(component, failure).explained_by(Some(cause));
+            }
+        }
+    }
+}
+
+fn check_sends(client: ClientKey, sends: &ProducePattern, out: &mut Recorder) {
+    let component = Component::Client(client, None);
+    let seen = sends.responses;
+    if seen.duration() < SHORTEST_BREAKDOWN {
+        return;
+    }
+    let mut held_up = None;
+    let mut cause = None;
+    if is_synchronous(sends) {
+        cause = Some(out.conclude(component, seen, each_record(client, sends)));
+        if sends.synchronous.mean() >= SLOW_RECORD && !sends.cadence.is_needed {
+            held_up = waiting(client, &ROUND_TRIPS, sends.synchronous.time, seen, SATURATED);
+        }
+    } else if has_transaction_per_record(sends) {
+        cause = Some(out.conclude(component, seen, each_transaction(client, sends)));
+        held_up = waiting(client, &ROUND_TRIPS, sends.busy, seen, SATURATED);
+    }
+
+    let linger_cause = lingers(client, sends).map(|finding| out.conclude(component, seen, finding));
+    let is_lingering = match lingering(sends) {
+        Some(Lingering::Varying) => sends.lingering.mean() >= SAME_EVENT,
+        Some(Lingering::SingleRecords) => sends.lingering.count >= seen.count / 4 * 3,
+        Some(Lingering::Batches) | None => false,
+    };
+    if held_up.is_none() && is_lingering {
+        cause = linger_cause;
+        held_up = waiting(client, &LINGER, sends.lingering.time, seen, 0);
+    }
+    if let Some(failure) = held_up {
+        out.failure(component, failure).explained_by(cause);
+    }
+}
+
+/// The failure of a client that has waited for `waited` in all, if that is at least `min_percent` of a while.
+fn waiting(
+    client: ClientKey,
+    by: &Bottleneck,
+    waited: TimeDelta,
+    seen: Occurrences<PduRef>,
+    min_percent: i64,
+) -> Option<Failure> {
+    let percent = waited.percent_of(seen.duration());
+    (seen.duration() >= BRIEF && percent >= min_percent).then(|| by.failure(client, None, percent, seen))
+}
+
+/// Whether hardly any of so many calls has more than one record.
+fn are_single(calls: u32, sends: &ProducePattern) -> bool {
+    sends.records <= u64::from(calls) + u64::from(calls / 10) + 1
+}
+
+/// Whether a producer sends single records, each only when the one before is acknowledged.
+fn is_synchronous(sends: &ProducePattern) -> bool {
+    let calls = sends.responses.count;
+    sends.synchronous.count >= OFTEN.max(calls / 5 * 4)
+        && sends.pipelined <= calls / 50
+        && are_single(calls, sends)
+        && sends.transactions < calls / 2
+        && !sends.cadence.may_be_timer()
+}
+
+/// Whether a producer is busy with a transaction for each record.
+fn has_transaction_per_record(sends: &ProducePattern) -> bool {
+    sends.transactions >= OFTEN && are_single(sends.transactions, sends) && sends.busy * 3 >= sends.responses.duration()
+}
+
+/// The ways in which a producer can hold most of its records back before it sends them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Lingering {
+    /// The time varies. An application that is suspended between its calls behaves like this.
+    Varying,
+    /// Each record waits for the same time, although no other one comes.
+    SingleRecords,
+    /// Batches fill for the same time.
+    Batches,
+}
+
+/// How a producer holds records back, or `None` if it mostly does not.
+fn lingering(sends: &ProducePattern) -> Option<Lingering> {
+    if sends.lingering.count < 4.max(sends.responses.count / 2) {
+        return None;
+    }
+    let is_steady = sends.shortest_linger? * 3 >= sends.lingering.mean() * 2;
+    Some(match (is_steady, are_single(sends.responses.count, sends)) {
+        (false, _) => Lingering::Varying,
+        (true, true) => Lingering::SingleRecords,
+        (true, false) => Lingering::Batches,
+    })
+}
+
+/// The Metadata requests of a client, if it sends several per second.
+fn metadata_storm(patterns: &ClientPatterns) -> Option<TimedResponses> {
+    let lookups = *patterns.metadata.as_deref()?;
+    let seen = lookups.responses;
+    let is_frequent = seen.duration() <= METADATA_STORM_INTERVAL * seen.count.into();
+    if seen.count >= OFTEN && seen.duration() >= SHORTEST_BREAKDOWN && is_frequent {
+        Some(lookups)
+    } else {
+        None
+    }
+}
+
+fn each_record(client: ClientKey, it: &ProducePattern) -> Finding {
+    let each = it.synchronous.mean();
+    let records = rate(1, it.synchronous.mean());
+    let why = match it.round_trip.filter(|time| *time * 2 >= each) {
+        Some(time) => say!("at a round trip of {round_trip}", round_trip = Argument::Time(time)),
+        None => say!("because each takes {each}", each = Argument::Time(each)),
+    };
+    let cause = say!(
+        "{who} sends synchronously, one record at a time: {records} per second {why}",
+        who = the_client(client),
+        records,
+        why
+    );
+    let remedy = "Do not flush or wait after each send: send asynchronously, or in batches";
+    let is_sure = !it.cadence.is_needed;
+    let cause = if is_sure {
+        cause
+    } else {
+        say!(
+                "{cause}. Or it is close to the broker and sends on a timer: capture the start of its connection to tell which",
+                cause
+            )
+            .likely()
+    };
+    SYNCHRONOUS_SEND.says(cause, remedy)
+}
+
+fn each_transaction(client: ClientKey, it: &ProducePattern) -> Finding {
+    let records = rate(it.transactions.into(), it.responses.duration());
+    let cause = say!(
+        "{who} uses one transaction per record, and commits {records} per second",
+        who = the_client(client),
+        records
+    );
+    TRANSACTION_PER_RECORD.says(cause, "Produce many records in one transaction")
+}
+
+fn lingers(client: ClientKey, it: &ProducePattern) -> Option<Finding> {
+    let who = the_client(client);
+    let time = Argument::Time(it.lingering.mean());
+    let (cause, remedy) = match lingering(it)? {
+        Lingering::Varying => (
+            say!(
+                "{who} holds records for {time} on average before it sends them",
+                who,
+                time
+            )
+            .symptom(),
+            "The time varies, so it is not only `linger.ms`. Is the process suspended after it sends? Then flush first",
+        ),
+        Lingering::SingleRecords => (
+            say!(
+                "{who} waits for each record, and lets each linger for {time} although no other one comes",
+                who,
+                time
+            ),
+            "Do not wait after each send, or lower `linger.ms`",
+        ),
+        Lingering::Batches if it.lingering.mean() >= LONG_LINGER => (
+            say!("{who} lets records linger for {time} before it sends them", who, time),
+            "If they should arrive sooner, lower `linger.ms`",
+        ),
+        Lingering::Batches => return None,
+    };
+    Some(LINGER_DELAY.says(cause, remedy))
+}
+
+/// Whether a consumer spends most of its time on a commit for each record.
+pub(crate) fn commits_each(habits: &ClientPatterns) -> bool {
+    habits.commits.as_ref().is_some_and(|it| {
+        it.single_record >= OFTEN.max(it.responses.count / 2)
+            && it.responses.duration() >= SHORTEST_BREAKDOWN
+            && it.busy * 2 >= it.responses.duration()
+    })
+}
+
+fn each_commit(client: ClientKey, it: &CommitPattern) -> Finding {
+    let records = rate(it.responses.count.into(), it.responses.duration());
+    let each = Argument::Time(it.busy / i64::from(it.responses.count - 1));
+    let cause = say!(
+        "{who} commits after each record: {records} per second, at {each} per commit",
+        who = consumer(client),
+        records,
+        each
+    );
+    let remedy = "Commit once for each poll, or every few seconds";
+    COMMIT_PER_RECORD.says(cause, remedy)
+}
+
+fn lookups(client: ClientKey, storm: TimedResponses) -> Finding {
+    let TimedResponses {
+        responses: seen,
+        total: busy,
+    } = storm;
+    let requests = rate(seen.count.into(), seen.duration());
+    let share = Argument::Measure(busy.percent_of(seen.duration()));
+    let cause = say!(
+        "{who} requests metadata {requests} times per second, which takes {share} % of its time",
+        who = the_client(client),
+        requests,
+        share
+    );
+    let remedy = "Does it look up the topic before each send, or create a new client for each? Keep one, and let it cache the metadata";
+    METADATA_STORM.says(cause, remedy)
+}

@@ -1,0 +1,211 @@
+//! Produce requests take long at the broker.
+
+use foldhash::HashMap;
+
+use super::breakdowns::{AssessedBreakdown, Bottleneck, rate, unhindered, where_to_look};
+use crate::checks::endpoint::unanswered::SLOW_RESPONSES;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::Detail;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::client::ClientKey;
+use crate::schema::messages::{METADATA_REQUEST, PRODUCE_REQUEST};
+use crate::state::State;
+use crate::state::latency::breakdown::{BreakdownKey, ConnectionRole, Phase, SlowRequests};
+use crate::thresholds::{BRIEF, NOTICEABLE_DELAY};
+use crate::util::pdu::FindingId;
+use crate::util::time::TimeDelta;
+
+rules! {
+    note FOLLOWER_SLOW = "follower_slow", "Produce requests wait for one slow follower";
+    note REQUEST_QUEUEING = "request_queueing", "Produce requests wait behind each other";
+    note PRODUCE_SLOW = "produce_slow", "Broker is slow to process Produce requests";
+}
+
+const BROKER: Bottleneck = Bottleneck {
+    activity: "waiting for the broker",
+    remedy: "Check its load, its disks and its GC pauses",
+    may_be_intended: false,
+};
+
+/// Adds the producers whose writes are slow. Returns their causes, which also explain a high latency.
+pub(super) fn at_end(state: &State, out: &mut Recorder) -> HashMap<BreakdownKey, FindingId> {
+    let mut causes = HashMap::default();
+    for it in slow(state) {
+        let finding = match it.why {
+            SlowCause::Follower(id, time) => follower(&it, id, time),
+            SlowCause::Queue => queue(&it),
+            SlowCause::Broker => broker(&it, state),
+        };
+        let cause = out.conclude(it.of.component(), it.of.exchanges, finding);
+        if it.holds_up() {
+            it.of.hold_up(&BROKER, &Phase::SERVING, Some(cause), out);
+        }
+        // Other requests wait behind the writes.
+        let BreakdownKey { client, server, .. } = it.of.key;
+        for api in [PRODUCE_REQUEST.key, METADATA_REQUEST.key] {
+            out.explain(Component::Client(client, Some(api)), cause, |episode| {
+                *episode.symptom == SLOW_RESPONSES && episode.detail == Detail::Server(server)
+            });
+        }
+        causes.insert(it.of.key, cause);
+    }
+    causes
+}
+
+/// Why writes are slow.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SlowCause {
+    /// This follower takes this time of each.
+    Follower(i32, TimeDelta),
+    Queue,
+    Broker,
+}
+
+/// A producer whose writes are slow.
+struct Slow<'a> {
+    /// The breakdown of the producer with the broker.
+    of: AssessedBreakdown<'a>,
+    why: SlowCause,
+    /// The means. Pauses of a broker hit only a few requests, so a median would hide them.
+    queue: TimeDelta,
+    service: TimeDelta,
+    /// The service at its fastest broker, if that is far shorter.
+    elsewhere: Option<TimeDelta>,
+}
+
+impl Slow<'_> {
+    /// Whether the producer waits most of the time and for long, or for seconds.
+    fn holds_up(&self) -> bool {
+        // A producer may pipeline many requests on purpose.
+        if self.why == SlowCause::Queue && self.queue * 2 < SlowRequests::THRESHOLD {
+            return false;
+        }
+        let is_long = self.queue + self.service >= NOTICEABLE_DELAY * 2 || self.elsewhere.is_some();
+        self.of.phases.captured() >= BRIEF
+            && ((is_long && self.of.is_saturated()) || self.of.slow_requests().is_some_and(|(_, is_over)| !is_over))
+    }
+}
+
+/// The producers with enough writes to a broker, each with their mean service.
+fn timed(state: &State) -> impl Iterator<Item = (AssessedBreakdown<'_>, TimeDelta)> {
+    unhindered(ConnectionRole::Producer, state)
+        .filter(|it| it.load.timed >= 5)
+        .filter_map(|it| Some((it, it.load.mean(it.load.service)?)))
+}
+
+/// The producers whose writes to a broker are slow, and still are at the end.
+fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
+    let mut fastest: HashMap<ClientKey, TimeDelta> = HashMap::default();
+    for (it, service) in timed(state) {
+        fastest
+            .entry(it.key.client)
+            .and_modify(|known| *known = service.min(*known))
+            .or_insert(service);
+    }
+    timed(state).filter_map(move |(it, service)| {
+        let load = it.load;
+        let serving = it.phases.sum(&Phase::SERVING);
+        let queue = it.load.mean(it.load.queue)?;
+        // The first write to a partition may wait for its leader.
+        let usual = (load.service - load.longest) / i64::from(load.timed - 1);
+        let is_full = load.timed >= 20 && it.phases.percent(&Phase::SERVING) >= 80 && load.queued >= load.timed / 2;
+        let elsewhere =
+            Some(fastest[&it.key.client]).filter(|other| *other * 5 <= usual && queue + usual >= NOTICEABLE_DELAY);
+        let why = match it.followers.iter().max_by_key(|(_, time)| *time) {
+            Some(&(follower, time)) if time * 2 >= serving => SlowCause::Follower(follower, time / load.timed.into()),
+            _ if is_full && elsewhere.is_none() && queue >= service * 10 => SlowCause::Queue,
+            _ => SlowCause::Broker,
+        };
+        let is_past = it
+            .slow_requests()
+            .is_some_and(|(slow, is_over)| is_over && slow.phases.sum(&Phase::SERVING) * 2 >= serving);
+        let is_slow = usual >= NOTICEABLE_DELAY || is_full || elsewhere.is_some();
+        if !is_slow || is_past {
+            return None;
+        }
+        Some(Slow {
+            of: it,
+            why,
+            queue,
+            service,
+            elsewhere,
+        })
+    })
+}
+
+fn follower(it: &Slow, follower: i32, time: TimeDelta) -> Finding {
+    let client = it.of.key.client;
+    let time = Argument::Time(time);
+    let service = Argument::Time(it.service);
+    let cause = say!(
+        "Produce requests of {client} wait for follower {follower} (acks=all): it accounts for {time} of the {service} per request",
+        client,
+        follower,
+        time,
+        service
+    );
+    let remedy = say!(
+        "Check the load, the disks and the GC pauses of broker {follower}, and its link to the leader",
+        follower
+    );
+    FOLLOWER_SLOW.says(cause, remedy)
+}
+
+fn queue(it: &Slow) -> Finding {
+    let client = it.of.key.client;
+    let load = it.of.load;
+    let queue = Argument::Time(it.queue);
+    let requests = rate(1, it.service);
+    let records = Some((load.records as f64 / f64::from(load.requests)).round() as i64).filter(|records| *records > 0);
+    let each = records.map(|records| match records {
+        1 => say!(", with one record in each"),
+        _ => say!(", with {records} records in each", records = Argument::Measure(records)),
+    });
+    let cause = say!(
+        "Requests of {client} queue up for {queue}: it sends more than the {requests} per second that a broker serves on one connection{each}",
+        client,
+        queue,
+        requests,
+        each
+    );
+    let remedy = say!(
+        "Send fewer, larger requests: raise `linger.ms` and `batch.size`. If {service} for one is too much, look at {server} and its followers",
+        service = Argument::Time(it.service),
+        server = it.of.key.server
+    );
+    REQUEST_QUEUEING.says(cause, remedy)
+}
+
+fn broker(it: &Slow, state: &State) -> Finding {
+    let client = it.of.key.client;
+    let server = it.of.key.server;
+    let service = Argument::Time(it.service);
+    let compared = it
+        .elsewhere
+        .map(|other| say!(", and another broker only {other}", other = Argument::Time(other)));
+    let queued = (it.queue >= NOTICEABLE_DELAY).then(|| {
+        say!(
+            ". Each also waits for {queue} behind those before it",
+            queue = Argument::Time(it.queue)
+        )
+    });
+    let fewer =
+        (queued.is_some() && compared.is_none()).then(|| say!(". Fewer, larger requests help, too: raise `linger.ms`"));
+    let cause = say!(
+        "{server} takes {service} for each Produce request of {client}{compared}{queued}",
+        server,
+        service,
+        client,
+        compared,
+        queued
+    );
+    let remedy = say!(
+        "{look}{fewer}",
+        look = where_to_look(&it.of.phases, server, state),
+        fewer
+    );
+    PRODUCE_SLOW.says(cause.symptom(), remedy)
+}

@@ -1,0 +1,82 @@
+//! Many requests to a server take seconds.
+
+use foldhash::HashMap;
+
+use super::breakdowns::{of_clients, where_to_look};
+use super::link::{FULL_WINDOW, RETRANSMISSIONS, TRANSFER};
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Sentence, api_name, measured, say};
+use crate::state::State;
+use crate::state::latency::breakdown::{BreakdownKey, Phase, PhaseTimes};
+use crate::util::name::Endpoint;
+use crate::util::pdu::FindingId;
+
+rules! {
+    symptom HIGH_LATENCY = "high_latency", "Request latency is several seconds", state;
+}
+
+/// Adds the clients with such requests, unless a bottleneck says more. `causes` are those of slow writes.
+pub(super) fn at_end(causes: &HashMap<BreakdownKey, FindingId>, state: &State, out: &mut Recorder) {
+    for it in of_clients(state) {
+        let (Some((slow, is_over)), false) = (it.slow_requests(), it.is_held_up(out)) else {
+            continue;
+        };
+        let BreakdownKey { client, server, .. } = it.key;
+        let (place, remedy) = where_time_goes(&slow.phases, server);
+        let text = say!(
+            "Requests of {client} take {each}, and {api} up to {longest}. {place}",
+            client,
+            each = Argument::Time(slow.phases.total() / slow.responses.count.into()),
+            api = api_name(slow.longest_api),
+            longest = Argument::Time(slow.longest),
+            place
+        );
+        let remedy = remedy.unwrap_or_else(|| where_to_look(&it.phases, server, state));
+        let failure = Failure::repeated(&HIGH_LATENCY, slow.responses)
+            .saying(text, remedy)
+            .of(Detail::Server(server))
+            .lasting(Persistence::Final);
+        let mut episode = if is_over {
+            out.episode(it.component(), failure)
+        } else {
+            out.failure(it.component(), failure)
+        };
+        episode.explained_by(causes.get(&it.key).copied());
+    }
+}
+
+/// `80 % of the time is spent in the client itself`, and where to look. That is `None` if the time is spent at the server.
+pub(super) fn where_time_goes(phases: &PhaseTimes, server: Endpoint) -> (Sentence, Option<&'static str>) {
+    let phase = phases.largest();
+    let percent = phases.percent(&[phase]).clamp(0, 100);
+    let (place, remedy) = match phase {
+        Phase::Client | Phase::ClientZeroWindow => (say!("in the client itself"), Some(FULL_WINDOW.remedy)),
+        Phase::Network => (
+            say!("on the way to {server} and back", server),
+            Some("Move it closer to the brokers, or let it send and fetch more at a time"),
+        ),
+        Phase::Transfer => (say!("in the transfer of large messages"), Some(TRANSFER.remedy)),
+        Phase::Retransmission => (say!("waiting for retransmits"), Some(RETRANSMISSIONS.remedy)),
+        Phase::Queue => (
+            say!("behind earlier requests on the connection"),
+            Some(
+                "Send fewer, larger requests. The latency breakdown (--table latency) shows what the earlier ones wait for",
+            ),
+        ),
+        Phase::SlowFollower => (
+            say!("waiting for a follower"),
+            Some("Check the load of the followers, and their links to the leader"),
+        ),
+        _ => (say!("at {server}", server), None),
+    };
+    (
+        say!(
+            "{share} % of the time is spent {place}",
+            share = measured(percent),
+            place
+        ),
+        remedy,
+    )
+}

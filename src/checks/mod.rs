@@ -1,0 +1,117 @@
+//! The checks, with a folder for each subject. The symptom of a fault, its end, its causes and their words stand in one file.
+//!
+//! A check reads the message and the state before it, and stores nothing. Of another subject, it only uses the rules.
+
+mod broker;
+pub mod context;
+mod controller;
+mod delivery;
+pub(crate) mod endpoint;
+mod group;
+mod latency;
+pub(crate) mod protocol;
+mod quorum;
+mod request;
+mod twins;
+pub(crate) mod words;
+
+use crate::checks::context::{Context, EventContext};
+use crate::diagnosis::component::Involved;
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::finding::{EventLabel, Location, Occasion};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::Rule;
+use crate::state::State;
+use crate::util::pdu::{ConnectionId, PduId};
+
+/// All symptoms, causes and lints.
+pub fn all_rules() -> impl Iterator<Item = &'static Rule> {
+    let subjects = [
+        broker::RULES,
+        quorum::RULES,
+        request::RULES,
+        group::RULES,
+        delivery::RULES,
+        latency::RULES,
+        protocol::RULES,
+        endpoint::RULES,
+    ];
+    subjects
+        .into_iter()
+        .flatten()
+        .copied()
+        .flatten()
+        .chain(controller::RULES)
+        .copied()
+}
+
+/// The rules whose findings are expert items.
+pub fn expert_rules() -> impl Iterator<Item = &'static Rule> {
+    all_rules().filter(|rule| rule.has_expert_item)
+}
+
+/// Checks a message, before it changes the state.
+pub(crate) fn on_message(context: &Context, engine: &mut Engine) {
+    let out = &mut Recorder::new(engine, context.state, context.occasion());
+    // Responses end the episodes of connections, whose expert items are never skipped.
+    endpoint::on_message(context, out);
+    if out.skips_messages {
+        return;
+    }
+    protocol::on_message(context, out);
+    broker::on_message(context, out);
+    quorum::on_message(context, out);
+    let timeout = group::on_message(context, out);
+    request::on_message(context, timeout, out);
+    delivery::on_message(context, out);
+}
+
+/// Checks the transitions of a message, after it has changed the state.
+pub(crate) fn on_transitions(context: &Context, engine: &mut Engine) {
+    let out = &mut Recorder::new(engine, context.state, context.occasion());
+    for transition in &context.state.transitions {
+        broker::on_transition(transition, context.state, out);
+        delivery::on_transition(context, transition, out);
+    }
+}
+
+/// Checks an event of TCP, TLS or DNS, before it changes the state. `pdu` is that of a response in another protocol.
+pub fn on_event(context: &EventContext, connection: Option<ConnectionId>, pdu: Option<PduId>, engine: &mut Engine) {
+    let (text, is_from_client) = context.event.description();
+    let is_from_client = is_from_client.or(context.tcp.map(|tcp| tcp.sender == context.side));
+    let occasion = Occasion {
+        location: Location { at: context.at, pdu },
+        event: Some(EventLabel {
+            text,
+            is_from_client,
+            connection,
+        }),
+        component: context.endpoint(),
+        involved: Involved {
+            client: Some(context.client),
+            server: Some(context.server),
+            ..Involved::default()
+        },
+    };
+    let out = &mut Recorder::new(engine, context.state, occasion);
+    let violation = protocol::closing::on_event(context, out);
+    endpoint::on_event(context, violation, out);
+}
+
+/// Returns a copy of the episodes as if the capture ended now, with those that only silence or totals show.
+pub(crate) fn at_end(engine: &Engine, state: &State) -> Engine {
+    let mut copy = engine.copy_for_end();
+    check_end(state, &mut Recorder::at_end(&mut copy, state));
+    copy
+}
+
+fn check_end(state: &State, out: &mut Recorder) {
+    endpoint::at_end(state, out);
+    request::at_end(state, out);
+    quorum::at_end(state, out);
+    broker::at_end(state, out);
+    group::at_end(state, out);
+    delivery::at_end(state, out);
+    latency::at_end(state, out);
+    protocol::at_end(out);
+}

@@ -1,0 +1,153 @@
+//! Checks the record batches in Produce requests and Fetch responses for a report.
+//!
+//! The decoder knows the faults of a batch, but only finds them if somebody looks at the records. So the batches are
+//! decoded once more, here, and the result does not depend on what a host displays.
+
+use super::context::CheckedPdu;
+use super::values::{INVALID_RECORD, SERVER_ERROR};
+use crate::bytes::fault::{BatchDefect, Fault};
+use crate::bytes::tape::Tape;
+use crate::decode::message::check_batches;
+use crate::decode::records::{BatchDepth, BatchHeader, BatchOrigin, batch_headers};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::rule::PeerReaction::{RespondsWith, Stalls};
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::facts::partitions::PartitionEntry;
+use crate::schema::error_codes::code;
+
+rules! {
+    symptom PRODUCED = "invalid_batch_produced", "Producer sends an invalid record batch",
+        violation(RespondsWith(&[INVALID_RECORD, CORRUPT_MESSAGE, SERVER_ERROR, UNSUPPORTED_CODEC]));
+    symptom FETCHED = "invalid_batch_fetched", "Server sends an invalid record batch", violation(Stalls);
+}
+
+const CORRUPT_MESSAGE: i64 = code("CORRUPT_MESSAGE");
+const UNSUPPORTED_CODEC: i64 = code("UNSUPPORTED_COMPRESSION_TYPE");
+
+/// The settings and the scratch space for checking batches.
+#[derive(Debug, Default)]
+pub(crate) struct BatchChecker {
+    /// Whether the records of all batches are checked, and not only a sample.
+    pub(crate) checks_all_records: bool,
+    tape: Tape,
+}
+
+/// The result of checking the batches of one partition.
+#[derive(Debug, Default)]
+pub(crate) struct BatchVerdict {
+    /// The first violation.
+    pub(crate) violation: Option<Finding>,
+    /// Whether Kafka drops produced records without a response that says so.
+    pub(crate) is_dropped_silently: bool,
+    /// The number of batches whose records should have been checked, but exceed the limits of decompression.
+    pub(crate) oversized_batches: u32,
+}
+
+impl BatchChecker {
+    /// Checks the batches of a partition. Their records are only checked if they are `in_sample`, or if all are.
+    pub(crate) fn check(
+        &mut self,
+        pdu: &CheckedPdu,
+        origin: BatchOrigin,
+        partition: &PartitionEntry,
+        in_sample: bool,
+    ) -> BatchVerdict {
+        let depth = match (self.checks_all_records, in_sample) {
+            (true, _) => BatchDepth::Full,
+            (false, true) => BatchDepth::Scan,
+            (false, false) => BatchDepth::Header,
+        };
+        let fault = check_batches(partition.batches(), origin, depth, &mut self.tape);
+        let mut verdict = BatchVerdict {
+            oversized_batches: self.tape.oversized_batches(),
+            ..BatchVerdict::default()
+        };
+        let (Some(fault), Some(target)) = (fault, fault.and_then(|_| partition.target(&pdu.state.names))) else {
+            return verdict;
+        };
+
+        let (rule, remedy) = match origin {
+            BatchOrigin::Producer(_) if is_stored(fault, partition) => (
+                &PRODUCED,
+                say!(
+                    "Kafka stores such a batch as it is, and the Java consumer then skips records whose offset it has already had"
+                ),
+            ),
+            BatchOrigin::Producer(_) if pdu.connection.is_one_way => {
+                verdict.is_dropped_silently = true;
+                (
+                    &PRODUCED,
+                    say!("With acks=0, Kafka drops the records and closes the connection"),
+                )
+            }
+            BatchOrigin::Producer(_) => (
+                &PRODUCED,
+                say!(
+                    "Kafka rejects the batch with {error}",
+                    error = Argument::Error(error_for(fault))
+                ),
+            ),
+            BatchOrigin::Log | BatchOrigin::Wrapper => (&FETCHED, remedy_for_fetched(fault)),
+        };
+        let cause = say!(
+            "{sent} with an invalid batch for {target}: {mistake}",
+            sent = pdu.sent(),
+            target,
+            mistake = describe(fault, origin, partition)
+        );
+        verdict.violation = Some(rule.at(partition.view.range(), cause, remedy).about(target));
+        verdict
+    }
+}
+
+/// Whether Kafka appends a produced batch despite its fault. It only looks at the offset deltas of compressed records.
+fn is_stored(fault: Fault, partition: &PartitionEntry) -> bool {
+    let is_compressed = batch_headers(partition.batches()).any(|batch| batch.codec().is_some());
+    matches!(fault, Fault::InvalidBatch(BatchDefect::OffsetDelta { .. })) && !is_compressed
+}
+
+/// The error code with which Kafka 4.2 rejects a produced batch.
+const fn error_for(fault: Fault) -> i64 {
+    match fault {
+        Fault::WrongCrc { .. } | Fault::WrongCrcAlgorithm | Fault::BatchLength { .. } | Fault::UnknownMagic { .. } => {
+            CORRUPT_MESSAGE
+        }
+        Fault::InvalidBatch(BatchDefect::ZstdTooEarly) => UNSUPPORTED_CODEC,
+        Fault::Compression { .. }
+        | Fault::InvalidBatch(BatchDefect::LinkedLz4Blocks | BatchDefect::OffsetDelta { .. }) => SERVER_ERROR,
+        _ => INVALID_RECORD,
+    }
+}
+
+fn remedy_for_fetched(fault: Fault) -> Sentence {
+    match fault {
+        Fault::InvalidBatch(BatchDefect::Overlap) => {
+            say!(
+                "The Java client skips records whose offset it has already had. A server must set the base offset of each batch that it stores"
+            )
+        }
+        _ => say!(
+            "The Java client and Kafka's followers cannot get past it. If the server is Kafka, its log is damaged: check its disks, and let another replica lead"
+        ),
+    }
+}
+
+/// A fault as a clause. The texts of the faults that any field can have lack a subject.
+fn describe(fault: Fault, origin: BatchOrigin, partition: &PartitionEntry) -> Sentence {
+    match fault {
+        Fault::WrongCrc { .. } => match batch_headers(partition.batches()).find(BatchHeader::is_corrupt) {
+            Some(batch) if origin == BatchOrigin::Log => {
+                say!(
+                    "the batch at offset {offset} has a wrong checksum (CRC)",
+                    offset = Argument::Measure(batch.base_offset)
+                )
+            }
+            _ => say!("its checksum (CRC) is wrong"),
+        },
+        Fault::Truncated { .. } | Fault::CountTooLarge { .. } | Fault::VarintTooLong => {
+            say!("its records are malformed, a field {fault}", fault)
+        }
+        _ => say!("{fault}", fault),
+    }
+}

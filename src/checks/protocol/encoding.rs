@@ -1,0 +1,134 @@
+//! Checks that a message can be parsed: Kafka's `RequestHeader`, `RequestContext`, `SaslServerAuthenticator` and the
+//! generated `read` of each message.
+
+use super::context::CheckedPdu;
+use crate::bytes::tape::LocatedFault;
+use crate::checks::words::{a_client, the_client};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::rule::PeerReaction::Disconnects;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::net::recognize::{RequestLikelihood, request_likelihood};
+use crate::schema::{self, FieldSpec, header};
+use crate::util::pdu::Direction;
+
+rules! {
+    symptom MALFORMED_REQUEST = "malformed_request", "Request cannot be parsed", violation(Disconnects);
+    symptom MALFORMED_RESPONSE = "malformed_response", "Response cannot be parsed", violation(Disconnects);
+    symptom SASL_FRAMING = "wrong_sasl_framing", Error, Protocol,
+        "SASL token is not framed as its handshake demands", violation(Disconnects);
+    symptom UNSIZED_REQUEST = "request_without_size", Error, Protocol,
+        "Request has no size prefix", violation(Disconnects);
+    symptom UNSIZED_RESPONSE = "response_without_size", Error, Protocol,
+        "Response has no size prefix", violation(Disconnects);
+}
+
+/// Checks whether the first bytes of a direction, which start no message, are a message without its size prefix.
+pub(crate) fn check_missing_size(pdu: &CheckedPdu, bytes: &[u8]) -> Option<Finding> {
+    const REMEDY: &str = "Each message starts with its size, as a big-endian int32. Without it, the peer takes the next 4 bytes for the size";
+    /// Enough for a header with a long client id.
+    const MAX_HEADER: usize = 300;
+
+    let connection = pdu.connection;
+    if !connection.gaps.is_in_step() {
+        return None;
+    }
+    let (rule, cause) = match pdu.direction {
+        Direction::Request => {
+            let with_size = [&[0; 4], &bytes[..bytes.len().min(MAX_HEADER)]].concat();
+            if request_likelihood(&with_size, with_size.len() as u32) != RequestLikelihood::Strong {
+                return None;
+            }
+            (
+                &UNSIZED_REQUEST,
+                say!(
+                    "{who} sent a request without a size prefix",
+                    who = the_client(pdu.client)
+                ),
+            )
+        }
+        Direction::Response => {
+            if !connection.exchanges.contains(i32::from_be_bytes(*bytes.first_chunk()?)) {
+                return None;
+            }
+            let cause = say!(
+                "{server} sent {client} a response without a size prefix",
+                server = pdu.server,
+                client = a_client(pdu.client)
+            );
+            (&UNSIZED_RESPONSE, cause)
+        }
+    };
+    Some(rule.says(cause, REMEDY))
+}
+
+/// Describes a message whose first fatal fault is `first`.
+pub(crate) fn malformed(pdu: &CheckedPdu, first: LocatedFault) -> Finding {
+    let title = schema::field(first.field).map_or("", FieldSpec::title);
+    let field = match first.field {
+        header::TAG_DATA => say!("an unknown tagged field"),
+        header::TAG => say!("tag"),
+        id if header::is_header(id.message) => say!("{title} in its header", title),
+        _ => say!("{title}", title),
+    };
+    let message = pdu.api_words();
+    let fault = first.fault;
+    let byte = Argument::Measure(first.range.at.into());
+
+    let (rule, cause, reaction) = match pdu.direction {
+        Direction::Request => (
+            &MALFORMED_REQUEST,
+            say!(
+                "{who} sent a malformed {message} request: {field} {fault}",
+                who = the_client(pdu.client),
+                message,
+                field,
+                fault
+            ),
+            "Kafka closes the connection without a response",
+        ),
+        Direction::Response => (
+            &MALFORMED_RESPONSE,
+            say!(
+                "{server} sent {client} a malformed {message} response: {field} {fault}",
+                server = pdu.server,
+                client = a_client(pdu.client),
+                message,
+                field,
+                fault
+            ),
+            "The Java client throws an exception, and other clients may crash",
+        ),
+    };
+    let remedy = say!(
+        "{reaction}. The mistake is at or before byte {byte} of the message, counted from its size prefix",
+        reaction,
+        byte
+    );
+    rule.at(first.range, cause, remedy)
+}
+
+/// Describes a token that follows SaslHandshake v1 without a request header (KIP-152).
+pub(crate) fn bare_token(pdu: &CheckedPdu) -> Finding {
+    let cause = say!(
+        "{who} sent a bare SASL token, but after SaslHandshake v1 it must be inside SaslAuthenticate",
+        who = the_client(pdu.client)
+    );
+    let remedy = "Kafka closes the connection without a response. Bare tokens only follow SaslHandshake v0";
+    SASL_FRAMING.says(cause, remedy)
+}
+
+/// Checks that a SaslAuthenticate request follows SaslHandshake v1.
+pub(crate) fn check_sasl_authenticate(request: &CheckedPdu) -> Option<Finding> {
+    let connection = request.connection;
+    let mistake = if connection.has_had_sasl_tokens {
+        "after SaslHandshake v0, where the token must be bare"
+    } else if connection.session.mechanism.is_none() && connection.is_captured_whole() {
+        "without a SaslHandshake before it"
+    } else {
+        return None;
+    };
+    let cause = say!("{sent} {mistake}", sent = request.sent(), mistake);
+    let remedy = "A SASL listener of Kafka closes the connection. Send SaslHandshake v1 first";
+    Some(SASL_FRAMING.says(cause, remedy))
+}

@@ -1,0 +1,96 @@
+//! Checks that a Metadata response is consistent. Clients report no error for one that is not: they just never use
+//! the partition.
+
+use smallvec::SmallVec;
+
+use super::context::CheckedPdu;
+use crate::bytes::tape::StructView;
+use crate::diagnosis::episode::Episode;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::PeerReaction::Stalls;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::errors::TopicPartition;
+use crate::schema::messages::METADATA_RESPONSE as RESPONSE;
+use crate::state::State;
+use crate::util::name::NameKind;
+
+rules! {
+    symptom INCONSISTENT = "inconsistent_metadata", Error, Protocol,
+        "Metadata response contradicts itself", violation(Stalls), can_end;
+}
+
+const BROKERS: u16 = RESPONSE.ord("Brokers");
+const NODE_ID: u16 = RESPONSE.ord("Brokers.Broker.NodeId");
+const TOPICS: u16 = RESPONSE.ord("Topics");
+const NAME: u16 = RESPONSE.ord("Topics.Topic.Name");
+const PARTITIONS: u16 = RESPONSE.ord("Topics.Topic.Partitions");
+const ERROR: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
+const INDEX: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.PartitionIndex");
+const LEADER: u16 = RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
+
+/// Kafka reads brokers and topics one after the other, so even it may send one such response at a failover.
+pub(super) fn at_end(out: &mut Recorder) {
+    out.resolve(&[&INCONSISTENT], is_used_later);
+}
+
+/// Returns the first contradiction in a response.
+pub(crate) fn check(response: &CheckedPdu, view: &StructView) -> Option<Finding> {
+    let mut brokers: SmallVec<[i64; 16]> = view.structs(BROKERS).filter_map(|broker| broker.int(NODE_ID)).collect();
+    brokers.sort_unstable();
+    for topic in view.structs(TOPICS) {
+        let (count, _) = topic.count(PARTITIONS)?;
+        for partition in topic.structs(PARTITIONS) {
+            if !(0..i64::from(count)).contains(&partition.int(INDEX)?) {
+                return misnumbered(response, &topic, &partition, count);
+            }
+            let leader = partition.int(LEADER)?;
+            if leader >= 0 && brokers.binary_search(&leader).is_err() && partition.int(ERROR)? == 0 {
+                return unlisted_leader(response, &topic, &partition);
+            }
+        }
+    }
+    None
+}
+
+fn misnumbered(response: &CheckedPdu, topic: &StructView, partition: &StructView, count: u32) -> Option<Finding> {
+    let index = partition.find(INDEX)?;
+    let cause = say!(
+        "{sent} in which topic {topic} has partition {index}, but its {count} partitions must be numbered from 0 without a gap",
+        sent = response.sent(),
+        topic = TopicPartition::topic(response.state.names.intern(NameKind::Topic, topic.text(NAME)?)),
+        index = Argument::Measure(index.int()?),
+        count = Argument::Measure(count.into())
+    );
+    let remedy =
+        "Clients derive the indexes from the number of partitions, so the records for a missing index time out";
+    Some(INCONSISTENT.at(index.range(), cause, remedy).once())
+}
+
+fn unlisted_leader(response: &CheckedPdu, topic: &StructView, partition: &StructView) -> Option<Finding> {
+    let leader = partition.find(LEADER)?;
+    let target = TopicPartition {
+        topic: response.state.names.intern(NameKind::Topic, topic.text(NAME)?),
+        partition: Some(partition.int(INDEX)? as i32),
+    };
+    let cause = say!(
+        "{sent} in which {target} has the leader {leader}, which is not in its list of brokers",
+        sent = response.sent(),
+        target,
+        leader = leader.int()?
+    );
+    let remedy = "Clients wait without an error until their records time out. List the broker, or send leader -1 with LEADER_NOT_AVAILABLE";
+    Some(INCONSISTENT.at(leader.range(), cause, remedy).once().about(target))
+}
+
+/// Whether the client has produced to the partition, or fetched from it, since the last such response.
+fn is_used_later(episode: &Episode, state: &State) -> bool {
+    let (Some(client), Some(target)) = (episode.involved.client, episode.involved.target) else {
+        return false;
+    };
+    let produced_at = state.produced.get(&(client, target)).map(|produced| produced.last.time);
+    let last_fetch = state.consumed.get(&(client, target)).and_then(|consumed| consumed.last);
+    let fetched_at = last_fetch.map(|fetch| fetch.response.time);
+    produced_at.max(fetched_at) > Some(episode.last.at.time)
+}

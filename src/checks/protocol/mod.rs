@@ -1,0 +1,115 @@
+//! The checks whether Kafka, or its Java client, accepts a message.
+//!
+//! A violation is a problem at its first occurrence, so a check must be certain. Deviations that real peers tolerate are
+//! only notes of the decoder. Each file names the classes of Kafka that have its checks.
+
+pub(crate) mod batches;
+pub(crate) mod closing;
+pub(crate) mod context;
+pub(crate) mod encoding;
+pub(crate) mod metadata;
+pub(crate) mod order;
+pub(crate) mod partitions;
+pub(crate) mod values;
+pub(crate) mod versions;
+
+use std::rc::Rc;
+
+use foldhash::HashMap;
+
+use crate::checks::context::Context;
+use crate::checks::delivery::reader::{FETCH_STALLED, REDELIVERED};
+use crate::checks::delivery::stuck::{COMMITS_STOPPED, CONSUMER_RESTART_LOOP, GROUP_STUCK, REFETCH_LOOP};
+use crate::checks::protocol::context::CheckedPdu;
+use crate::diagnosis::component::{Component, Involved};
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::episode::{Detail, Episode};
+use crate::diagnosis::finding::{Finding, Occasion};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::{PeerReaction, Rule};
+use crate::facts::errors::TopicPartition;
+use crate::schema::Direction;
+use crate::thresholds::RESPONSE_TIMEOUT;
+use crate::util::pdu::{FindingId, PduRef};
+
+/// The rules of each file.
+pub(super) static RULES: &[&[&Rule]] = &[
+    batches::RULES,
+    closing::RULES,
+    encoding::RULES,
+    metadata::RULES,
+    order::RULES,
+    partitions::RULES,
+    values::RULES,
+    versions::RULES,
+];
+
+/// Records a violation in a PDU, as a symptom of its sender.
+#[cold]
+pub(crate) fn report(violation: Finding, pdu: &CheckedPdu, at: PduRef, engine: &mut Engine) -> FindingId {
+    let component = match pdu.direction {
+        Direction::Request => Component::Client(pdu.client, pdu.api.map(|(key, _)| key)),
+        Direction::Response => Component::Endpoint {
+            client_host: pdu.client.host,
+            server: pdu.server,
+        },
+    };
+    let occasion = Occasion {
+        location: at.into(),
+        event: None,
+        component,
+        involved: Involved {
+            client: Some(pdu.client),
+            server: Some(pdu.server),
+            ..Involved::default()
+        },
+    };
+    let mut out = Recorder::new(engine, pdu.state, occasion);
+    match pdu.direction {
+        Direction::Request if violation.rule.needs_reaction => {
+            out.report_for(Detail::Version(pdu.version()), violation)
+        }
+        Direction::Request => out.report(violation),
+        Direction::Response => out.report_for(Detail::Client(pdu.client), violation),
+    }
+}
+
+/// A response shows that a server accepts the version of its request.
+pub(super) fn on_message(context: &Context, out: &mut Recorder) {
+    if context.direction == Direction::Response {
+        out.recovery_of(context.requests(), Detail::Version(context.version), |_| true);
+    }
+}
+
+/// Ends the violations that have passed, and lets invalid responses explain the readers that make no progress.
+pub(super) fn at_end(out: &mut Recorder) {
+    metadata::at_end(out);
+    let mut invalid: HashMap<TopicPartition, Rc<Episode>> = HashMap::default();
+    for episode in out.episodes().filter(|episode| episode.is_open()) {
+        let reaction = episode.symptom.violation;
+        if let (Some(PeerReaction::Stalls), Some(target)) = (reaction, episode.involved.target) {
+            let latest = invalid.entry(target).or_insert_with(|| Rc::clone(episode));
+            if latest.last.pdu < episode.last.pdu {
+                *latest = Rc::clone(episode);
+            }
+        }
+    }
+    let stalls = [
+        &FETCH_STALLED,
+        &REFETCH_LOOP,
+        &REDELIVERED,
+        &GROUP_STUCK,
+        &COMMITS_STOPPED,
+        &CONSUMER_RESTART_LOOP,
+    ];
+    out.revise(&stalls, |stall, _| {
+        let Some(violation) = stall.component.target().and_then(|target| invalid.get(&target)) else {
+            return true;
+        };
+        // A violation never ends, but a reader that has gone on after it is stuck for another reason.
+        if violation.first.pdu <= stall.last.pdu && stall.first.at.time - violation.last.at.time <= RESPONSE_TIMEOUT {
+            stall.causes.extend_from_slice(&violation.causes);
+        }
+        true
+    });
+}

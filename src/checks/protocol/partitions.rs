@@ -1,0 +1,216 @@
+//! Checks the partitions in Produce and Fetch: Kafka's `ProduceRequest` and `KafkaApis` for requests, and the Java
+//! client's `Sender`, `FetchSessionHandler` and `CompletedFetch` for responses.
+
+use foldhash::HashSet;
+
+use super::context::CheckedPdu;
+use super::values;
+use crate::bytes::tape::{FieldValue, StructView};
+use crate::decode::records::batch_headers;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::rule::PeerReaction::{Disconnects, RespondsWith, Stalls};
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::errors::TopicPartition;
+use crate::facts::library::Library;
+use crate::facts::partitions::{PartitionEntry, PartitionKey};
+use crate::facts::produce;
+use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE};
+use crate::state::connection::RequestedPartitions;
+
+rules! {
+    symptom NULL_PRODUCED = "null_records_produced", Error, Protocol,
+        "Produce request has null records", violation(Disconnects);
+    symptom EMPTY_PRODUCED = "empty_records_produced", Error, Protocol,
+        "Produce request has a partition without a batch",
+        violation(RespondsWith(&[values::INVALID_RECORD])), if_peer_reacts;
+    warning NULL_FETCHED = "null_records_fetched", Error, Protocol,
+        "Fetch response has null records, which librdkafka cannot parse", violation(Stalls);
+    symptom MISMATCH = "partitions_mismatch", Error, Protocol,
+        "Response does not have the partitions of its request", violation(Stalls);
+    symptom BEFORE_FETCH_OFFSET = "batches_before_fetch_offset", Error, Protocol,
+        "Fetched batches end before the fetch offset", violation(Stalls);
+}
+
+/// Checks the partitions of a Produce request, and adds them to `requested`.
+pub(crate) fn check_produce_request(
+    request: &CheckedPdu,
+    view: &StructView,
+    partitions: &[PartitionEntry],
+    requested: &mut RequestedPartitions,
+) -> Option<Finding> {
+    requested.extend(partitions.iter().map(PartitionEntry::key));
+    partitions
+        .iter()
+        .find_map(|partition| check_produced_partition(request, view, partition))
+}
+
+fn check_produced_partition(request: &CheckedPdu, view: &StructView, partition: &PartitionEntry) -> Option<Finding> {
+    if let Some(violation) = values::check_topic_id(request, partition.topic) {
+        return Some(violation);
+    }
+    let batches = partition.batches();
+    let target = || partition.target(&request.state.names);
+    if !batches.is_empty() {
+        if !batch_headers(batches).next()?.is_transactional || produce::has_transactional_id(view) {
+            return None;
+        }
+        let mistake = say!("a transactional batch, but no transactional id");
+        return Some(values::invalid(
+            request,
+            view.find(produce::TRANSACTIONAL_ID)?,
+            mistake,
+            values::NO_TRANSACTIONAL_ID,
+        ));
+    }
+
+    let records = partition.undecoded_records()?;
+    if records.value == FieldValue::Null {
+        let cause = say!(
+            "{sent} with null records for {target}",
+            sent = request.sent(),
+            target = target()?
+        );
+        let remedy =
+            "Kafka fails with a NullPointerException, and never responds. Send one batch, or leave the partition out";
+        return Some(NULL_PRODUCED.at(records.range(), cause, remedy).about(target()));
+    }
+    // Before v3, the records are a message set, which may be empty.
+    if request.version() < 3 {
+        return None;
+    }
+    let cause = say!(
+        "{sent} with empty records for {target}",
+        sent = request.sent(),
+        target = target()?
+    );
+    let remedy = "Kafka responds with INVALID_RECORD (87). Send exactly one batch, or leave the partition out";
+    Some(EMPTY_PRODUCED.at(records.range(), cause, remedy).about(target()))
+}
+
+/// Checks the topics of a Fetch request. If it is a consumer's full fetch (KIP-227), adds its partitions to `requested`.
+pub(crate) fn check_fetch_request(
+    request: &CheckedPdu,
+    view: &StructView,
+    partitions: &[PartitionEntry],
+    requested: &mut RequestedPartitions,
+) -> Option<Finding> {
+    const SESSION_EPOCH: u16 = FETCH_REQUEST.ord("SessionEpoch");
+
+    if request.connection.fetch_config.replica_id.is_some() {
+        return None;
+    }
+    if view.int(SESSION_EPOCH).is_none_or(|epoch| epoch <= 0) {
+        requested.extend(partitions.iter().map(PartitionEntry::key));
+    }
+    partitions
+        .iter()
+        .find_map(|partition| values::check_topic_id(request, partition.topic))
+}
+
+/// Checks that a Produce or Fetch response has exactly the `requested` partitions. `message` is the id of its type.
+pub(crate) fn check_same_partitions(
+    response: &CheckedPdu,
+    message: u16,
+    view: &StructView,
+    partitions: &[PartitionEntry],
+    requested: &[PartitionKey],
+) -> Option<Finding> {
+    if requested.is_empty() || partitions.iter().map(PartitionEntry::key).eq(requested.iter().copied()) {
+        return None;
+    }
+    // A Fetch response has no partitions if it fails as a whole, or if it throttles the client (KIP-219).
+    if message == FETCH_RESPONSE.id && view.has_error_or_throttle() && partitions.is_empty() {
+        return None;
+    }
+
+    let names = &response.state.names;
+    let sent = response.sent();
+    let remedy = if message == FETCH_RESPONSE.id {
+        "The Java client drops the whole response, and consumes nothing. A full fetch must get exactly its partitions"
+    } else {
+        "The Java client needs one result for each partition of the request, or its records never complete"
+    };
+    let wanted: HashSet<PartitionKey> = requested.iter().copied().collect();
+    if let Some(extra) = partitions.iter().find(|partition| !wanted.contains(&partition.key())) {
+        let cause = say!(
+            "{sent} with partition {target}, which was not requested",
+            sent,
+            target = extra.target(names)?
+        );
+        return Some(MISMATCH.at(extra.view.range(), cause, remedy).once());
+    }
+
+    let present: HashSet<PartitionKey> = partitions.iter().map(PartitionEntry::key).collect();
+    let &(topic, index) = requested.iter().find(|key| !present.contains(key))?;
+    // Only a hash of the topic is kept, so its name has to come from the response.
+    let sibling = partitions.iter().find(|partition| partition.key().0 == topic);
+    let target = sibling
+        .and_then(|sibling| sibling.target(names))
+        .map(|sibling| TopicPartition {
+            partition: index.try_into().ok(),
+            ..sibling
+        });
+    let cause = match target {
+        Some(target) => say!("{sent} that lacks the requested partition {target}", sent, target),
+        None => say!("{sent} that lacks all partitions of a requested topic", sent),
+    };
+    Some(MISMATCH.says(cause, remedy).once().about(target))
+}
+
+/// Checks the records of each partition without an error in a Fetch response.
+pub(crate) fn check_fetched_records(response: &CheckedPdu, partitions: &[PartitionEntry]) -> Option<Finding> {
+    partitions.iter().find_map(|partition| {
+        if partition.batches().is_empty() {
+            check_null_records(response, partition)
+        } else {
+            check_fetch_offset(response, partition)
+        }
+    })
+}
+
+fn check_null_records(response: &CheckedPdu, partition: &PartitionEntry) -> Option<Finding> {
+    let records = partition.undecoded_records()?;
+    if records.value != FieldValue::Null || partition.has_error() {
+        return None;
+    }
+    if response.state.library_of(response.client) != Library::Librdkafka {
+        return None;
+    }
+    let target = partition.target(&response.state.names)?;
+    let cause = say!("{sent} with null records for {target}", sent = response.sent(), target);
+    let remedy = "librdkafka drops the response with \"invalid MessageSetSize -1\". Send records of length 0 instead";
+    Some(NULL_FETCHED.at(records.range(), cause, remedy).once().about(target))
+}
+
+fn check_fetch_offset(response: &CheckedPdu, partition: &PartitionEntry) -> Option<Finding> {
+    // The connection only has the offsets of its newest request.
+    let connection = response.connection;
+    if !connection.exchanges.is_empty() || connection.gaps.has_holes() {
+        return None;
+    }
+    let fetch_offset = *connection.fetch_offsets.get(&partition.key())?;
+    let mut end = None;
+    for batch in batch_headers(partition.batches()) {
+        if batch.next_offset > fetch_offset || batch.is_corrupt() {
+            return None;
+        }
+        end = end.max(Some(batch.next_offset));
+    }
+
+    let target = partition.target(&response.state.names)?;
+    let cause = say!(
+        "{sent} whose batches for {target} end at offset {last}, before the fetch offset {offset}",
+        sent = response.sent(),
+        target,
+        last = Argument::Measure(end?.saturating_sub(1)),
+        offset = Argument::Measure(fetch_offset)
+    );
+    let remedy = "The Java client fetches the same offset again and again. A server must set the base offset of each batch that it stores";
+    Some(
+        BEFORE_FETCH_OFFSET
+            .at(partition.view.range(), cause, remedy)
+            .once()
+            .about(target),
+    )
+}

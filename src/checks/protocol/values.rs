@@ -1,0 +1,140 @@
+//! Checks the values of requests that can be parsed: Kafka's `KafkaApis`, `IsolationLevel` and `ApiVersionsRequest`.
+
+use super::context::CheckedPdu;
+use crate::bytes::tape::{FoundValue, StructView};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::rule::PeerReaction::RespondsWith;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::schema::error_codes::code;
+use crate::schema::messages::{
+    API_VERSIONS_REQUEST, FETCH_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
+};
+use crate::util::name::NameKind;
+
+rules! {
+    symptom INVALID_VALUE = "invalid_value", Error, Protocol,
+        "Request has a value that Kafka rejects",
+        violation(RespondsWith(&[INVALID_REQUEST, INVALID_ACKS, SERVER_ERROR, UNKNOWN_TOPIC_ID, NO_TRANSACTIONAL_ID]));
+}
+
+const INVALID_REQUEST: i64 = code("INVALID_REQUEST");
+const INVALID_ACKS: i64 = code("INVALID_REQUIRED_ACKS");
+/// The error for an exception that Kafka does not expect.
+pub(super) const SERVER_ERROR: i64 = code("UNKNOWN_SERVER_ERROR");
+const UNKNOWN_TOPIC_ID: i64 = code("UNKNOWN_TOPIC_ID");
+/// The error for a partition without a batch, and for most invalid batches.
+pub(super) const INVALID_RECORD: i64 = code("INVALID_RECORD");
+/// The error for a transactional batch in a request without a transactional id.
+pub(super) const NO_TRANSACTIONAL_ID: i64 = code("TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
+
+/// The id that stands for no topic (Kafka's `Uuid.ZERO_UUID`).
+const NO_TOPIC_ID: [u8; 16] = [0; 16];
+
+/// Returns the first invalid value of a request. `message` is the id of its type.
+pub(crate) fn check(request: &CheckedPdu, message: u16, view: &StructView) -> Option<Finding> {
+    const FETCH_ISOLATION: u16 = FETCH_REQUEST.ord("IsolationLevel");
+    const LIST_OFFSETS_ISOLATION: u16 = LIST_OFFSETS_REQUEST.ord("IsolationLevel");
+
+    match message {
+        id if id == PRODUCE_REQUEST.id => check_acks(request, view),
+        id if id == FETCH_REQUEST.id => check_isolation_level(request, view.find(FETCH_ISOLATION)?),
+        id if id == LIST_OFFSETS_REQUEST.id => check_isolation_level(request, view.find(LIST_OFFSETS_ISOLATION)?),
+        id if id == METADATA_REQUEST.id => check_topics_by_id(request, view),
+        id if id == API_VERSIONS_REQUEST.id => check_software(request, view),
+        _ => None,
+    }
+}
+
+/// Describes an invalid value. `mistake` follows the words "with", and `error` is the code of Kafka's response.
+#[cold]
+pub(super) fn invalid(request: &CheckedPdu, value: FoundValue, mistake: Sentence, error: i64) -> Finding {
+    let cause = say!("{sent} with {mistake}", sent = request.sent(), mistake);
+    let remedy = if request.connection.is_one_way {
+        say!("With acks=0, Kafka drops the records and closes the connection")
+    } else {
+        say!(
+            "Kafka responds with {error}, and no retry can succeed",
+            error = Argument::Error(error)
+        )
+    };
+    INVALID_VALUE.at(value.range(), cause, remedy)
+}
+
+fn check_acks(request: &CheckedPdu, view: &StructView) -> Option<Finding> {
+    const ACKS: u16 = PRODUCE_REQUEST.ord("Acks");
+
+    let acks = view.int(ACKS)?;
+    if (-1..=1).contains(&acks) {
+        return None;
+    }
+    let mistake = say!("acks={acks}, but only -1, 0 and 1 exist", acks);
+    Some(invalid(request, view.find(ACKS)?, mistake, INVALID_ACKS))
+}
+
+fn check_isolation_level(request: &CheckedPdu, field: FoundValue) -> Option<Finding> {
+    let level = field.int()?;
+    if (0..=1).contains(&level) {
+        return None;
+    }
+    let mistake = say!("isolation level {level}, but only 0 and 1 exist", level);
+    Some(invalid(request, field, mistake, SERVER_ERROR))
+}
+
+/// Checks the field that names a topic in Produce or Fetch.
+pub(super) fn check_topic_id(request: &CheckedPdu, topic: FoundValue) -> Option<Finding> {
+    if topic.uuid()? != NO_TOPIC_ID {
+        return None;
+    }
+    Some(invalid(
+        request,
+        topic,
+        say!("a topic id of all zeros, which no topic has"),
+        UNKNOWN_TOPIC_ID,
+    ))
+}
+
+/// Metadata has had topic ids since v10, but Kafka only looks them up from v12 on (KIP-516).
+fn check_topics_by_id(request: &CheckedPdu, view: &StructView) -> Option<Finding> {
+    const TOPICS: u16 = METADATA_REQUEST.ord("Topics");
+    const ID: u16 = METADATA_REQUEST.ord("Topics.Topic.TopicId");
+    const NAME: u16 = METADATA_REQUEST.ord("Topics.Topic.Name");
+
+    if !(10..12).contains(&request.version()) {
+        return None;
+    }
+    let is_by_id = |topic: &StructView| topic.text(NAME).is_none() || topic.uuid(ID) != Some(NO_TOPIC_ID);
+    let topic = view.structs(TOPICS).find(is_by_id)?;
+    let mistake = say!("a topic id or a null name, which Kafka accepts only from v12 on");
+    Some(invalid(request, topic.find(ID)?, mistake, INVALID_REQUEST))
+}
+
+fn check_software(request: &CheckedPdu, view: &StructView) -> Option<Finding> {
+    const FIELDS: [(u16, &str); 2] = [
+        (API_VERSIONS_REQUEST.ord("ClientSoftwareName"), "name"),
+        (API_VERSIONS_REQUEST.ord("ClientSoftwareVersion"), "version"),
+    ];
+
+    for (ord, part) in FIELDS {
+        let field = view.find(ord)?;
+        let text = field.text()?;
+        if !is_valid_software_text(text) {
+            let mistake = say!(
+                "the software {part} \"{text}\", which must be letters and digits, with only dots and hyphens between them",
+                part,
+                text = request.state.names.intern(NameKind::Keyword, text)
+            );
+            return Some(invalid(request, field, mistake, INVALID_REQUEST));
+        }
+    }
+    None
+}
+
+/// Whether a software name or version has the form that KIP-511 demands.
+fn is_valid_software_text(text: &[u8]) -> bool {
+    let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b".-".contains(byte);
+    let has_valid_ends = [text.first(), text.last()]
+        .iter()
+        .all(|end| end.is_some_and(u8::is_ascii_alphanumeric));
+    has_valid_ends && text.iter().all(is_allowed)
+}

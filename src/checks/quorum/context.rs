@@ -1,0 +1,65 @@
+//! The input that the checks of this folder share.
+
+use crate::checks::context::Context;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::Episode;
+use crate::facts::quorum::{QuorumContent, QuorumMessage};
+use crate::state::State;
+use crate::state::quorum::{NodeState, Quorum};
+use crate::util::name::Name;
+
+/// A message about a quorum, its cluster, and what was known about the quorum before.
+pub(crate) struct QuorumContext<'a> {
+    /// The message.
+    pub(crate) quorum_message: &'a QuorumMessage<'a>,
+    /// The cluster.
+    pub(crate) cluster: Name,
+    /// The quorum.
+    pub(crate) quorum: Option<&'a Quorum>,
+}
+
+impl<'a> QuorumContext<'a> {
+    /// Returns `None` if the message is not about a quorum.
+    pub(crate) fn of(context: &Context<'a>) -> Option<QuorumContext<'a>> {
+        let (quorum_message, cluster) = context.quorum_message?;
+        Some(QuorumContext {
+            quorum_message,
+            cluster,
+            quorum: context.state.quorums.get(cluster),
+        })
+    }
+
+    /// The state of a node before the message.
+    pub(crate) fn node(&self, context: &Context<'a>, node: i32) -> Option<&'a NodeState> {
+        context.state.quorums.node(self.cluster, node)
+    }
+
+    /// The request of a response.
+    pub(crate) fn asked(&self, context: &Context<'a>) -> Option<QuorumContent> {
+        context.request_info.quorum_request()?.content
+    }
+}
+
+/// The quorum that a message is about, whichever node sends it.
+pub(super) fn quorum_of(context: &Context) -> Component {
+    let cluster = context.quorum_message.map(|(_, cluster)| cluster);
+    Component::Quorum(cluster.unwrap_or_else(|| context.state.unknown_cluster()))
+}
+
+/// The cluster of an episode, and the state of its quorum.
+pub(super) fn quorum_state_of<'a>(episode: &Episode, state: &'a State) -> Option<(Name, &'a Quorum)> {
+    let cluster = state.quorum_of(episode.involved.cluster?)?;
+    Some((cluster, state.quorums.get(cluster)?))
+}
+
+/// The state of the node that an episode is about.
+pub(super) fn node_of<'a>(episode: &Episode, state: &'a State) -> Option<&'a NodeState> {
+    let (cluster, _) = quorum_state_of(episode, state)?;
+    state.quorums.node(cluster, episode.component.node_id()?)
+}
+
+/// Whether the quorum has had a leader since an episode.
+pub(super) fn has_had_leader(episode: &Episode, state: &State) -> bool {
+    quorum_state_of(episode, state)
+        .is_some_and(|(_, quorum)| quorum.leaderless().is_none_or(|now| now.began > episode.last.at.time))
+}

@@ -1,0 +1,429 @@
+//! Elections: votes, rejected candidates, and new leaders.
+
+use super::context::{QuorumContext, has_had_leader, quorum_of};
+use super::endpoints::unreachable_controller;
+use crate::checks::context::Context;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Failure, Persistence};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
+use crate::facts::quorum::{self, LeaderAndEpoch, QuorumContent, Vote};
+use crate::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_RESPONSE};
+use crate::state::quorum::{Leader, LeaderUpdate, NodeState, Quorum, Resignation};
+use crate::state::raft::{follows_another_leader, named_leader, resigned_leader};
+use crate::thresholds::{EPISODE_GAP, MANY_LEADER_CHANGES};
+use crate::util::pdu::PduId;
+
+rules! {
+    symptom CANDIDATE_REJECTED = "candidate_rejected", "Voters keep rejecting a candidate", state;
+    lint VOTE_GRANTED = "vote_granted", Chat, Response, "Vote was granted";
+    event VOTE_REJECTED = "vote_rejected", Note, Response, "Vote was rejected";
+    cause CANDIDATE_ISOLATED = "candidate_isolated", Warn, Sequence, "Candidate is cut off from the leader";
+    event LEADER_RESIGNED = "leader_resigned", Note, Request, "Leader resigns";
+    lint LATE_RESIGNATION = "late_resignation", Chat, Request, "Leader resigns from an old epoch";
+    event LEADER_CHANGED = "leader_changed", Note, Sequence, "Quorum has a new leader";
+    symptom LEADER_FLAPPING = "leader_flapping", Warn, Sequence, "Quorum leader changes often", observation, can_end;
+    symptom METADATA_LOST = "metadata_lost", Error, Sequence, "New leader has a shorter metadata log";
+    event LEADER_STEPPED_DOWN = "leader_stepped_down", Note, Response, "Leader has resigned";
+    symptom TWO_LEADERS = "two_leaders", Warn, Sequence, "Two leaders in the same epoch";
+}
+
+/// Checks votes, resignations, and the leader that a message names.
+pub(super) fn on_message(context: &Context, out: &mut Recorder) {
+    match context.kind.id {
+        id if id == VOTE_RESPONSE.id => {
+            vote_granted(context, out);
+            vote_refused(context, out);
+            candidate_cut_off(context, out);
+        }
+        id if id == END_QUORUM_EPOCH_REQUEST.id => {
+            leader_resigned(context, out);
+            late_resignation(context, out);
+        }
+        _ => {}
+    }
+    leader_changed(context, out);
+    leader_changes_often(context, out);
+    metadata_lost(context, out);
+    leader_gave_up(context, out);
+    two_leaders(context, out);
+}
+
+/// Ends the episodes of the quorums that have a leader.
+pub(super) fn at_end(out: &mut Recorder) {
+    out.resolve(&[&LEADER_FLAPPING], has_had_leader);
+}
+
+/// The vote that a response is about, and whether it was granted.
+fn answered_vote(quorum_case: &QuorumContext, context: &Context) -> Option<(Vote, bool)> {
+    match (quorum_case.quorum_message.content, quorum_case.asked(context)?) {
+        (QuorumContent::VoteResponse { granted }, QuorumContent::VoteRequest(vote))
+            if quorum_case.quorum_message.error == 0 =>
+        {
+            Some((vote, granted))
+        }
+        _ => None,
+    }
+}
+
+fn vote_granted(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
+        return;
+    };
+    let Some((vote, true)) = answered_vote(&quorum_case, context) else {
+        return;
+    };
+    let before = quorum_case
+        .node(context, vote.candidate)
+        .map_or(0, |node| node.votes(vote.epoch, vote.pre_vote));
+    let voters = quorum_case.quorum.map_or(0, |quorum| quorum.voters().0.len());
+    // Add this vote and the candidate's own one.
+    let votes = before + 2;
+    let of_all = (voters > 0).then(|| say!(" of {voters}", voters));
+    let candidate = vote.candidate;
+    let kind = if vote.pre_vote { "pre-votes" } else { "votes" };
+    let cause = say!(
+        "Candidate {candidate} has {votes}{of_all} {kind}, including its own",
+        candidate,
+        votes,
+        of_all,
+        kind
+    );
+    out.report(VOTE_GRANTED.says(cause, ""));
+}
+
+/// Reported once if a candidate repeatedly asks the same voter.
+fn vote_refused(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
+        return;
+    };
+    let Some((vote, false)) = answered_vote(&quorum_case, context) else {
+        return;
+    };
+    if quorum_case
+        .node(context, vote.candidate)
+        .is_some_and(|candidate| candidate.was_rejected(&vote))
+    {
+        return;
+    }
+    let voter = vote.voter.and_then(|voter| quorum_case.node(context, voter));
+    let candidate = vote.candidate;
+    let mut find = |evidence, why: Sentence| {
+        let cause = say!("Candidate {candidate} was rejected: {why}", candidate, why);
+        out.report(VOTE_REJECTED.says(cause, "").citing(evidence));
+    };
+    if let Some(claim) = quorum_case.quorum_message.leader {
+        if claim.epoch > vote.epoch {
+            return find(None, say!("this voter is already in a later epoch"));
+        }
+        if let Some(node) = claim.node {
+            let known = quorum_case.quorum.and_then(|quorum| quorum.leader_of(claim.epoch));
+            let seen = known
+                .filter(|known| known.node == node)
+                .map_or(context.id, |known| known.pdu);
+            return find(Some(seen), say!("this voter follows node {node}, the leader", node));
+        }
+    }
+    if let Some((_, request)) = voter
+        .and_then(|voter| voter.candidacy)
+        .filter(|(of, _)| *of == vote.epoch)
+    {
+        return find(Some(request), say!("this voter is itself a candidate"));
+    }
+    if let Some(voter) = voter.filter(|voter| voter.log_end_offset > Some(vote.last_offset)) {
+        return find(Some(voter.last_pdu), say!("its log is shorter than this voter's"));
+    }
+    if let Some((voters, seen)) = quorum_case
+        .quorum
+        .map(Quorum::voters)
+        .and_then(|(voters, seen)| Some((voters, seen?)))
+    {
+        // If this voter is not one of them either, the voters have changed since.
+        let is_current = vote.voter.is_none_or(|voter| voters.contains(&voter));
+        if is_current && !voters.contains(&vote.candidate) {
+            let voters = Argument::nodes(voters.iter().copied());
+            return find(Some(seen), say!("it is not a voter. The voters are {voters}", voters));
+        }
+    }
+    find(
+        None,
+        say!("this voter likely voted for another candidate, or its log is longer").likely(),
+    );
+}
+
+/// A candidate that the voters have long rejected because they follow a leader.
+struct RejectedCandidate {
+    /// The `node.id` of the candidate.
+    candidate: i32,
+    /// The `node.id` of the leader.
+    leader: i32,
+    /// The first rejected request.
+    since: PduId,
+}
+
+/// Detects a Vote response that shows such a candidate.
+fn rejected_candidate(context: &Context) -> Option<RejectedCandidate> {
+    let quorum_case = QuorumContext::of(context)?;
+    let (vote, is_granted) = answered_vote(&quorum_case, context)?;
+    let rejected = quorum_case.node(context, vote.candidate)?.rejected_votes?;
+    if is_granted || !rejected.is_long(context.now) || !follows_another_leader(quorum_case.quorum_message, vote) {
+        return None;
+    }
+    Some(RejectedCandidate {
+        candidate: vote.candidate,
+        leader: quorum_case.quorum_message.leader?.node?,
+        since: rejected.since,
+    })
+}
+
+/// Reported once, until the node fetches the log again or gets a vote.
+fn candidate_cut_off(context: &Context, out: &mut Recorder) {
+    let Some(RejectedCandidate {
+        candidate,
+        leader,
+        since,
+    }) = rejected_candidate(context)
+    else {
+        return;
+    };
+    let text = say!(
+        "The voters have rejected node {node} as a candidate for {seconds} s, because they follow a leader",
+        node = candidate,
+        seconds = Extent::Span
+    );
+    let remedy = "Check that it reaches that leader, and the address that the leader advertises";
+
+    let at = context.pdu_ref();
+    let failure = Failure::new(&CANDIDATE_REJECTED, at)
+        .saying(text, remedy)
+        .since(context.state.pdus.pdu_ref(since).unwrap_or(at))
+        .lasting(Persistence::Final);
+    let mut episode = out.failure(Component::Node(candidate), failure);
+
+    // The network is fine if the leader only has the wrong address.
+    if unreachable_controller(context).is_some() {
+        return;
+    }
+    let cause = say!(
+        "Node {candidate} is likely cut off from leader {leader}: check the network between them",
+        candidate,
+        leader
+    );
+    let remedy = "The voters reject its vote requests, because they follow that leader";
+    let finding = CANDIDATE_ISOLATED
+        .says(cause.likely(), remedy)
+        .citing(since)
+        .once_per(since);
+    episode.because(finding);
+}
+
+/// The node that resigns, and its epoch.
+fn ended(quorum_case: &QuorumContext) -> Option<(i32, i32)> {
+    match (quorum_case.quorum_message.content, quorum_case.quorum_message.leader) {
+        (
+            QuorumContent::EndEpoch,
+            Some(LeaderAndEpoch {
+                node: Some(node),
+                epoch,
+            }),
+        ) => Some((node, epoch)),
+        _ => None,
+    }
+}
+
+/// Reported once, although the leader informs each voter.
+fn leader_resigned(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
+        return;
+    };
+    let Some((node, epoch)) = ended(&quorum_case) else {
+        return;
+    };
+    let is_over = quorum_case
+        .quorum
+        .and_then(Quorum::leader)
+        .is_some_and(|leader| leader.epoch > epoch);
+    if is_over
+        || quorum_case
+            .node(context, node)
+            .is_some_and(|known| known.has_ended_epoch(epoch))
+    {
+        return;
+    }
+    let mut successors = quorum::preferred_successors(&context.message)
+        .into_iter()
+        .filter_map(|node| node.try_into().ok())
+        .peekable();
+    if successors.peek().is_none() {
+        let cause = say!(
+            "Node {node} resigns as leader, as in a shutdown, and names no successor",
+            node
+        );
+        out.report(LEADER_RESIGNED.says(cause, ""));
+        return;
+    }
+    let cause = say!("Node {node} resigns as leader, as in a shutdown", node);
+    let remedy = say!(
+        "Its preferred successors are {successors}",
+        successors = Argument::nodes(successors)
+    );
+    out.report(LEADER_RESIGNED.says(cause, remedy));
+}
+
+fn late_resignation(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
+        return;
+    };
+    let Some((node, epoch)) = ended(&quorum_case) else {
+        return;
+    };
+    let later = quorum_case
+        .quorum
+        .and_then(Quorum::leader)
+        .filter(|leader| leader.epoch > epoch);
+    let is_repeated = quorum_case
+        .node(context, node)
+        .is_some_and(|known| known.has_ended_epoch(epoch));
+    if let (Some(leader), false) = (later, is_repeated) {
+        let cause = say!(
+            "Node {node} resigns, but node {leader} already leads a later epoch",
+            node,
+            leader = leader.node
+        );
+        let remedy = say!("Node {node} was likely paused or cut off", node).likely();
+        out.report(LATE_RESIGNATION.says(cause, remedy).citing(leader.pdu));
+    }
+}
+
+/// The leader that a message names, and what was known about its quorum.
+fn named<'a>(context: &Context<'a>) -> Option<(Leader, &'a Quorum)> {
+    let quorum_case = QuorumContext::of(context)?;
+    Some((
+        named_leader(quorum_case.quorum_message.leader?, context)?,
+        quorum_case.quorum?,
+    ))
+}
+
+/// A change of leader: the new one, the previous one, and their quorum.
+fn change<'a>(context: &Context<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
+    let (new, quorum) = named(context)?;
+    if quorum.compare_leader(new) != LeaderUpdate::New {
+        return None;
+    }
+    Some((new, quorum.leader()?, quorum))
+}
+
+fn leader_changed(context: &Context, out: &mut Recorder) {
+    let Some((new, before, _)) = change(context) else {
+        return;
+    };
+    let node = new.node;
+    let last = before.node;
+    if node == last {
+        let cause = say!("Node {node} is leader again, in a new epoch", node);
+        out.report(LEADER_CHANGED.says(cause, "").citing(before.pdu));
+    } else {
+        let cause = say!("Node {node} is the new leader, after node {last}", node, last);
+        out.report(LEADER_CHANGED.says(cause, "").citing(before.pdu));
+    }
+}
+
+/// The leader of a quorum has all records that were committed before. Otherwise, these voters are not those that have committed them.
+fn metadata_lost(context: &Context, out: &mut Recorder) {
+    let Some((new, quorum)) = named(context).filter(|(new, quorum)| quorum.compare_leader(*new) == LeaderUpdate::New)
+    else {
+        return;
+    };
+    let leader = QuorumContext::of(context).and_then(|quorum_case| quorum_case.node(context, new.node));
+    let has_asked = |node: &&NodeState| node.candidacy.is_some_and(|(epoch, _)| epoch == new.epoch);
+    let Some((node, (last, committed))) = leader
+        .filter(has_asked)
+        .and_then(|node| Some((node, node.log_end_offset.zip(quorum.high_watermark())?)))
+    else {
+        return;
+    };
+    if last.saturating_add(2) < committed {
+        let id = new.node;
+        let log = if last <= 0 { "an empty" } else { "a shorter" };
+        let cause = say!(
+            "Node {id} leads with {log} metadata log: the cluster has lost its metadata",
+            id,
+            log
+        );
+        let remedy = "Were controller.quorum.voters changed, or disks replaced? Stop the controllers, and start the one that has \
+                      the old log";
+        let finding = METADATA_LOST
+            .says(cause, remedy)
+            .citing(node.last_pdu)
+            .of(quorum_of(context));
+        out.report(finding);
+    }
+}
+
+/// Reported at every fifth change.
+fn leader_changes_often(context: &Context, out: &mut Recorder) {
+    let Some((new, before, quorum)) = change(context) else {
+        return;
+    };
+    let is_change = |(a, b): &(Leader, Leader)| a.node != b.node;
+    if new.node == before.node || (quorum.leader_changes() as usize + 1) % MANY_LEADER_CHANGES != 0 {
+        return;
+    }
+    let newest_first = std::iter::once(new).chain(quorum.leaders().rev());
+    let pairs = newest_first.clone().zip(newest_first.skip(1));
+    let Some((first, _)) = pairs.filter(is_change).nth(MANY_LEADER_CHANGES - 1) else {
+        return;
+    };
+    if new.began - first.began <= EPISODE_GAP {
+        let remedy = "Check the controllers for long pauses, and the network between them for packet loss";
+        let finding = LEADER_FLAPPING
+            .says("The leader changes often", remedy)
+            .citing(first.pdu)
+            .of(quorum_of(context));
+        out.report(finding);
+    }
+}
+
+/// Reported once per epoch.
+fn leader_gave_up(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
+        return;
+    };
+    let Some(Resignation { node, epoch, .. }) = resigned_leader(context, quorum_case.quorum_message, context.state)
+    else {
+        return;
+    };
+    let led = quorum_case
+        .quorum
+        .and_then(Quorum::leader)
+        .filter(|leader| (leader.node, leader.epoch) == (node, epoch));
+    let is_repeated = quorum_case
+        .node(context, node)
+        .is_some_and(|known| known.has_resigned(epoch));
+    if let (Some(led), false) = (led, is_repeated) {
+        let cause = say!("Node {node} has resigned as leader", node);
+        let why = "It is shutting down, or most voters have stopped fetching from it";
+        out.report(LEADER_STEPPED_DOWN.says(cause, why).citing(led.pdu));
+    }
+}
+
+/// Reported once per epoch, and only if the cluster id is known. Otherwise, the leaders may belong to different clusters.
+fn two_leaders(context: &Context, out: &mut Recorder) {
+    let Some((new, quorum)) = named(context) else { return };
+    let is_named = QuorumContext::of(context)
+        .is_some_and(|quorum_case| !context.state.names.bytes(quorum_case.cluster).is_empty());
+
+    if let (LeaderUpdate::Conflict(known), true) = (quorum.compare_leader(new), is_named) {
+        let one = known.node.min(new.node);
+        let other = known.node.max(new.node);
+        let cause = say!("Nodes {one} and {other} lead the same epoch", one, other);
+        let remedy = "Has a controller lost its metadata log, or do two clusters have the same id?";
+        let finding = TWO_LEADERS
+            .says(cause, remedy)
+            .citing(known.pdu)
+            .of(quorum_of(context))
+            .once_per(new.epoch);
+        out.report(finding);
+    }
+}

@@ -1,0 +1,128 @@
+//! Checks for the addresses at which controllers can be reached, and which responses name.
+
+use super::context::{QuorumContext, quorum_of};
+use crate::bytes::tape::ByteRange;
+use crate::checks::context::Context;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::say;
+use crate::schema::messages::{
+    BEGIN_QUORUM_EPOCH_RESPONSE as BEGUN, END_QUORUM_EPOCH_RESPONSE as ENDED, FETCH_RESPONSE as FETCHED,
+    FETCH_SNAPSHOT_RESPONSE as LOADED, VOTE_RESPONSE as VOTED,
+};
+use crate::util::name::{Endpoint, NameKind, is_loopback};
+
+rules! {
+    symptom LOCAL_CONTROLLER = "local_controller", Warn, Response,
+        "Controller address that other machines cannot reach";
+    note SHARED_ADDRESS = "shared_address", Note, Response, "One address leads to several controllers";
+}
+
+/// The message, and the `ord`s of the endpoints, their node ids, hosts and ports.
+type EndpointFields = (u16, [u16; 4]);
+
+/// The layout of a message. All of them use the same names.
+macro_rules! layout {
+    ($message:ident) => {
+        (
+            $message.id,
+            [
+                $message.ord("NodeEndpoints"),
+                $message.ord("NodeEndpoints.NodeEndpoint.NodeId"),
+                $message.ord("NodeEndpoints.NodeEndpoint.Host"),
+                $message.ord("NodeEndpoints.NodeEndpoint.Port"),
+            ],
+        )
+    };
+}
+
+const LAYOUTS: [EndpointFields; 5] = [
+    layout!(FETCHED),
+    layout!(LOADED),
+    layout!(VOTED),
+    layout!(BEGUN),
+    layout!(ENDED),
+];
+
+/// Checks the address of the leader in a response.
+pub(super) fn on_response(context: &Context, out: &mut Recorder) {
+    local_controller(context, out);
+    if [FETCHED.id, LOADED.id].contains(&context.kind.id) {
+        shared_address(context, out);
+    }
+}
+
+/// A controller in the response that only processes on its own machine can reach: its id, its address, and the bytes of the host.
+pub(crate) fn unreachable_controller(context: &Context) -> Option<(i64, Endpoint, ByteRange)> {
+    let (_, [endpoints, node, host, port]) = LAYOUTS.iter().find(|(message, _)| *message == context.kind.id)?;
+    // If all nodes run on the same machine, loopback addresses work.
+    if context.is_local {
+        return None;
+    }
+    context.message.structs(*endpoints).find_map(|endpoint| {
+        let found = endpoint.find(*host)?;
+        let port = endpoint.int(*port)?.try_into().ok()?;
+        let host = found.text().filter(|host| is_loopback(host))?;
+        let machine = Endpoint {
+            host: context.name(NameKind::Host, host),
+            port,
+        };
+        Some((endpoint.int(*node)?, machine, found.range()))
+    })
+}
+
+fn local_controller(context: &Context, out: &mut Recorder) {
+    let Some((node, address, place)) = unreachable_controller(context) else {
+        return;
+    };
+    let cause = say!(
+        "Controller {node} is advertised as {address}, which other machines cannot reach",
+        node,
+        address
+    );
+    let remedy = "Check advertised.listeners of the controllers";
+    let finding = LOCAL_CONTROLLER
+        .at(place, cause, remedy)
+        .of(quorum_of(context))
+        .once_per(node);
+    out.report(finding);
+}
+
+/// Only the leader answers without an error. If the same address has answered as another node before, something in front of the
+/// controllers distributes the connections.
+fn shared_address(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context).filter(|quorum_case| quorum_case.quorum_message.error == 0)
+    else {
+        return;
+    };
+    let known = context
+        .state
+        .servers
+        .get(context.server)
+        .node
+        .and_then(|number| context.state.quorum_nodes.get(number));
+    let now = quorum_case.quorum_message.leader.and_then(|claim| claim.node);
+    let Some((known, now)) = known
+        .map(|known| known.node)
+        .zip(now)
+        .filter(|(known, now)| known != now)
+    else {
+        return;
+    };
+
+    let server = context.server;
+    let one = known.min(now);
+    let other = known.max(now);
+    let cause = say!(
+        "{server} leads to several controllers: {one} and {other}",
+        server,
+        one,
+        other
+    );
+    let remedy = "Is it a load balancer or a service? List each controller in controller.quorum.bootstrap.servers";
+    let finding = SHARED_ADDRESS
+        .says(cause, remedy)
+        .of(quorum_of(context))
+        .once_per(context.server);
+    out.report(finding);
+}

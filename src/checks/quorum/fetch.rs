@@ -1,0 +1,238 @@
+//! A node gets errors instead of the metadata log, or fetches it without ever registering.
+
+use super::context::{QuorumContext, quorum_of};
+use super::election::CANDIDATE_REJECTED;
+use super::leaderless::QUORUM_WITHOUT_LEADER;
+use crate::bytes::tape::ByteRange;
+use crate::checks::context::{Context, has_lasted};
+use crate::checks::controller;
+use crate::decode::message::METADATA_TOPIC;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Extent, say, seconds};
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::facts::quorum::QuorumContent;
+use crate::schema::error_codes::code;
+use crate::state::raft::fetches_from_itself;
+use crate::state::reader_account::ReaderId;
+use crate::thresholds::{EPISODE_GAP, PATIENCE, REGISTRATION, SAME_EVENT};
+use crate::util::name::NameKind;
+use crate::util::pdu::FindingId;
+use crate::util::time::TimeDelta;
+
+rules! {
+    symptom LOG_FETCH_FAILS = "log_fetch_fails", "Node gets errors instead of the metadata log";
+    symptom FETCHER_NAMED_AS_LEADER = "fetcher_named_as_leader",
+        "Node fetches the metadata log and is told that it is the leader";
+    symptom NODE_NOT_REGISTERED = "node_not_registered", "Node fetches the metadata log but has not registered", state;
+    note CONTROLLERS_LOST_LOG = "controllers_lost_log", Error, Response,
+        "Controllers lack the metadata log that a node has", can_end;
+    cause NODE_HAS_LEADER_ID = "node_has_leader_id", Error, Response, "Node likely has the id of the active controller";
+    cause NEVER_REGISTERS = "never_registers", Note, Sequence,
+        "Node fetches the metadata log but does not register", observation;
+}
+
+/// Checks the response to a node that fetches the metadata log. Returns whether its error has got an expert item.
+pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
+    let node = context.request_info.quorum_request().and_then(|request| request.node);
+    let (Some(node), Some((error, range))) = (node, context.main_error()) else {
+        return false;
+    };
+    let log = TopicPartition {
+        topic: context.name(NameKind::Topic, METADATA_TOPIC),
+        partition: Some(0),
+    };
+    let reader = Component::Reader(ReaderId::Replica(node), log);
+    // Another process with the same id may work.
+    let process = Detail::Client(ClientKey {
+        host: context.client.host,
+        id: None,
+    });
+    not_registered(context, node, error, out);
+    if error == 0 {
+        out.success(reader);
+        out.success(quorum_of(context));
+        out.recovery(reader, &[&LOG_FETCH_FAILS]);
+        out.recovery(quorum_of(context), &[&QUORUM_WITHOUT_LEADER]);
+        out.recovery(Component::Node(node), &[&CANDIDATE_REJECTED]);
+        out.recovery_of(Component::Node(node), process, |_| true);
+        return false;
+    }
+
+    if node_named_as_leader(context).is_some() {
+        let text = say!(
+            "Node {node} at {host} has tried to fetch the metadata log, and was told that node {node} is the leader",
+            node,
+            host = context.client.host
+        );
+        let remedy = "See its log, and compare its node.id with those of the controllers";
+
+        let mut failure = Failure::new(&FETCHER_NAMED_AS_LEADER, context.pdu_ref()).saying(text, remedy);
+        failure.detail = process;
+        out.failure(Component::Node(node), failure.lasting(Persistence::Final))
+            .because(has_leader_id(context, node, range));
+    }
+    if !controller::is_passing(error) {
+        return false;
+    }
+    let cause = if error == const { code("UNKNOWN_LEADER_EPOCH") } {
+        lost_log(context, out)
+    } else {
+        None
+    };
+    let text = say!(
+        "{who} got {error} instead of the metadata log {often}",
+        who = say!("Node {id}", id = node),
+        error = Argument::Error(error),
+        often = Extent::HowOften
+    );
+    let remedy =
+        "Compare its epoch and its log with those of the controllers (kafka-metadata-quorum.sh describe --replication)";
+
+    let mut failure = Failure::new(&LOG_FETCH_FAILS, context.pdu_ref()).saying(text, remedy);
+    failure.involved.error = Some(error);
+    out.failure(reader, failure.normal_for(PATIENCE)).explained_by(cause);
+    cause.is_some()
+}
+
+/// Until a node registers, nothing says whether it is a broker or a controller.
+fn not_registered(context: &Context, node: i32, error: i64, out: &mut Recorder) {
+    let Some(reader) = context.state.unidentified_log_reader(node) else {
+        return out.recovery(Component::Node(node), &[&NODE_NOT_REGISTERED]);
+    };
+    let waited = context.now - reader.began;
+    // A node that does not get the log has another problem.
+    if waited < PATIENCE || (error != 0 && waited >= REGISTRATION) {
+        return;
+    }
+    let cause = say!("Node {node} fetches the metadata log but does not register", node);
+    let remedy =
+        "If it is a broker: does its controller.quorum.voters name the leader? See its log for what it is waiting for";
+    let cause = NEVER_REGISTERS.says(cause, remedy).citing(reader.first).once();
+
+    let text = say!(
+        "Node {node} has fetched the metadata log for {seconds} s without registering",
+        node,
+        seconds = seconds(waited)
+    );
+    let remedy = "See its log for what it is waiting for";
+
+    let failure = Failure::new(&NODE_NOT_REGISTERED, context.pdu_ref())
+        .saying(text, remedy)
+        .lasting(Persistence::Final)
+        .normal_for(if waited < REGISTRATION {
+            REGISTRATION
+        } else {
+            TimeDelta::ZERO
+        });
+    out.failure(Component::Node(node), failure).because(cause);
+}
+
+/// Ends the episodes of the nodes that have registered after their last Fetch request.
+pub(super) fn at_end(out: &mut Recorder) {
+    out.resolve(&[&NODE_NOT_REGISTERED], |episode, state| {
+        episode
+            .component
+            .node_id()
+            .is_none_or(|node| state.unidentified_log_reader(node).is_none())
+    });
+}
+
+/// A deposed leader that is cut off from the other voters is in an old epoch, too, but it cannot accept a registration.
+fn lost_log(context: &Context, out: &mut Recorder) -> Option<FindingId> {
+    let quorum = QuorumContext::of(context)?;
+    let Some(QuorumContent::FetchRequest {
+        replica: Some(node),
+        offset,
+        epoch,
+    }) = quorum.asked(context)
+    else {
+        return None;
+    };
+    let leader = quorum.quorum_message.leader?;
+    if leader.node.is_none() || leader.epoch >= epoch || offset <= 0 {
+        return None;
+    }
+
+    let is_proven = has_registered_within_own_log(context, &quorum, node, offset);
+    let mut failure = Failure::new(&CONTROLLERS_LOST_LOG, context.pdu_ref())
+        .of(context.api())
+        .separate_for((is_proven, leader.epoch));
+    failure.scope = context.state.known_cluster_id(quorum.cluster);
+    let mut episode = out.failure(
+        Component::Node(node),
+        failure.lasting(Persistence::Final).max_gap(EPISODE_GAP),
+    );
+    if !is_proven && !has_lasted(&episode.seen()) {
+        return None;
+    }
+
+    let cause = say!(
+        "The controllers have {likely}lost the metadata log of node {node}, or never had it: it is in epoch {epoch}, their leader in {older}",
+        likely = if is_proven { "" } else { "likely " },
+        node,
+        epoch = i64::from(epoch),
+        older = i64::from(leader.epoch)
+    );
+    let remedy = "Were they formatted again, or do two clusters share an id? Keep the node's copy";
+    let cause = if is_proven { cause } else { cause.likely() };
+    let finding = CONTROLLERS_LOST_LOG.at(quorum.quorum_message.range, cause, remedy);
+    Some(episode.because(finding.once()))
+}
+
+/// Whether the controllers have written the registration of a broker at an offset that the broker's own log already
+/// had. A broker epoch is the offset of the registration record.
+fn has_registered_within_own_log(context: &Context, quorum: &QuorumContext, node: i32, log_end: i64) -> bool {
+    let broker = context.state.broker(quorum.cluster, node);
+    let progress = quorum.node(context, node).and_then(|known| known.progress);
+    let (Some(accepted), Some(progress)) = (broker.and_then(|broker| broker.accepted), progress) else {
+        return false;
+    };
+    progress.since < accepted.response && accepted.epoch < log_end
+}
+
+/// The `node.id` of a node whose Fetch response names that very id as the leader of a later epoch. A leader does not
+/// fetch, and knows its own epoch.
+fn node_named_as_leader(context: &Context) -> Option<i32> {
+    let quorum = QuorumContext::of(context)?;
+    let QuorumContent::FetchRequest { replica, epoch, .. } = quorum.asked(context)? else {
+        return None;
+    };
+    let node = replica?;
+    let leader = quorum.quorum_message.leader?;
+    if quorum.quorum_message.error == 0 || leader.node != Some(node) || leader.epoch <= epoch {
+        return None;
+    }
+    // The rule `duplicate_controller_id` has proven this at the request.
+    if fetches_from_itself(context, quorum.cluster, node, context.state) {
+        return None;
+    }
+
+    // A voter may have won an election while its request was under way.
+    let request = context.request?;
+    let is_late = context.now - context.state.pdus.frame_ref(request)?.time >= SAME_EVENT;
+    let candidacy = quorum.node(context, node).and_then(|known| known.candidacy);
+    if is_late || candidacy.is_some_and(|(_, vote)| vote > request) {
+        return None;
+    }
+    Some(node)
+}
+
+/// The leader itself looks the same if it has come back without its storage before the others have missed it.
+fn has_leader_id(context: &Context, node: i32, range: ByteRange) -> Finding {
+    let host = context.client.host;
+    let cause = say!(
+        "The node at {host} likely has the same node.id as the active controller, {node}",
+        host,
+        node
+    );
+    let remedy = "Give it an id that no controller has. If it is that controller, it has lost its storage";
+    NODE_HAS_LEADER_ID
+        .at(range, cause.likely(), remedy)
+        .citing(context.request)
+        .once_per(host)
+}

@@ -1,0 +1,359 @@
+//! Checks for nodes that are stuck in the metadata log, and for voters that have stopped reading it.
+
+use super::context::{QuorumContext, node_of, quorum_of, quorum_state_of};
+use crate::checks::context::Context;
+use crate::checks::twins;
+use crate::diagnosis::episode::Episode;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::quorum::QuorumContent;
+use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE};
+use crate::state::State;
+use crate::state::quorum::{NodeState, Quorum, SnapshotFetch};
+use crate::state::raft::{fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
+use crate::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT};
+use crate::util::name::Endpoint;
+
+rules! {
+    symptom DUPLICATE_CONTROLLER_ID = "duplicate_controller_id", Error, Sequence, "Node has the id of a controller";
+    symptom DUPLICATE_NODE_ID = "duplicate_node_id", Error, Sequence, "Node id is used by two processes";
+    symptom REPLICA_STALLED = "replica_stalled", Warn, Sequence,
+        "Node is stuck in the metadata log", observation, can_end;
+    symptom FETCH_GAP = "fetch_gap", Warn, Sequence,
+        "Node paused its fetches of the metadata log", observation, can_end;
+    note REMOVED_VOTER_RUNNING = "removed_voter_running", Note, Sequence, "Removed voter is still running";
+    symptom MAJORITY_NOT_FETCHING = "majority_not_fetching", Warn, Sequence,
+        "Most voters have stopped fetching", can_end;
+    symptom EXITS_ON_LEADER_DISCOVERY = "exits_on_leader_discovery", Error, Sequence,
+        "Node stops when it learns who the leader is";
+    symptom SNAPSHOT_FETCH_LOOP = "snapshot_fetch_loop", Warn, Sequence, "Metadata snapshot never arrives", can_end;
+    note SNAPSHOT_SLOW = "snapshot_slow", Note, Response, "Snapshot transfer takes long", can_end;
+}
+
+/// Checks the messages with which nodes fetch the log and its snapshots.
+pub(super) fn on_message(context: &Context, out: &mut Recorder) {
+    match context.kind.id {
+        id if id == FETCH_REQUEST.id => {
+            controller_id_twice(context, out);
+            node_id_twice(context, out);
+            replica_stalled(context, out);
+            fetch_gap(context, out);
+            removed_voter_goes_on(context, out);
+        }
+        id if id == FETCH_RESPONSE.id => {
+            majority_silent(context, out);
+            stops_at_leader(context, out);
+        }
+        id if id == FETCH_SNAPSHOT_REQUEST.id => snapshot_again(context, out),
+        id if id == FETCH_SNAPSHOT_RESPONSE.id => snapshot_slow(context, out),
+        _ => {}
+    }
+}
+
+/// Ends the episodes of the nodes that get on in the log.
+pub(super) fn at_end(out: &mut Recorder) {
+    out.resolve(&[&REPLICA_STALLED, &FETCH_GAP], |episode, state| {
+        node_of(episode, state).is_some_and(|node| {
+            node.stalled_for(state.now)
+                .is_none_or(|stalled| stalled < LONG_FETCH_PAUSE)
+        })
+    });
+    out.resolve(&[&MAJORITY_NOT_FETCHING], has_majority);
+    out.resolve(&[&SNAPSHOT_FETCH_LOOP, &SNAPSHOT_SLOW], has_snapshot);
+}
+
+/// The node that sends a Fetch request: its id and offset, and what was known about it and its quorum.
+fn asking<'a>(context: &Context<'a>) -> Option<(i32, i64, &'a NodeState, &'a Quorum)> {
+    let quorum_case = QuorumContext::of(context)?;
+    let QuorumContent::FetchRequest {
+        replica: Some(replica),
+        offset,
+        ..
+    } = quorum_case.quorum_message.content
+    else {
+        return None;
+    };
+    Some((
+        replica,
+        offset,
+        quorum_case.node(context, replica)?,
+        quorum_case.quorum?,
+    ))
+}
+
+/// Reported once per node.
+fn node_id_twice(context: &Context, out: &mut Recorder) {
+    let Some((replica, _, node, _)) = asking(context) else {
+        return;
+    };
+    let Some(rival) = log_fetch(context).and_then(|turn| node.fetches.newly_proven_duplicate(turn)) else {
+        return;
+    };
+    let rivals = context.state.connection(rival.connection);
+    let other = rivals.client.map_or(Endpoint::UNKNOWN, |side| {
+        Endpoint::host_only(rivals.endpoints[side as usize].host)
+    });
+    let clients = [other, Endpoint::host_only(context.client.host)];
+    let remedy = "Both fetch the metadata log";
+    match twins::pair(clients).or_else(|| registered(context, replica)) {
+        Some([one, other]) => {
+            let cause = say!(
+                "Two processes have node.id {replica}, change one: {one} and {other}",
+                replica,
+                one,
+                other
+            );
+            out.report(DUPLICATE_NODE_ID.says(cause, remedy).citing(rival.request));
+        }
+        None => {
+            let cause = say!("Two processes have node.id {replica}: change one of them", replica);
+            out.report(DUPLICATE_NODE_ID.says(cause, remedy).citing(rival.request));
+        }
+    }
+}
+
+/// Another process than the controller has its id. It asks that controller for the log.
+fn controller_id_twice(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
+        return;
+    };
+    let QuorumContent::FetchRequest {
+        replica: Some(node), ..
+    } = quorum_case.quorum_message.content
+    else {
+        return;
+    };
+    let cluster = quorum_case.cluster;
+    if fetches_from_itself(context.facts, cluster, node, context.state)
+        && is_duplicate_node(context.facts, quorum_case.quorum_message, cluster, node, context.state)
+    {
+        let server = context.server;
+        let client = context.client.host;
+        let cause = say!(
+            "Two nodes have node.id {node}, change one: controller {server} and a node at {client}",
+            node,
+            server,
+            client
+        );
+        let remedy = "The ids of controllers and brokers must differ";
+        let finding = DUPLICATE_CONTROLLER_ID
+            .says(cause, remedy)
+            .once_per((quorum_case.cluster, node));
+        out.report(finding);
+    }
+}
+
+/// Reported when the node learns the same leader again, after its process has ended right after the first time.
+fn stops_at_leader(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context).filter(|quorum_case| quorum_case.quorum_message.error != 0)
+    else {
+        return;
+    };
+    let replica = context.session.replica;
+    let leader = quorum_case.quorum_message.leader.and_then(|claim| claim.node);
+    let Some((node, leader)) = replica.zip(leader) else {
+        return;
+    };
+    if quorum_case
+        .node(context, node)
+        .and_then(|known| known.stopped_after_redirect_to)
+        == Some(leader)
+    {
+        let cause = say!(
+            "Node {node} stops each time it learns that node {leader} is the leader",
+            node,
+            leader
+        );
+        let remedy = say!(
+            "Is {leader} missing in its controller.quorum.voters? See the log of node {node}",
+            leader,
+            node
+        );
+        let finding = EXITS_ON_LEADER_DISCOVERY
+            .says(cause, remedy)
+            .once_per((quorum_case.cluster, node, leader));
+        out.report(finding);
+    }
+}
+
+/// Reported once per snapshot.
+fn snapshot_again(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
+        return;
+    };
+    let QuorumContent::SnapshotRequest {
+        replica: Some(node),
+        end,
+        position: 0,
+    } = quorum_case.quorum_message.content
+    else {
+        return;
+    };
+    let known = quorum_case
+        .node(context, node)
+        .filter(|known| known.snapshot_starts + 1 == REPEATED);
+    let Some(known) = known else { return };
+    let Some(SnapshotFetch {
+        first_request: first, ..
+    }) = known.snapshot.filter(|snapshot| snapshot.end_offset == end)
+    else {
+        return;
+    };
+    let cause = say!(
+        "Node {node} keeps restarting the metadata snapshot fetch: it never arrives in time",
+        node
+    );
+    let remedy = "Check the speed of the network, or raise controller.quorum.request.timeout.ms";
+    out.report(SNAPSHOT_FETCH_LOOP.says(cause, remedy).citing(first));
+}
+
+/// The addresses of two processes that have registered, or tried to, as the same broker.
+fn registered(context: &Context, id: i32) -> Option<[Endpoint; 2]> {
+    let broker = context.state.broker(QuorumContext::of(context)?.cluster, id)?;
+    let accepted = broker.accepted?;
+    let last = broker.last_attempt?;
+    (accepted.incarnation != last.incarnation).then(|| twins::locate(accepted.origin, last.origin))?
+}
+
+/// Reported once per offset. Without a leader, no node makes progress, and another rule reports that.
+fn replica_stalled(context: &Context, out: &mut Recorder) {
+    let Some((replica, offset, node, quorum)) = asking(context) else {
+        return;
+    };
+    let Some(stalled) = node.stalled_for(context.now) else {
+        return;
+    };
+    let Some(reading) = node.progress.filter(|reading| reading.offset == offset) else {
+        return;
+    };
+    // A node that fetches a snapshot does not get on in the log.
+    if stalled >= LONG_FETCH_PAUSE && node.snapshot.is_none() && quorum.leaderless().is_none() {
+        let since = reading.behind.map_or(reading.since, |(since, _)| since);
+        let cause = say!("Node {replica} is stuck in the metadata log", replica);
+        let remedy = "Check the node's log and its metadata directory";
+        let finding = REPLICA_STALLED
+            .says(cause, remedy)
+            .citing(since)
+            .once_per(reading.since);
+        out.report(finding);
+    }
+}
+
+/// Reported only if the previous request was answered and the connection is older. Otherwise, the node was restarted or
+/// disconnected.
+fn fetch_gap(context: &Context, out: &mut Recorder) {
+    let Some((replica, _, node, quorum)) = asking(context) else {
+        return;
+    };
+    let is_known = context.session.replica == Some(replica);
+    let (Some(reading), true) = (node.progress, is_known) else {
+        return;
+    };
+    let (Some(answered), Some(_)) = (reading.response_at, reading.growth(quorum)) else {
+        return;
+    };
+    let silent = context.state.silence_since(answered);
+    if silent >= LONG_FETCH_PAUSE {
+        let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
+        let remedy = "Was its process paused (garbage collection, SIGSTOP, a frozen machine)?";
+        out.report(FETCH_GAP.says(cause, remedy).citing(reading.last));
+    }
+}
+
+/// Reported once, and not if the node is stopped soon after its removal.
+fn removed_voter_goes_on(context: &Context, out: &mut Recorder) {
+    let Some((replica, _, node, _)) = asking(context) else {
+        return;
+    };
+    if let (Some((removed, _)), true) = (node.removed, node.is_running_after_removal(context.now)) {
+        let cause = say!(
+            "Node {replica} was removed from the voters but is still running, as an observer",
+            replica
+        );
+        let finding = REMOVED_VOTER_RUNNING
+            .says(cause, "Stop it, or add it again")
+            .citing(removed)
+            .once_per(removed);
+        out.report(finding);
+    }
+}
+
+/// Reported once, until one of the voters fetches again.
+fn majority_silent(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
+        return;
+    };
+
+    let silent = silent_voters(
+        quorum_case.quorum_message,
+        quorum_case.cluster,
+        context.now,
+        context.state,
+    );
+    let Some((silent, last)) = silent else { return };
+    let voters = Argument::nodes(silent.iter().copied());
+    let cause = say!("No majority, because voters {voters} have stopped fetching", voters);
+    let remedy = "Check these controllers: nothing can be committed";
+    let finding = MAJORITY_NOT_FETCHING
+        .says(cause, remedy)
+        .citing(last.last)
+        .of(quorum_of(context))
+        .once_per(last.last);
+    out.report(finding);
+}
+
+/// Reported once per snapshot.
+fn snapshot_slow(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
+        return;
+    };
+    let QuorumContent::SnapshotResponse { read, size } = quorum_case.quorum_message.content else {
+        return;
+    };
+    let Some(replica) = context.session.replica else { return };
+    let Some(node) = quorum_case.node(context, replica) else {
+        return;
+    };
+    let Some(SnapshotFetch {
+        first_request: since,
+        began,
+        ..
+    }) = node.snapshot
+    else {
+        return;
+    };
+    let lasted = context.now - began;
+    if lasted >= SLOW_SNAPSHOT && quorum_case.quorum_message.error == 0 && read < size {
+        let cause = say!("Node {replica} fetches the metadata snapshot slowly", replica);
+        let remedy = "Until it has all of it, its metadata is out of date";
+        out.report(SNAPSHOT_SLOW.says(cause, remedy).citing(since).once_per(since));
+    }
+}
+
+/// The node has the whole snapshot, or reads the log behind it.
+fn has_snapshot(episode: &Episode, state: &State) -> bool {
+    let is_behind = |node: &NodeState, end| node.progress.is_some_and(|reading| reading.offset >= end);
+    node_of(episode, state).is_some_and(|node| {
+        node.snapshot
+            .is_none_or(|snapshot| is_behind(node, snapshot.end_offset))
+    })
+}
+
+/// A leader was elected since, or most voters have fetched again.
+fn has_majority(episode: &Episode, state: &State) -> bool {
+    let Some((cluster, quorum)) = quorum_state_of(episode, state) else {
+        return false;
+    };
+    let voters = quorum.voters().0;
+    let leader = quorum.leader();
+    let has_fetched = |voter: &&i32| {
+        state
+            .quorums
+            .node(cluster, **voter)
+            .and_then(|node| node.progress)
+            .is_some_and(|reading| reading.last_at > episode.last.at.time)
+    };
+    leader.is_some_and(|leader| leader.began > episode.last.at.time)
+        || (voters.iter().filter(has_fetched).count() + 1) * 2 > voters.len()
+}

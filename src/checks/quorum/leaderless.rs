@@ -1,0 +1,162 @@
+//! A quorum has no leader.
+
+use super::context::{QuorumContext, quorum_of, quorum_state_of};
+use crate::checks::context::Context;
+use crate::diagnosis::episode::{Failure, Persistence};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
+use crate::facts::quorum::QuorumContent;
+use crate::state::State;
+use crate::state::quorum::{LeaderlessPeriod, Quorum};
+use crate::state::raft::{LostLeader, lost_leader};
+use crate::thresholds::{BRIEF, PATIENCE, VOTER_SILENCE};
+use crate::util::name::Endpoint;
+use crate::util::pdu::PduId;
+
+rules! {
+    symptom QUORUM_WITHOUT_LEADER = "quorum_without_leader", "Quorum has no leader", state;
+    cause NO_LEADER_ELECTED = "no_leader", Warn, Sequence, "Quorum has no leader";
+}
+
+/// Checks whether a message shows that its quorum has no leader.
+pub(super) fn on_message(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
+        return;
+    };
+    let Some(period) = quorum_case.quorum.and_then(Quorum::leaderless) else {
+        return;
+    };
+    let lost = lost_leader(context, quorum_case.quorum_message, quorum_case.cluster, context.state);
+    if lost.is_none() && !matches!(quorum_case.quorum_message.content, QuorumContent::VoteRequest(_)) {
+        return;
+    }
+
+    let at = context.pdu_ref();
+    let text = say!("The quorum had no leader {long}", long = Extent::HowLong);
+    let remedy = "Check that a majority of the voters is running, and that they reach each other";
+
+    let mut failure = Failure::new(&QUORUM_WITHOUT_LEADER, at)
+        .saying(text, remedy)
+        .since(context.state.pdus.pdu_ref(period.since).unwrap_or(at));
+    failure.involved.cluster = Some(quorum_case.cluster);
+    if let Some(lost) = lost {
+        out.failure(quorum_of(context), failure.lasting(Persistence::Final))
+            .because(why_no_leader(context, &quorum_case, &lost));
+        return;
+    }
+    // The first controller of a new cluster has to wait for the others.
+    let is_new = quorum_case.quorum.and_then(Quorum::leader).is_none();
+    out.failure(
+        quorum_of(context),
+        failure.normal_for(if is_new { PATIENCE } else { BRIEF }),
+    );
+}
+
+/// Ends the episodes of the quorums that have a leader again, although no node has fetched from it yet.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    // If a leader was elected in between, the reasons from before no longer hold.
+    out.revise(&[&QUORUM_WITHOUT_LEADER], |episode, engine| {
+        let period = quorum_state_of(episode, state).and_then(|(_, quorum)| quorum.leaderless());
+        if let (Some(period), true) = (period, episode.is_open()) {
+            episode.causes.retain(|id| {
+                engine
+                    .log
+                    .get(*id)
+                    .is_some_and(|cause| cause.occurrences.last.time >= period.began)
+            });
+        }
+        true
+    });
+    out.resolve(&[&QUORUM_WITHOUT_LEADER], |episode, state| {
+        quorum_state_of(episode, state).is_some_and(|(_, quorum)| quorum.leaderless().is_none())
+    });
+}
+
+/// The cause, once for each period without a leader.
+fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLeader) -> Finding {
+    let LeaderlessPeriod {
+        since,
+        first_epoch,
+        last_epoch,
+        ..
+    } = lost.period;
+    let say = |evidence: PduId, cause: Sentence, remedy: &'static str| {
+        NO_LEADER_ELECTED
+            .says(cause, remedy)
+            .citing(evidence)
+            .of(quorum_of(context))
+            .once_per(since)
+    };
+
+    if !lost.silent_voters.is_empty() {
+        let silent = Argument::nodes(lost.silent_voters.iter().copied());
+        let cause = say!(
+            "No leader, because voters {silent} are silent: are these controllers running, and can they be reached?",
+            silent
+        );
+        return say(since, cause, "");
+    }
+    if let Some(failed) = quorum_case.quorum.and_then(|quorum| quorum.first_server_error) {
+        let cause = say!("No leader, because the controllers fail to respond to each other");
+        return say(failed, cause, "See their logs. With an authorizer, check super.users");
+    }
+    let is_one_epoch = first_epoch == last_epoch.max(epoch_of(quorum_case));
+    let lacks_votes = quorum_case.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch;
+    if let Some((cause, remedy)) = lacks_votes.then(|| why_nobody_asks_for_votes(context)).flatten() {
+        return say(since, Sentence::from(cause).likely(), remedy);
+    }
+    let cause = if is_one_epoch {
+        "No leader"
+    } else {
+        "No leader, because nobody wins the elections"
+    };
+    say(
+        since,
+        Sentence::from(cause).symptom(),
+        "Check that most controllers are running and can be reached",
+    )
+}
+
+/// The cause and the remedy, if the traffic between the controllers was captured. An observer goes on fetching. A voter stops after a few
+/// seconds to ask for votes, which nobody sees if it cannot resolve the names of the others.
+fn why_nobody_asks_for_votes(context: &Context) -> Option<(&'static str, &'static str)> {
+    // Controllers on different machines are clients of each other.
+    let is_up = |server: Endpoint| context.state.servers.get(server).is_up;
+    let is_of_peers = |client: Endpoint, server: Endpoint| {
+        client.host != server.host
+            && is_up(server)
+            && is_up(Endpoint {
+                port: server.port,
+                ..client
+            })
+    };
+    let of_peers = context
+        .state
+        .connections()
+        .filter(|it| is_of_peers(it.endpoints[0], it.endpoints[1]) || is_of_peers(it.endpoints[1], it.endpoints[0]));
+    let last_at = of_peers
+        .map(|connection| connection.activity.map(|work| work.last_request_at))
+        .max()?;
+    Some(
+        if last_at.is_some_and(|last_at| context.now - last_at >= VOTER_SILENCE) {
+            (
+                "No leader, because no Vote requests are sent: can the voters' host names be resolved?",
+                "Check the names in --initial-controllers or controller.quorum.voters, and DNS",
+            )
+        } else {
+            (
+                "No leader, because the cluster has no voters: the controllers wait for each other",
+                "Were all formatted with --no-initial-controllers? Format one of them with --standalone",
+            )
+        },
+    )
+}
+
+fn epoch_of(quorum_case: &QuorumContext) -> i32 {
+    match quorum_case.quorum_message.content {
+        QuorumContent::VoteRequest(vote) => vote.epoch,
+        _ => quorum_case.quorum_message.leader.map_or(-1, |claim| claim.epoch),
+    }
+}

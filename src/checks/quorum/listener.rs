@@ -1,0 +1,48 @@
+//! Checks for Raft clients that are connected to a broker instead of a controller. The APIs in the ApiVersions response
+//! show which one it is.
+
+use super::context::node_of;
+use crate::checks::context::Context;
+use crate::diagnosis::episode::Episode;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::say;
+use crate::facts::client::raft_node_id;
+use crate::facts::message::MessageContent;
+use crate::schema::messages::PRODUCE_REQUEST;
+use crate::state::State;
+
+rules! {
+    symptom RAFT_AT_BROKER = "raft_at_broker", Warn, Sequence,
+        "Raft client is connected to a broker, not a controller", can_end;
+}
+
+/// Ends the episodes of the nodes that have found a controller.
+pub(super) fn at_end(out: &mut Recorder) {
+    out.resolve(&[&RAFT_AT_BROKER], has_read);
+}
+
+/// Checks an ApiVersions response.
+pub(super) fn raft_at_broker(context: &Context, out: &mut Recorder) {
+    let (Some(client), MessageContent::ApiVersions(offer)) = (context.client.id, context.content) else {
+        return;
+    };
+    if offer.supports(PRODUCE_REQUEST.key) && raft_node_id(&context.state.names.bytes(client)).is_some() {
+        let name = client;
+        let server = context.server;
+        let cause = say!(
+            "{name} is connected to a broker ({server}), not a controller",
+            name,
+            server
+        );
+        let remedy = "Check controller.quorum.voters or controller.quorum.bootstrap.servers";
+        let finding = RAFT_AT_BROKER.says(cause, remedy).once_per((context.server, client));
+        out.report(finding);
+    }
+}
+
+/// The node has got on in the metadata log since, so it has found a controller.
+fn has_read(episode: &Episode, state: &State) -> bool {
+    let reading = node_of(episode, state).and_then(|node| node.progress);
+    reading.is_some_and(|reading| reading.last_at > episode.last.at.time && reading.offset > 0 && reading.responses > 0)
+}

@@ -1,0 +1,66 @@
+//! A quorum works if it has a leader, and the nodes get the metadata log from it.
+
+mod context;
+mod election;
+mod endpoints;
+pub(crate) mod fetch;
+mod lag;
+mod leaderless;
+mod listener;
+mod rejections;
+mod releases;
+mod voter_errors;
+mod voters;
+
+use crate::checks::context::Context;
+use crate::checks::controller;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::Rule;
+use crate::schema::messages::FETCH_RESPONSE;
+use crate::state::State;
+
+/// The rules of each file.
+pub(super) static RULES: &[&[&Rule]] = &[
+    election::RULES,
+    endpoints::RULES,
+    fetch::RULES,
+    lag::RULES,
+    leaderless::RULES,
+    listener::RULES,
+    rejections::RULES,
+    releases::RULES,
+    voter_errors::RULES,
+    voters::RULES,
+];
+
+/// Checks a message of the quorum.
+pub(super) fn on_message(context: &Context, out: &mut Recorder) {
+    listener::raft_at_broker(context, out);
+    if context.quorum_message.is_none() {
+        return;
+    }
+    let is_explained = context.kind.id == FETCH_RESPONSE.id && fetch::on_response(context, out);
+    if controller::is_response(context) && !is_explained {
+        controller::on_response(
+            context,
+            |context| rejections::cause(context).or_else(|| voter_errors::cause(context)),
+            out,
+        );
+    }
+    election::on_message(context, out);
+    leaderless::on_message(context, out);
+    lag::on_message(context, out);
+    voters::on_message(context, out);
+    endpoints::on_response(context, out);
+    releases::old_node(context, out);
+}
+
+/// Ends the episodes that the state shows to be over.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    election::at_end(out);
+    leaderless::at_end(state, out);
+    fetch::at_end(out);
+    rejections::at_end(out);
+    lag::at_end(out);
+    listener::at_end(out);
+}

@@ -1,0 +1,291 @@
+//! Checks for refused requests to the quorum: Fetch, FetchSnapshot, votes and epochs. A broker that is refused here cannot
+//! register.
+//!
+//! The reasons come from Kafka's `ControllerApis` and `KafkaRaftClient`. Some of these errors are normal while the leader
+//! changes.
+
+use super::context::{has_had_leader, quorum_of};
+use crate::bytes::tape::ByteRange;
+use crate::checks::context::Context;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::message::Facts;
+use crate::facts::quorum::{PendingQuorumRequest, UNKNOWN_SERVER_ERROR};
+use crate::schema::error_codes;
+use crate::schema::messages::{
+    BEGIN_QUORUM_EPOCH_RESPONSE as BEGIN, END_QUORUM_EPOCH_RESPONSE as END, FETCH_RESPONSE as FETCH,
+    FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, PRODUCE_REQUEST, VOTE_RESPONSE as VOTE,
+};
+use crate::util::name::Endpoint;
+use crate::util::pdu::PduId;
+
+rules! {
+    cause WRONG_LISTENER = "wrong_listener", Error, Response, "Node is connected to a broker, not a controller";
+    cause QUORUM_VOTER_SET = "quorum_voter_set", Error, Response, "Node is not a voter for this controller";
+    cause QUORUM_VOTER_KEY = "quorum_voter_key", Warn, Response, "Request was meant for another voter";
+    cause QUORUM_OUT_OF_RANGE = "quorum_out_of_range", Warn, Response,
+        "Requested offset or position does not exist", observation;
+    note AUTHORIZER_NOT_READY = "authorizer_not_ready", Error, Response,
+        "Controller cannot authorize requests yet", can_end;
+    event QUORUM_UNKNOWN_EPOCH = "quorum_unknown_epoch", Note, Response,
+        "Node is in a newer epoch than the controller it asks";
+    event SNAPSHOT_GONE = "snapshot_not_found", Note, Response, "Snapshot no longer exists";
+    event QUORUM_SHUTTING_DOWN = "quorum_shutting_down", Note, Response, "Controller is shutting down";
+    lint QUORUM_FENCED_EPOCH = "quorum_fenced_epoch", Chat, Response, "Request has an old epoch";
+}
+
+const OFFSET_OUT_OF_RANGE: i64 = error_codes::code("OFFSET_OUT_OF_RANGE");
+const UNKNOWN_TOPIC_OR_PARTITION: i64 = error_codes::code("UNKNOWN_TOPIC_OR_PARTITION");
+const BROKER_NOT_AVAILABLE: i64 = error_codes::code("BROKER_NOT_AVAILABLE");
+const FENCED_LEADER_EPOCH: i64 = error_codes::code("FENCED_LEADER_EPOCH");
+const UNKNOWN_LEADER_EPOCH: i64 = error_codes::code("UNKNOWN_LEADER_EPOCH");
+const INCONSISTENT_VOTER_SET: i64 = error_codes::code("INCONSISTENT_VOTER_SET");
+const SNAPSHOT_NOT_FOUND: i64 = error_codes::code("SNAPSHOT_NOT_FOUND");
+const POSITION_OUT_OF_RANGE: i64 = error_codes::code("POSITION_OUT_OF_RANGE");
+const UNKNOWN_TOPIC_ID: i64 = error_codes::code("UNKNOWN_TOPIC_ID");
+const INVALID_VOTER_KEY: i64 = error_codes::code("INVALID_VOTER_KEY");
+
+/// The reason why a request of the Raft protocol is rejected.
+pub(super) fn cause(context: &Context) -> Option<Finding> {
+    if ![FETCH.id, SNAPSHOT.id, VOTE.id, BEGIN.id, END.id].contains(&context.kind.id) {
+        return None;
+    }
+    let answer = answer(context)?;
+    Some(match answer.code {
+        UNKNOWN_TOPIC_ID | UNKNOWN_TOPIC_OR_PARTITION => wrong_listener(context, answer),
+        INCONSISTENT_VOTER_SET => voter_set(context, answer),
+        INVALID_VOTER_KEY => voter_key(context, answer),
+        OFFSET_OUT_OF_RANGE | POSITION_OUT_OF_RANGE => out_of_range(context, answer),
+        UNKNOWN_SERVER_ERROR if is_before_leader(context) => authorizer_not_ready(context, answer),
+        UNKNOWN_LEADER_EPOCH => unknown_epoch(context, answer),
+        SNAPSHOT_NOT_FOUND => snapshot_gone(context, answer),
+        BROKER_NOT_AVAILABLE => shutting_down(context, answer),
+        FENCED_LEADER_EPOCH => fenced_epoch(context, answer),
+        _ => return None,
+    })
+}
+
+/// An authorizer is ready once there is a leader.
+pub(super) fn at_end(out: &mut Recorder) {
+    out.resolve(&[&AUTHORIZER_NOT_READY], has_had_leader);
+}
+
+/// A response from the quorum.
+#[derive(Clone, Copy, Debug)]
+struct FetchOutcome {
+    code: i64,
+    range: ByteRange,
+    /// The leader and its epoch.
+    leader: Option<i64>,
+    epoch: Option<i64>,
+    /// The request, if it was captured.
+    question: PendingQuorumRequest,
+}
+
+/// Reads a response from the quorum. Returns `None` for a Fetch response about other topics.
+fn answer(facts: &Facts) -> Option<FetchOutcome> {
+    let (quorum_message, _) = facts.quorum_message?;
+    let question = facts.request_info.quorum_request().copied().unwrap_or_default();
+    Some(FetchOutcome {
+        code: quorum_message.error,
+        range: quorum_message.range,
+        leader: quorum_message.leader.and_then(|claim| claim.node).map(i64::from),
+        epoch: quorum_message.leader.map(|claim| claim.epoch.into()),
+        question,
+    })
+}
+
+/// Distinguishes causes by server and node.
+fn server_and_node(context: &Context, answer: &FetchOutcome) -> (Endpoint, Option<i32>) {
+    (context.server, answer.question.node)
+}
+
+fn wrong_listener(context: &Context, answer: FetchOutcome) -> Finding {
+    let range = answer.range;
+    let server = context.server;
+    let proof = brokers_listener(context);
+    let key = (server_and_node(context, &answer), proof.is_some());
+    let remedy = "Check controller.quorum.voters or controller.quorum.bootstrap.servers";
+    match (answer.question.node, proof) {
+        (Some(node), Some(seen)) => {
+            let cause = say!(
+                "Node {node} is connected to a broker ({server}), not a controller",
+                node,
+                server
+            );
+            WRONG_LISTENER.at(range, cause, remedy).citing(seen).once_per(key)
+        }
+        (Some(node), None) => {
+            let cause = say!(
+                "Node {node} is likely connected to a broker ({server}), not a controller",
+                node,
+                server
+            )
+            .likely();
+            WRONG_LISTENER.at(range, cause, remedy).once_per(key)
+        }
+        (None, _) => {
+            let cause = say!(
+                "The client is likely connected to a broker ({server}), not a controller",
+                server
+            )
+            .likely();
+            WRONG_LISTENER.at(range, cause, remedy).once_per(key)
+        }
+    }
+}
+
+/// The ApiVersions response that proves that the client is connected to a broker. Only brokers support Produce.
+fn brokers_listener(context: &Context) -> Option<PduId> {
+    let offer = context.session.api_versions.as_ref()?;
+    if offer.supports(PRODUCE_REQUEST.key) {
+        Some(offer.response)
+    } else {
+        None
+    }
+}
+
+fn voter_set(context: &Context, answer: FetchOutcome) -> Finding {
+    let key = server_and_node(context, &answer);
+    let range = answer.range;
+    let server = context.server;
+    let remedy = "controller.quorum.voters must be the same on all nodes";
+    match answer.question.node {
+        Some(node) => {
+            let cause = say!("Controller {server} does not know voter {node}", server, node);
+            QUORUM_VOTER_SET.at(range, cause, remedy).once_per(key)
+        }
+        None => {
+            let cause = say!("Controller {server} does not know the sender as a voter", server);
+            QUORUM_VOTER_SET.at(range, cause, remedy).once_per(key)
+        }
+    }
+}
+
+const NO_DIRECTORY: [u8; 16] = [0; 16];
+
+fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
+    let key = server_and_node(context, &answer);
+    let range = answer.range;
+    let server = context.server;
+    if let Some([one, other]) = context
+        .state
+        .servers
+        .get(context.server)
+        .voters
+        .filter(|[lowest, highest]| lowest != highest)
+    {
+        let cause = say!(
+            "{server} is the address of several controllers: {one} and {other}",
+            server,
+            one,
+            other
+        );
+        let remedy = "Is it a load balancer or a service? Give each its own address in controller.quorum.voters";
+        return QUORUM_VOTER_KEY.at(range, cause, remedy).once_per(key);
+    }
+    let describe = "Run kafka-metadata-quorum.sh describe --replication";
+    match answer.question.voter {
+        // Without a directory id, only the node id can be wrong.
+        Some((voter, Some(NO_DIRECTORY) | None)) => {
+            let cause = say!("Controller {server} is not voter {voter}", server, voter);
+            let remedy = "Compare node.id and controller.quorum.voters of all controllers";
+            QUORUM_VOTER_KEY.at(range, cause, remedy).once_per(key)
+        }
+        Some((voter, Some(directory))) => {
+            let directory = Argument::Uuid(directory);
+            let cause = say!(
+                "This node is not voter {voter} with directory id {directory}",
+                voter,
+                directory
+            );
+            let remedy = say!("Was its storage reformatted? {describe}", describe);
+            QUORUM_VOTER_KEY.at(range, cause, remedy).once_per(key)
+        }
+        _ => {
+            let cause = "The request was meant for another voter";
+            QUORUM_VOTER_KEY.at(range, cause, describe).once_per(key)
+        }
+    }
+}
+
+fn out_of_range(context: &Context, answer: FetchOutcome) -> Finding {
+    let who = answer
+        .question
+        .node
+        .map_or(say!("The node"), |node| say!("Node {node}", node));
+    let cause = say!(
+        "{who} requests an offset or position that the leader does not have, and starts over",
+        who
+    );
+    let remedy = "If this repeats, compare the logs of both";
+    QUORUM_OUT_OF_RANGE
+        .at(answer.range, cause, remedy)
+        .once_per(server_and_node(context, &answer))
+}
+
+/// Whether the quorum has not had any leader yet.
+fn is_before_leader(context: &Context) -> bool {
+    let quorum = context
+        .quorum_message
+        .and_then(|(_, cluster)| context.state.quorums.get(cluster));
+    quorum.is_none_or(|quorum| quorum.leader().is_none())
+}
+
+/// The authorizer reads its rules in the metadata log, which it cannot read before there is a leader. Until then, it only knows the
+/// super users (Kafka's `AuthorizerNotReadyException`).
+fn authorizer_not_ready(context: &Context, answer: FetchOutcome) -> Finding {
+    let cause = say!(
+        "Controller {server} likely cannot authorize requests before there is a leader",
+        server = context.server
+    )
+    .likely();
+    let remedy =
+        "Add the controllers to super.users on all of them: without SASL or mutual TLS, that is User:ANONYMOUS";
+    AUTHORIZER_NOT_READY
+        .at(answer.range, cause, remedy)
+        .of(quorum_of(context))
+        .once_per(context.server)
+}
+
+fn unknown_epoch(context: &Context, answer: FetchOutcome) -> Finding {
+    let cause = say!(
+        "{server} is still in an older epoch than the node that asks",
+        server = context.server
+    );
+    QUORUM_UNKNOWN_EPOCH
+        .at(answer.range, cause, "That is normal for a moment")
+        .once_per(server_and_node(context, &answer))
+}
+
+fn snapshot_gone(context: &Context, answer: FetchOutcome) -> Finding {
+    let whose = answer.question.node.map(|node| say!(" that node {node} fetches", node));
+    let cause = say!("The snapshot{whose} no longer exists", whose);
+    let remedy = "The node will fetch a newer one";
+    SNAPSHOT_GONE
+        .at(answer.range, cause, remedy)
+        .once_per(server_and_node(context, &answer))
+}
+
+fn shutting_down(context: &Context, answer: FetchOutcome) -> Finding {
+    let cause = say!("Controller {server} is likely shutting down", server = context.server).likely();
+    let remedy = "The node will look for the new leader";
+    QUORUM_SHUTTING_DOWN
+        .at(answer.range, cause, remedy)
+        .once_per(context.server)
+}
+
+fn fenced_epoch(context: &Context, answer: FetchOutcome) -> Finding {
+    let then = match (answer.question.epoch.and(answer.epoch), answer.leader) {
+        (Some(_), Some(leader)) => say!(": node {leader} is the new leader", leader),
+        (Some(_), None) => say!(", and the next one has no leader yet"),
+        (None, _) => say!(""),
+    };
+    let cause = say!("The request has a stale epoch{then}", then);
+    QUORUM_FENCED_EPOCH.at(answer.range, cause, "").once_per((
+        context.server,
+        answer.question.epoch.and(answer.epoch).map(|_| answer.leader),
+    ))
+}

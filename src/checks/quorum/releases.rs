@@ -1,0 +1,63 @@
+//! Checks for nodes that are too old for the metadata log that they read.
+
+use super::context::QuorumContext;
+use crate::checks::context::Context;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::quorum::QuorumContent;
+use crate::facts::versions::Release;
+use crate::schema::feature::METADATA_VERSION;
+use crate::schema::values;
+use crate::state::raft::log_fetch;
+use crate::util::name::NameKind;
+
+rules! {
+    symptom OLD_NODE = "old_node", Error, Sequence, "Node is too old for the metadata log";
+}
+
+/// Only reported if the process is a new one: it ends each time that it reads the level. A broker goes on and is refused when it
+/// registers, which other rules explain.
+pub(super) fn old_node(context: &Context, out: &mut Recorder) {
+    let Some(quorum_case) = QuorumContext::of(context) else {
+        return;
+    };
+    let QuorumContent::FetchRequest {
+        replica: Some(node), ..
+    } = quorum_case.quorum_message.content
+    else {
+        return;
+    };
+    let known_node = quorum_case.node(context, node).zip(log_fetch(context));
+    if !known_node.is_some_and(|(known, fetch)| known.fetches.is_restart(fetch)) {
+        return;
+    }
+    let Some(release) = context.session.release else { return };
+    let feature = context.name(NameKind::Keyword, METADATA_VERSION);
+    let known = context
+        .state
+        .log(quorum_case.cluster)
+        .and_then(|log| log.feature_levels.get(&feature));
+    let Some(&(level, seen)) = known else {
+        return;
+    };
+    let needed = values::metadata_version(level.into()).and_then(|name| Release::parse(name.as_bytes()));
+    if needed.is_some_and(|needed| release < needed) {
+        let level = Argument::Level(level.into());
+        let major = u16::from(release.0);
+        let minor = u16::from(release.1);
+        let cause = say!(
+            "Node {node} runs Kafka {major}.{minor}, but metadata.version {level} is finalized",
+            node,
+            major,
+            minor,
+            level
+        );
+        let remedy = "It stops when it reads that in the metadata log: upgrade it";
+        let finding = OLD_NODE
+            .says(cause, remedy)
+            .citing(seen)
+            .once_per((quorum_case.cluster, node));
+        out.report(finding);
+    }
+}

@@ -1,0 +1,89 @@
+//! Checks for rejected changes of the voters.
+//!
+//! The reasons come from Kafka's `AddVoterHandler`, `RemoveVoterHandler` and `UpdateVoterHandler`.
+
+use crate::checks::context::Context;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::quorum::PendingQuorumRequest;
+use crate::schema::error_codes;
+use crate::schema::messages::{
+    ADD_RAFT_VOTER_RESPONSE as ADDED, REMOVE_RAFT_VOTER_RESPONSE as REMOVED, UPDATE_RAFT_VOTER_RESPONSE as UPDATED,
+};
+use crate::util::name::Endpoint;
+
+rules! {
+    cause VOTER_EXISTS = "duplicate_voter", Error, Response, "Voter is already in the voter set";
+    cause VOTER_UNKNOWN = "voter_not_found", Error, Response, "Voter is not in the voter set";
+    cause VOTER_CHANGE_UNSUPPORTED = "voter_change_unsupported", Error, Response,
+        "Cluster does not support voter changes";
+}
+
+const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
+const DUPLICATE_VOTER: i64 = error_codes::code("DUPLICATE_VOTER");
+const VOTER_NOT_FOUND: i64 = error_codes::code("VOTER_NOT_FOUND");
+
+/// The reason why a change of the voters is rejected.
+pub(super) fn cause(context: &Context) -> Option<Finding> {
+    if ![ADDED.id, REMOVED.id, UPDATED.id].contains(&context.kind.id) {
+        return None;
+    }
+    match context.error_code()? {
+        DUPLICATE_VOTER => Some(duplicate_voter(context)),
+        VOTER_NOT_FOUND => Some(voter_not_found(context)),
+        UNSUPPORTED_VERSION => Some(unsupported(context)),
+        _ => None,
+    }
+}
+
+fn asked(context: &Context) -> PendingQuorumRequest {
+    context.request_info.quorum_request().copied().unwrap_or_default()
+}
+
+/// The voter that is changed.
+fn voter(context: &Context) -> Option<i32> {
+    asked(context).voter.map(|(voter, _)| voter)
+}
+
+/// Distinguishes causes by server, message and node.
+fn key(context: &Context) -> (Endpoint, i16, Option<i32>) {
+    (context.server, context.kind.key, voter(context).or(asked(context).node))
+}
+
+fn unsupported(context: &Context) -> Finding {
+    let cause = say!("The voters cannot be changed: they are likely static, with kraft.version 0").likely();
+    let remedy = "Run kafka-features.sh describe";
+    VOTER_CHANGE_UNSUPPORTED
+        .at(context.error_range(), cause, remedy)
+        .once_per(key(context))
+}
+
+fn duplicate_voter(context: &Context) -> Finding {
+    let who = voter(context).map_or(say!("The voter"), |voter| say!("Voter {voter}", voter));
+    let cause = say!("{who} is already in the voter set", who);
+    let remedy = "If its storage was reformatted, remove it with its old directory id first";
+    VOTER_EXISTS
+        .at(context.error_range(), cause, remedy)
+        .once_per(key(context))
+}
+
+fn voter_not_found(context: &Context) -> Finding {
+    let place = context.error_range();
+    let remedy = "Run kafka-metadata-quorum.sh describe --replication";
+    match asked(context).voter {
+        Some((voter, Some(directory))) => {
+            let directory = Argument::Uuid(directory);
+            let cause = say!(
+                "Voter {voter} with directory id {directory} is not in the voter set",
+                voter,
+                directory
+            );
+            VOTER_UNKNOWN.at(place, cause, remedy).once_per(key(context))
+        }
+        _ => {
+            let cause = "The voter is not in the voter set";
+            VOTER_UNKNOWN.at(place, cause, remedy).once_per(key(context))
+        }
+    }
+}

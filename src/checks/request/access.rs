@@ -1,0 +1,108 @@
+//! A client lacks a right: who, which right, and on what.
+
+use crate::checks::context::Context;
+use crate::checks::words::user_or_client;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Sentence, say};
+use crate::facts::errors::{ResponseError, TopicPartition};
+use crate::schema;
+use crate::schema::error_codes::code;
+use crate::schema::messages::*;
+use crate::util::name::{Name, NameKind};
+
+rules! {
+    cause ACCESS_DENIED = "access_denied", Error, Response, "Sender is not authorized (ACL)";
+}
+
+const CODES: &[i64] = &[TOPIC, GROUP, CLUSTER, TRANSACTION];
+const TOPIC: i64 = code("TOPIC_AUTHORIZATION_FAILED");
+const GROUP: i64 = code("GROUP_AUTHORIZATION_FAILED");
+const CLUSTER: i64 = code("CLUSTER_AUTHORIZATION_FAILED");
+const TRANSACTION: i64 = code("TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
+
+/// The right on a topic that a request needs, if it is not DESCRIBE.
+const RIGHTS: [(i16, &str); 14] = [
+    (PRODUCE_REQUEST.key, "WRITE"),
+    (ADD_PARTITIONS_TO_TXN_REQUEST.key, "WRITE"),
+    (FETCH_REQUEST.key, "READ"),
+    (SHARE_FETCH_REQUEST.key, "READ"),
+    (OFFSET_COMMIT_REQUEST.key, "READ"),
+    (TXN_OFFSET_COMMIT_REQUEST.key, "READ"),
+    (CREATE_TOPICS_REQUEST.key, "CREATE"),
+    (CREATE_PARTITIONS_REQUEST.key, "ALTER"),
+    (DELETE_TOPICS_REQUEST.key, "DELETE"),
+    (DELETE_RECORDS_REQUEST.key, "DELETE"),
+    (SHARE_ACKNOWLEDGE_REQUEST.key, "READ"),
+    (DESCRIBE_CONFIGS_REQUEST.key, "DESCRIBE_CONFIGS"),
+    (ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
+    (INCREMENTAL_ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
+];
+
+const ADD: &str = "Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce";
+const IDEMPOTENT: &str =
+    "Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but no cluster ACL is needed";
+
+/// Whether an error says that an ACL is missing. ACLs apply to whole topics.
+pub(super) fn is_denial(error: &ResponseError) -> bool {
+    CODES.contains(&error.code)
+}
+
+/// The cause of such an error.
+pub(super) fn denied(context: &Context, error: &ResponseError) -> Option<Finding> {
+    if !is_denial(error) {
+        return None;
+    }
+    let (missing, remedy) = missing(context, error);
+    let cause = say!("{who} {missing}", who = user_or_client(context), missing);
+    Some(
+        ACCESS_DENIED
+            .at(error.range, cause, remedy)
+            .about(error.topic.map(TopicPartition::topic))
+            .once(),
+    )
+}
+
+/// The resource of an error that does not name one: the last one that the client has requested.
+fn implied(context: &Context, rejection: &ResponseError) -> Option<Name> {
+    let client = context.known_client();
+    match rejection.code {
+        GROUP if rejection.group.is_none() => context.group_or_transaction().or_else(|| client?.coordinator_group),
+        TRANSACTION => client?.transactional_id,
+        CLUSTER if context.kind.key == INIT_PRODUCER_ID_REQUEST.key => client?.topic,
+        _ => None,
+    }
+}
+
+/// The right that is missing, and what to do.
+fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static str) {
+    let key = context.kind.key;
+    let implied = implied(context, rejection);
+    let lacks = |right: &'static str, kind: &'static str, name: Option<Name>| match name {
+        Some(name) => say!("is not authorized for {right} on {kind} {name}", right, kind, name),
+        None => say!("is not authorized for {right} on its {kind}", right, kind),
+    };
+    match rejection.code {
+        TOPIC => {
+            let right = RIGHTS
+                .iter()
+                .find(|(of, _)| *of == key)
+                .map_or("DESCRIBE", |(_, right)| right);
+            let resource = || Some(context.name(NameKind::Topic, rejection.resource.and(rejection.name)?));
+            (lacks(right, "topic", rejection.topic.or_else(resource)), ADD)
+        }
+        GROUP => {
+            let group = rejection.group.map(|group| context.name(NameKind::Group, group));
+            (lacks("READ", "group", group.or(implied)), ADD)
+        }
+        TRANSACTION => (lacks("WRITE", "transactional.id", implied), ADD),
+        _ if key == INIT_PRODUCER_ID_REQUEST.key => (lacks("WRITE", "topic", implied), IDEMPOTENT),
+        _ => {
+            let api = schema::api(key).map_or("these", |api| api.name);
+            (
+                say!("is not authorized to send {api} requests", api),
+                "Add an ACL on the cluster resource",
+            )
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! The causes for clients that a coordinator cannot or will not serve.
+
+use crate::checks::context::{Context, has_lasted};
+use crate::checks::words::{consumer, the_client};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::errors::ResponseError;
+use crate::facts::group::DUPLICATE_INSTANCE_ERRORS;
+use crate::facts::message::RequestInfo;
+use crate::schema::error_codes::code;
+use crate::schema::messages::FIND_COORDINATOR_RESPONSE;
+use crate::state::occurrences::Occurrences;
+use crate::util::name::NameKind;
+
+rules! {
+    cause TOO_FEW_BROKERS = "too_few_brokers", Error, Response,
+        "Cluster has too few brokers for the topic of a coordinator";
+    cause COMMIT_BY_NON_MEMBER = "commit_by_non_member", Error, Response,
+        "Client commits offsets of a group without being a member";
+    cause DUPLICATE_INSTANCE_ID = "duplicate_instance_id", Error, Response,
+        "Two consumers have the same group.instance.id";
+    cause NO_COMMON_ASSIGNOR = "no_common_assignor", Error, Response,
+        "Consumer has no assignor in common with its group";
+}
+
+/// Kafka's default replication factor of `__consumer_offsets` and `__transaction_state`.
+const REPLICAS: usize = 3;
+/// The topics of the coordinators of groups and of transactions, and their settings.
+const TOPICS: [(&str, &str); 2] = [
+    ("__consumer_offsets", "offsets.topic.replication.factor"),
+    (
+        "__transaction_state",
+        "transaction.state.log.replication.factor and transaction.state.log.min.isr",
+    ),
+];
+
+/// The first client that needs the topic lets it be created, and gets this error until that is done.
+pub(super) fn no_topic(context: &Context, error: &ResponseError, streak: Occurrences) -> Option<Finding> {
+    if context.kind.id != FIND_COORDINATOR_RESPONSE.id || error.code != const { code("COORDINATOR_NOT_AVAILABLE") } {
+        return None;
+    }
+    let name = context.group_or_transaction()?;
+    let count @ 1..REPLICAS = context.known_client()?.brokers.as_ref()?.count else {
+        return None;
+    };
+    let is_group = name.kind() == NameKind::Group;
+    // If anybody has found a coordinator, the topic exists.
+    let clients = &context.state.clients;
+    let has_coordinator = if is_group {
+        clients.has_group_coordinator
+    } else {
+        clients.has_transaction_coordinator
+    };
+    // A Metadata response only lists the brokers that are running and have the client's listener. If there are others, the
+    // topic may just as well exist, and one of them be the coordinator.
+    let has_other_brokers = clients.max_replicas > count || clients.has_unlisted_broker;
+    if has_coordinator || has_other_brokers || !has_lasted(&streak) {
+        return None;
+    }
+    let (topic, settings) = TOPICS[usize::from(!is_group)];
+    let who = the_client(context.client);
+    let brokers = if count == 1 { "broker" } else { "brokers" };
+    let cause = say!(
+        "{who} finds no coordinator: {topic} likely cannot be created on {count} {brokers}",
+        who,
+        topic,
+        count,
+        brokers
+    );
+    let remedy = say!(
+        "Set {settings} to {count} on the brokers, or start those that are missing",
+        settings,
+        count
+    );
+    Some(TOO_FEW_BROKERS.at(error.range, cause.likely(), remedy).once())
+}
+
+/// The cause for a broker that asks the controller for a coordinator's topic in vain.
+pub(super) fn not_created(error: &ResponseError) -> Option<Finding> {
+    if error.code != const { code("INVALID_REPLICATION_FACTOR") } {
+        return None;
+    }
+    let &(topic, settings) = TOPICS.iter().find(|(topic, _)| error.name == Some(topic.as_bytes()))?;
+    let cause = say!(
+        "Clients get no coordinator: the cluster has too few brokers to create {topic}",
+        topic
+    );
+    let remedy = say!(
+        "Lower {settings} on the brokers, or start those that are missing",
+        settings
+    );
+    Some(
+        TOO_FEW_BROKERS
+            .at(error.range, cause, remedy)
+            .about(error.target())
+            .once(),
+    )
+}
+
+/// The cause for a commit from outside of a group that has members.
+pub(super) fn no_member(context: &Context, error: &ResponseError) -> Option<Finding> {
+    let RequestInfo::Commit(commit) = context.request_info else {
+        return None;
+    };
+    let request = commit.member.as_ref()?;
+    // A member that has lost its id commits like a stranger, too.
+    let was_member = context
+        .known_client()
+        .and_then(|client| client.membership)
+        .is_some_and(|it| it.join_count > 0);
+    if error.code != const { code("UNKNOWN_MEMBER_ID") } || request.member.is_some() || was_member {
+        return None;
+    }
+    let cause = say!(
+        "{who} cannot commit offsets of group {group}: it is not a member, and the group has active members",
+        who = the_client(context.client),
+        group = request.group
+    );
+    let remedy = "Stop the members first. A consumer that assigns its partitions itself needs a group id of its own";
+    Some(
+        COMMIT_BY_NON_MEMBER
+            .at(error.range, cause, remedy)
+            .citing(context.request)
+            .once(),
+    )
+}
+
+/// The number of members among which the one with the same instance id is searched: those that were heard last.
+const SEARCHED: usize = 1000;
+
+/// The cause for a static member that another one has replaced.
+pub(super) fn instance_id_twice(context: &Context, error: &ResponseError) -> Option<Finding> {
+    if !DUPLICATE_INSTANCE_ERRORS.contains(&error.code) {
+        return None;
+    }
+    let asked = context.request_info.group_request()?;
+    let instance = asked.instance_id?;
+    // The other one has just joined.
+    let members = context
+        .state
+        .groups
+        .get(&asked.group)
+        .into_iter()
+        .flat_map(|group| group.members.all().iter().rev().take(SEARCHED));
+    let others = members.filter(|(id, other)| Some(*id) != asked.member && other.instance_id == Some(instance));
+    let other = others.map(|(_, other)| other).max_by_key(|other| other.first_request);
+    let both = match (context.client.id, other.and_then(|other| other.client.id)) {
+        (Some(one), Some(other)) if one != other => {
+            say!(
+                "{one} and {other}",
+                one = Argument::Party(one),
+                other = Argument::Party(other)
+            )
+        }
+        _ => say!("Two consumers"),
+    };
+    let group = asked.group;
+    let id = instance;
+    let cause = say!(
+        "{both} have the same group.instance.id in group {group}: {id}",
+        both,
+        group,
+        id
+    );
+    let remedy = "Give each its own, or the broker rejects one of them";
+    Some(
+        DUPLICATE_INSTANCE_ID
+            .at(error.range, cause, remedy)
+            .citing(other.map(|other| other.first_request))
+            .once_per(instance),
+    )
+}
+
+/// The cause for a member whose assignors the others lack.
+pub(super) fn no_common_assignor(context: &Context, error: &ResponseError) -> Option<Finding> {
+    if error.code != const { code("INCONSISTENT_GROUP_PROTOCOL") } {
+        return None;
+    }
+    let asked = context.request_info.group_request()?;
+    let assignors = asked.assignors?;
+    let who = consumer(context.client);
+    let group = asked.group;
+    let own = assignors;
+    let cause = say!(
+        "{who} cannot join group {group}: other members do not support its assignors ({own})",
+        who,
+        group,
+        own
+    );
+    let remedy = "Set the same `partition.assignment.strategy` on all of them";
+    Some(NO_COMMON_ASSIGNOR.at(error.range, cause, remedy).once_per(asked.group))
+}

@@ -1,0 +1,285 @@
+//! The requests of a client fail. Each topic, partition or group has its own episode, which lasts until it succeeds.
+
+use super::unexplained::{self, error_failure};
+use super::{access, coordinator, irreversible, misdirected, records, sasl, topics, versions};
+use crate::checks::context::{Context, is_node};
+use crate::diagnosis::component::Component;
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::episode::{Detail, Failure, Persistence};
+use crate::diagnosis::finding::{Finding, Location};
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::{PeerReaction, rules};
+use crate::facts::client::ClientKey;
+use crate::facts::errors::{ResponseError, TopicPartition};
+use crate::facts::message::MessageContent;
+use crate::facts::redirects::NOT_LEADER;
+use crate::facts::sasl::SaslStep;
+use crate::schema::Direction;
+use crate::schema::error_codes::{ClientReaction, code};
+use crate::schema::errors::client_reaction;
+use crate::schema::messages::{
+    DESCRIBE_TOPIC_PARTITIONS_REQUEST, FETCH_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
+    SHARE_FETCH_REQUEST,
+};
+use crate::state::State;
+use crate::state::connection::{Connection, is_regular_api};
+use crate::state::occurrences::Occurrences;
+use crate::state::topic::UNKNOWN_TOPIC;
+use crate::thresholds::{BRIEF, GIVING_UP, LONG, PATIENCE, REPEATED};
+use crate::util::pdu::FindingId;
+use crate::util::time::TimeDelta;
+
+rules! {
+    symptom REQUESTS_REJECTED = "requests_rejected", "Requests fail with an error that is not retriable";
+    symptom REQUESTS_RETRIED = "requests_retried", "Requests fail with a retriable error";
+}
+
+/// The number of retriable errors in a response that are followed.
+const MAX_RETRIED: usize = 1000;
+/// The errors that healthy clients get all the time, for a moment.
+const PASSING_ERRORS: [i64; 4] = [
+    code("CONCURRENT_TRANSACTIONS"),
+    code("UNSTABLE_OFFSET_COMMIT"),
+    code("STALE_MEMBER_EPOCH"),
+    code("FETCH_SESSION_ID_NOT_FOUND"),
+];
+
+/// The errors that clients get while a topic is created on first use, including Kafka's internal topics.
+const CREATION_ERRORS: [i64; 5] = [
+    code("UNKNOWN_TOPIC_OR_PARTITION"),
+    code("LEADER_NOT_AVAILABLE"),
+    code("COORDINATOR_NOT_AVAILABLE"),
+    code("COORDINATOR_LOAD_IN_PROGRESS"),
+    code("NOT_COORDINATOR"),
+];
+
+/// The errors in a response to a member that are about a topic. All others are about the member, even if each partition has them.
+const OF_TOPICS: [i64; 4] = [
+    code("TOPIC_AUTHORIZATION_FAILED"),
+    code("UNKNOWN_TOPIC_OR_PARTITION"),
+    code("UNKNOWN_TOPIC_ID"),
+    code("OFFSET_METADATA_TOO_LARGE"),
+];
+
+/// The APIs whose success shows that a topic exists. Others, such as OffsetFetch, repeat any name without an error.
+const FAILS_FOR_UNKNOWN_TOPICS: [i16; 6] = [
+    METADATA_REQUEST.key,
+    DESCRIBE_TOPIC_PARTITIONS_REQUEST.key,
+    PRODUCE_REQUEST.key,
+    FETCH_REQUEST.key,
+    SHARE_FETCH_REQUEST.key,
+    LIST_OFFSETS_REQUEST.key,
+];
+
+/// Records the errors and the successes in a response. `timeout` is the reason why its group does not know the member.
+pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &mut Recorder) {
+    on_successes(context, out);
+    if context.errors.with_code(&[NOT_LEADER]).next().is_some() {
+        misdirected::on_redirects(context, out);
+    }
+
+    let mut retried = 0;
+    let mut code_of_member = None;
+    for mut error in context.errors.errors.iter().copied() {
+        if context.request_info.group_request().is_some() && !OF_TOPICS.contains(&error.code) {
+            if code_of_member.replace(error.code) == Some(error.code) {
+                continue;
+            }
+            error.topic = None;
+            error.name = None;
+        }
+        let reaction = client_reaction(context.kind.key, error.code);
+        if reaction == ClientReaction::Retriable {
+            retried += 1;
+            if retried > MAX_RETRIED {
+                continue;
+            }
+        }
+
+        let known_cause = irreversible::on_error(context, &error, out).or(timeout);
+        let violation = violation_behind(context, error.code, out);
+        let mut episode = out.failure(context.requests(), failure(context, &error, reaction));
+        episode.explained_by(violation.into_iter().chain(known_cause));
+        if known_cause.is_none() {
+            let cause = cause(context, &error, episode.streak);
+            episode.maybe_because(cause);
+        }
+        if error.code == NOT_LEADER {
+            episode.inherit(
+                context.requests(),
+                episode.detail,
+                &[&misdirected::ADDRESS_OF_OTHER_BROKER],
+            );
+        }
+    }
+}
+
+/// The cause of an error, after the failures in `streak`. The checks that know more come first.
+fn cause(context: &Context, error: &ResponseError, streak: Occurrences) -> Option<Finding> {
+    // The protocol checks know better why an invalid request fails.
+    if context.exchange.is_some_and(|exchange| exchange.fact.is_invalid) {
+        return versions::rejected(context, error).or_else(|| unexplained::describe(context, error));
+    }
+    versions::rejected(context, error)
+        .or_else(|| sasl::rejected(context, error))
+        .or_else(|| access::denied(context, error))
+        .or_else(|| topics::unusable(context, error))
+        .or_else(|| misdirected::shared_address(context, error, streak))
+        .or_else(|| coordinator::no_topic(context, error, streak))
+        .or_else(|| coordinator::not_created(error))
+        .or_else(|| coordinator::no_member(context, error))
+        .or_else(|| coordinator::instance_id_twice(context, error))
+        .or_else(|| coordinator::no_common_assignor(context, error))
+        .or_else(|| records::rejected(context, error))
+        .or_else(|| unexplained::describe(context, error))
+}
+
+/// The violation of the protocol in the request, if Kafka responds to it with this error code.
+fn violation_behind(context: &Context, code: i64, engine: &Engine) -> Option<FindingId> {
+    let id = context.exchange?.fact.violation?;
+    match engine.log.get(id)?.rule.violation? {
+        PeerReaction::RespondsWith(codes) if codes.contains(&code) => Some(id),
+        _ => None,
+    }
+}
+
+fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -> Failure {
+    let key = context.group_or_transaction();
+    let target = if key.is_some() || context.error_code() == Some(error.code) {
+        None
+    } else if access::is_denial(error) {
+        error.topic.map(TopicPartition::topic)
+    } else {
+        error.target()
+    };
+    let detail = target
+        .map(Detail::Target)
+        .or(key.map(Detail::Key))
+        .unwrap_or(context.api());
+    if reaction == ClientReaction::Fatal {
+        let mut failure = error_failure(&REQUESTS_REJECTED, context, error.code, target);
+        // What other users may do ends nothing.
+        failure.scope = context.user;
+        if !is_regular_api(context.kind.key) {
+            failure = failure.outcome("rejected").separate_for(context.server);
+            failure.involved.server = Some(context.server);
+        }
+        return failure.of(detail).lasting(Persistence::Final).setback();
+    }
+
+    let failure = error_failure(&REQUESTS_RETRIED, context, error.code, target).of(detail);
+
+    if reaction == ClientReaction::Expected {
+        return failure.normal_for(PATIENCE).may_be_intended(true);
+    }
+    // Brokers get retriable errors whenever a partition moves.
+    if PASSING_ERRORS.contains(&error.code) || is_node(context.client, context.state) {
+        return failure.normal_for(BRIEF);
+    }
+    failure
+}
+
+/// Ends the episodes of all that has no error in a response.
+fn on_successes(context: &Context, out: &mut Recorder) {
+    let is_success = context.errors.errors.is_empty();
+    if is_success {
+        out.success(context.requests());
+    }
+    if out.open_count() == 0 {
+        return;
+    }
+    if !context.is_complete {
+        // A response that was cut may be a success, so the errors around it are not known to be consecutive.
+        if is_success {
+            out.lapse(context.requests(), &REQUESTS_RETRIED);
+        }
+        return;
+    }
+
+    let is_over = |failure: &Failure| failure.is_in_scope(context.user);
+    // After a SASL challenge, the authentication may still fail.
+    let is_challenge = matches!(
+        context.content,
+        MessageContent::Sasl(SaslStep::Response { is_challenge: true, .. })
+    );
+    if is_success && !is_challenge {
+        out.recovery_of(context.requests(), context.api(), is_over);
+        if let Some(key) = context.group_or_transaction() {
+            out.recovery_of(context.requests(), Detail::Key(key), is_over);
+        }
+    }
+
+    // A client that can use a topic has also found it.
+    let apis = [
+        context.kind.key,
+        METADATA_REQUEST.key,
+        DESCRIBE_TOPIC_PARTITIONS_REQUEST.key,
+    ];
+    let has_found_topics = FAILS_FOR_UNKNOWN_TOPICS.contains(&context.kind.key);
+    for api in if has_found_topics { &apis[..] } else { &apis[..1] } {
+        let requests = Component::Client(context.client, Some(*api));
+        if out.has_open_target(requests) {
+            for target in context
+                .errors
+                .successful_targets(context.kind, &context.message, &context.state.names)
+            {
+                out.recovery_of(requests, Detail::Target(target), is_over);
+            }
+        }
+    }
+}
+
+/// Judges retriable errors by what their clients have done since.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    let missing_topics = topics::missing_at_end(out);
+    out.revise(&[&REQUESTS_RETRIED], |episode, _| {
+        let (Some(client), Some(code)) = (episode.component.client(), episode.involved.error) else {
+            return true;
+        };
+        let missing = episode
+            .involved
+            .target
+            .and_then(|target| missing_topics.get(&target.topic));
+        if let (UNKNOWN_TOPIC, Some(cause), true) = (code, missing, episode.is_open()) {
+            episode.add_cause(*cause);
+        }
+        if episode.grace == TimeDelta::ZERO {
+            // A consumer may go on asking for a topic that was retired, while it reads its other ones.
+            let was_consumed = episode
+                .involved
+                .target
+                .is_some_and(|target| state.consumed_topics.get(&target.topic).is_some());
+            episode.failure.is_uncertain = code == UNKNOWN_TOPIC
+                && was_consumed
+                && episode.is_open()
+                && is_consuming(client, episode.first, state);
+            episode.failure.may_be_intended = CREATION_ERRORS.contains(&code) && episode.seen().duration() < LONG;
+        }
+        if episode.is_open() && has_given_up(client, episode, state) {
+            episode.failure.persistence = Persistence::Final;
+            episode.failure.may_be_intended = episode.grace >= PATIENCE;
+        }
+        true
+    });
+}
+
+/// Whether a client has had a Fetch response without errors after `since`.
+fn is_consuming(client: ClientKey, since: Location, state: &State) -> bool {
+    let fetches = state.clients.get(client).and_then(|client| client.fetches);
+    fetches.is_some_and(|fetches| fetches.connection.is_some() && Some(fetches.last.pdu) > since.pdu)
+}
+
+/// Whether a client has retried for a while in vain, and has then closed all its connections.
+fn has_given_up(client: ClientKey, episode: &Failure, state: &State) -> bool {
+    let last_error_at = episode.last.at.time;
+    if episode.attempts < REPEATED || last_error_at - episode.first.at.time < GIVING_UP {
+        return false;
+    }
+    let has_ended = |connection: &Connection| {
+        let has_gone_on = connection
+            .activity
+            .is_some_and(|work| work.last_request_at - last_error_at > BRIEF);
+        connection.closed_by() == Some(Direction::Request) && !has_gone_on
+    };
+    state.connections_of(client).next().is_some() && state.connections_of(client).all(has_ended)
+}

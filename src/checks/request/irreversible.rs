@@ -1,0 +1,128 @@
+//! An error means that records were missed, will be delivered again, or belong to an aborted transaction. No later
+//! success undoes that.
+
+use super::unexplained::error_failure;
+use crate::checks::context::{Context, is_node};
+use crate::checks::words::topic;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::Persistence;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, say};
+use crate::facts::client::ClientKey;
+use crate::facts::errors::ResponseError;
+use crate::schema::error_codes::code;
+use crate::schema::messages::{END_TXN_RESPONSE, FETCH_RESPONSE};
+use crate::state::client::TransactionalProducer;
+use crate::thresholds::EPISODE_GAP;
+use crate::util::pdu::FindingId;
+
+rules! {
+    symptom IRREVERSIBLE_ERROR = "irreversible_error", "Request fails with an error whose effect cannot be undone";
+    note PRODUCER_FENCED = "producer_fenced", Error, Response, "Producer was replaced by another one";
+    note OFFSET_OUT_OF_RANGE = "offset_out_of_range", Warn, Response, "Consumer fetches an offset that is out of range";
+    note LOCK_EXPIRED = "lock_expired", Warn, Response,
+        "Share consumer acknowledges records after their lock has expired";
+}
+
+const OUT_OF_RANGE: i64 = code("OFFSET_OUT_OF_RANGE");
+const UNLOCKED: i64 = code("INVALID_RECORD_STATE");
+const FENCED: [i64; 2] = [code("INVALID_PRODUCER_EPOCH"), code("PRODUCER_FENCED")];
+/// Kafka 4 answers like this if it has aborted the transaction that a producer wants to commit (KIP-890).
+const ABORTED: i64 = code("INVALID_TXN_STATE");
+
+/// Checks an error. Returns its cause, which also explains that the request has failed.
+pub(super) fn on_error(context: &Context, error: &ResponseError, out: &mut Recorder) -> Option<FindingId> {
+    let is_aborted = context.kind.id == END_TXN_RESPONSE.id && error.code == ABORTED;
+    let cause = match error.code {
+        OUT_OF_RANGE => Some(out_of_range(context, error)?),
+        UNLOCKED => Some(lock_expired(context, error)),
+        code if is_aborted || FENCED.contains(&code) => producer_fenced(context, error),
+        _ => return None,
+    };
+    // A consumer may seek to an offset that does not exist.
+    let failure = error_failure(&IRREVERSIBLE_ERROR, context, error.code, error.target())
+        .lasting(Persistence::Damage)
+        .may_be_intended(error.code == OUT_OF_RANGE);
+    out.failure(context.requests(), failure).maybe_because(cause)
+}
+
+/// Returns `None` if no records are missed: a new replica begins at offset 0, and so does a topic that was created anew.
+fn out_of_range(context: &Context, error: &ResponseError) -> Option<Finding> {
+    let is_recreated = context.now - context.state.topic_deleted_at <= EPISODE_GAP;
+    if context.kind.id != FETCH_RESPONSE.id || is_recreated || is_node(context.client, context.state) {
+        return None;
+    }
+    let cause = say!(
+        "Records of {topic} were likely deleted before {client} consumed them: its offset is out of range",
+        topic = topic(error.topic),
+        client = context.client
+    );
+    let remedy =
+        "Raise retention.ms of the topic, or consume sooner. `auto.offset.reset` decides where the consumer resumes";
+    Some(
+        OFFSET_OUT_OF_RANGE
+            .at(error.range, cause.likely(), remedy)
+            .citing(context.request)
+            .once(),
+    )
+}
+
+/// The member of a share group has worked too long on its records (KIP-932).
+fn lock_expired(context: &Context, error: &ResponseError) -> Finding {
+    let cause = say!(
+        "{client} acknowledges records of {topic} too late: their lock has likely expired",
+        client = context.client,
+        topic = topic(error.topic)
+    );
+    let remedy =
+        "Process records faster, or raise share.record.lock.duration.ms of the group. The records are delivered again";
+    LOCK_EXPIRED
+        .at(error.range, cause.likely(), remedy)
+        .citing(context.request)
+        .once()
+}
+
+fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> {
+    let id = context.known_client().and_then(|client| client.transactional_id)?;
+    let client = context.client;
+    let producer = context.state.clients.producers.get(&id);
+    let own = "Give each instance of the application a transactional.id of its own";
+    // An application that initializes a new producer after a failure does so before that producer connects.
+    let opened = context.state.connection(context.connection).first_regular_response;
+    let is_newer = |producer: &TransactionalProducer| producer.is_repeated && Some(producer.response) > opened;
+    let other = producer.and_then(|producer| match producer.client {
+        other if other == client && is_newer(producer) => Some(Argument::Term("another instance")),
+        other if other == client => None,
+        ClientKey { id: Some(other), .. } if Some(other) != client.id => Some(Argument::Party(other)),
+        _ => Some(Argument::Term("another instance on another machine")),
+    });
+    let (cause, remedy) = match other {
+        Some(other) => (
+            say!(
+                "Producer {client} was fenced: {other} uses transactional.id {id}, too",
+                client,
+                other,
+                id
+            ),
+            own,
+        ),
+        None => (
+            say!(
+                "Producer {client} was fenced: its transaction {id} likely took too long",
+                client,
+                id
+            )
+            .likely(),
+            "Commit sooner, or raise `transaction.timeout.ms`. Or does another instance use the same transactional.id?",
+        ),
+    };
+    Some(
+        PRODUCER_FENCED
+            .at(error.range, cause, remedy)
+            .citing(producer.map(|producer| producer.response))
+            .of(Component::Client(client, None))
+            .once_per((id, remedy, error.code)),
+    )
+}

@@ -1,0 +1,119 @@
+//! The causes for requests that reach another broker or cluster than they are meant for.
+
+use foldhash::HashSet;
+
+use crate::bytes::expert::Severity;
+use crate::checks::context::Context;
+use crate::checks::words::{describe_shared_address, the_client};
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::{Detail, Failure};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::facts::client::ClientKey;
+use crate::facts::errors::ResponseError;
+use crate::facts::redirects::{self, NOT_LEADER};
+use crate::schema::error_codes::code;
+use crate::state::State;
+use crate::state::occurrences::Occurrences;
+use crate::thresholds::{REPEATED, STALE};
+
+rules! {
+    cause WRONG_BROKER = "wrong_broker", Error, Response,
+        "Requests reach the wrong one of several brokers with the same address";
+    note ADDRESS_OF_OTHER_BROKER = "address_of_other_broker", Error, Response,
+        "Address of a broker likely leads to another broker", blames_endpoint, can_end;
+    note TWO_CLUSTERS = "two_clusters", "Client uses two clusters", severity(Severity::Note);
+}
+
+/// The number of partitions in a response that are followed.
+const MAX_PARTITIONS: usize = 100;
+
+/// A client that is told the leader goes there next (KIP-951). If it keeps coming back, it takes this server for that
+/// leader. A leader that has failed to load its partition names itself, too, so the cause is only likely.
+pub(super) fn on_redirects(context: &Context, out: &mut Recorder) {
+    let brokers = context.known_client().and_then(|client| client.brokers.as_ref());
+    if brokers.is_some_and(|brokers| brokers.shared_address.is_some()) {
+        return;
+    }
+    for redirect in redirects::read(context).take(MAX_PARTITIONS) {
+        let (Some(target), false) = (redirect.error.target(), is_ruled_out(context, redirect.leader)) else {
+            continue;
+        };
+        // Only redirects to the same leader add up.
+        let failure = Failure::new(&ADDRESS_OF_OTHER_BROKER, context.pdu_ref())
+            .of(Detail::Target(target))
+            .separate_for((context.server, redirect.leader, redirect.epoch));
+        let mut episode = out.failure(context.requests(), failure);
+        if episode.attempts >= REPEATED && episode.seen().duration() >= STALE {
+            let remedy = "Check DNS, port mappings and advertised.listeners";
+            let finding = ADDRESS_OF_OTHER_BROKER.at(redirect.error.range, cause(context, redirect.leader), remedy);
+            episode.because(finding.about(target).once_per(redirect.leader));
+        }
+    }
+}
+
+/// The cause for requests to brokers that share their address.
+pub(super) fn shared_address(context: &Context, error: &ResponseError, streak: Occurrences) -> Option<Finding> {
+    const ELSEWHERE: [i64; 2] = [NOT_LEADER, code("NOT_COORDINATOR")];
+    if !ELSEWHERE.contains(&error.code) || streak.count < REPEATED {
+        return None;
+    }
+    let cause = describe_shared_address(context.known_client()?.brokers.as_ref()?)?;
+    let remedy = say!(
+        "So requests reach the wrong one, and get {error}. Give each broker its own in advertised.listeners",
+        error = Argument::Error(error.code)
+    );
+    Some(WRONG_BROKER.at(error.range, cause, remedy).about(error.target()).once())
+}
+
+/// Notes the clients that have two clusters in their list of brokers. A program that copies records reads in one cluster
+/// and writes in the other. One that writes in both may mean to, too.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    let failing = out
+        .episodes()
+        .filter(|episode| episode.involved.error.is_some() && episode.attempts >= REPEATED);
+    let rejected: HashSet<ClientKey> = failing.filter_map(|episode| episode.component.client()).collect();
+    for (client, known) in state.clients.all.iter() {
+        let (Some(own), Some(other)) = (known.cluster, &known.other_cluster) else {
+            continue;
+        };
+        let does = match other.topic_in_both {
+            Some(topic) => say!("produces to topic {topic} in", topic),
+            None if rejected.contains(&client) => say!("gets its metadata from"),
+            None => continue,
+        };
+        let text = say!(
+            "{who} {does} two clusters, {one} and {second}",
+            who = the_client(client),
+            does,
+            one = own.min(other.id),
+            second = own.max(other.id)
+        );
+        let remedy =
+            "Unless that is intended, check `bootstrap.servers`: all addresses there must lead to the same cluster";
+        let seen = Occurrences::once(other.first_response);
+        out.conclude(Component::Client(client, None), seen, TWO_CLUSTERS.says(text, remedy));
+    }
+}
+
+/// Whether the server is the leader after all, or is known to the client as another broker.
+fn is_ruled_out(context: &Context, leader: i32) -> bool {
+    let state = context.state;
+    let advertised = state.advertised.find(context.server, &state.names);
+    let advertiser = advertised.and_then(|advertised| advertised.broker);
+    advertiser.is_some_and(|id| id != leader) || state.servers.only_follower_on(context.server.host) == Some(leader)
+}
+
+fn cause(context: &Context, leader: i32) -> Sentence {
+    let server = context.server;
+    let follower = context.state.servers.only_follower_on(server.host);
+    let cause = say!(
+        "The address {server} likely leads to another broker than {leader}: it keeps redirecting to broker {leader}{evidence}",
+        server,
+        leader,
+        evidence = follower.map(|follower| say!(", and its host fetches as broker {follower}", follower))
+    );
+    cause.likely()
+}

@@ -1,0 +1,56 @@
+//! A client works with an API if its requests succeed, and are not throttled.
+
+pub(crate) mod access;
+mod coordinator;
+mod errors;
+mod irreversible;
+mod misdirected;
+mod operations;
+mod quota;
+pub(crate) mod records;
+pub(crate) mod sasl;
+mod topics;
+mod unexplained;
+mod versions;
+
+use crate::checks::context::Context;
+use crate::checks::controller;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::Rule;
+use crate::schema::Direction;
+use crate::state::State;
+use crate::util::pdu::FindingId;
+
+/// The rules of each file.
+pub(super) static RULES: &[&[&Rule]] = &[
+    access::RULES,
+    coordinator::RULES,
+    errors::RULES,
+    irreversible::RULES,
+    misdirected::RULES,
+    quota::RULES,
+    records::RULES,
+    sasl::RULES,
+    topics::RULES,
+    unexplained::RULES,
+    versions::RULES,
+];
+
+/// Checks a message. `timeout` is the reason why a group does not know the member that gets a response.
+pub(super) fn on_message(context: &Context, timeout: Option<FindingId>, out: &mut Recorder) {
+    if context.direction == Direction::Request {
+        sasl::on_request(context, out);
+    } else if !controller::is_response(context) {
+        errors::on_response(context, timeout, out);
+        versions::on_response(context, out);
+        quota::on_response(context, out);
+    }
+}
+
+/// Judges the errors by what their clients have done since, and adds the notes about clients.
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    topics::at_end(out);
+    errors::at_end(state, out);
+    misdirected::at_end(state, out);
+    versions::at_end(state, out);
+}

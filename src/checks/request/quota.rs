@@ -1,0 +1,71 @@
+//! A broker slows a client down because of a quota.
+
+use crate::checks::context::Context;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::episode::Failure;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
+use crate::schema::messages::*;
+use crate::thresholds::SAME_EVENT;
+use crate::util::time::TimeDelta;
+
+rules! {
+    symptom THROTTLED = "throttled", "Responses order the client to pause";
+    note QUOTA_EXCEEDED = "quota_exceeded", Warn, Response, "Client is throttled by a quota";
+}
+
+/// The requests that have a quota of their own (KIP-599).
+const MUTATIONS: [i16; 3] = [
+    CREATE_TOPICS_REQUEST.key,
+    CREATE_PARTITIONS_REQUEST.key,
+    DELETE_TOPICS_REQUEST.key,
+];
+
+/// Checks whether a response orders a pause.
+pub(super) fn on_response(context: &Context, out: &mut Recorder) {
+    let Some((ms @ 1.., place)) = context.errors.throttle else {
+        return out.recovery(context.requests(), &[&THROTTLED]);
+    };
+
+    let quota = match context.kind.key {
+        key if key == PRODUCE_REQUEST.key => "producer_byte_rate",
+        key if key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key => "consumer_byte_rate",
+        key if MUTATIONS.contains(&key) => "controller_mutation_rate",
+        _ => "request_percentage",
+    };
+    let cause = say!(
+        "{client} exceeds its quota {quota} and is throttled",
+        client = context.client,
+        quota
+    );
+    let remedy = say!(
+        "Raise the quota (kafka-configs.sh), or reduce the load. The first throttle time was {ms} ms",
+        ms
+    );
+    let cause = QUOTA_EXCEEDED
+        .at(place, cause, remedy)
+        .of(Component::Client(context.client, None))
+        .once();
+
+    let pause = TimeDelta::from_millis(ms);
+    let text = say!(
+        "{api} responses throttled {client} {often}, {last_for} {pause}",
+        api = api_name(context.kind.key),
+        client = context.client,
+        often = Extent::HowOften,
+        last_for = Extent::LastFor,
+        pause = Argument::Time(pause)
+    );
+    let remedy = "Check its quotas (kafka-configs.sh)";
+
+    let failure = Failure::new(&THROTTLED, context.pdu_ref())
+        .saying(text, remedy)
+        .may_be_intended(true);
+    // A client that is throttled for long gets few responses, so each of them counts.
+    if pause >= SAME_EVENT {
+        out.episode(context.requests(), failure.setback()).because(cause);
+    } else {
+        out.failure(context.requests(), failure).because(cause);
+    }
+}

@@ -1,0 +1,148 @@
+//! The causes for records that a broker rejects. Some stay lost, even if it accepts later ones.
+
+use crate::checks::context::Context;
+use crate::checks::words::{said, topic};
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::facts::errors::ResponseError;
+use crate::facts::library::Library;
+use crate::schema::error_codes::{ErrorCode, code};
+use crate::schema::messages::PRODUCE_RESPONSE;
+use crate::thresholds::MAX_TIMESTAMP_LEAD;
+
+rules! {
+    note RECORDS_REJECTED = "records_rejected", Error, Response, "Broker rejects records";
+    cause NOT_ENOUGH_REPLICAS = "not_enough_replicas", Error, Response, "Partition has too few in-sync replicas (ISR)";
+}
+
+const TOO_LARGE: i64 = code("MESSAGE_TOO_LARGE");
+const TOO_MANY: i64 = code("RECORD_LIST_TOO_LARGE");
+const INVALID: i64 = code("INVALID_RECORD");
+const INVALID_TIMESTAMP: i64 = code("INVALID_TIMESTAMP");
+
+/// The errors after which the records are lost.
+const CODES: [i64; 8] = [
+    TOO_LARGE,
+    TOO_MANY,
+    INVALID,
+    code("CORRUPT_MESSAGE"),
+    INVALID_TIMESTAMP,
+    code("INVALID_REQUIRED_ACKS"),
+    code("UNSUPPORTED_COMPRESSION_TYPE"),
+    code("POLICY_VIOLATION"),
+];
+const TOO_FEW: [i64; 2] = [code("NOT_ENOUGH_REPLICAS"), code("NOT_ENOUGH_REPLICAS_AFTER_APPEND")];
+
+/// The number of values in a response among which the words about a single record are searched.
+const SEARCHED: usize = 1000;
+
+/// The cause of an error in a Produce response.
+pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Finding> {
+    let request = context.request_info.produce()?;
+    if TOO_FEW.contains(&error.code) {
+        let target = error.target()?;
+        let cause = say!(
+            "{client} cannot produce to {target}: it has too few in-sync replicas (ISR)",
+            client = context.client,
+            target
+        );
+        let remedy = "Start the brokers that are down. If none is, min.insync.replicas may exceed the replication factor. Lowering it risks data loss";
+        return Some(
+            NOT_ENOUGH_REPLICAS
+                .at(error.range, cause, remedy)
+                .citing(context.request)
+                .about(target)
+                .once(),
+        );
+    }
+
+    // Kafka's own producer splits a batch of several records that is too large, and sends the parts.
+    let has_several = request.largest_batch.is_some_and(|batch| batch.records > 1);
+    let is_split = error.code == TOO_LARGE && has_several && context.state.library_of(context.client) == Library::Java;
+    if is_split || !CODES.contains(&error.code) {
+        return None;
+    }
+    let (cause, remedy) = cause_and_remedy(context, error);
+    Some(
+        RECORDS_REJECTED
+            .at(error.range, cause, remedy)
+            .citing(context.request)
+            .once_per((error.code, error.topic)),
+    )
+}
+
+/// The cause, and what to do.
+fn cause_and_remedy(context: &Context, rejection: &ResponseError) -> (Sentence, Sentence) {
+    let topic = topic(rejection.topic);
+    let client = context.client;
+    let (cause, remedy) = match rejection.code {
+        TOO_LARGE | TOO_MANY => {
+            let batch = context.request_info.produce().and_then(|sending| sending.largest_batch);
+            let size = batch.map_or(say!("A batch"), |batch| {
+                say!(
+                    "A batch of {bytes} bytes",
+                    bytes = Argument::Measure(batch.bytes.into())
+                )
+            });
+            (
+                say!("{size} from {client} is too large for {topic}", size, client, topic),
+                "Raise max.message.bytes of the topic, or send smaller batches (`batch.size`, `compression.type`)",
+            )
+        }
+
+        INVALID_TIMESTAMP if is_in_future(context) => (
+            say!(
+                "Records of {client} for {topic} have timestamps more than an hour in the future",
+                client,
+                topic
+            ),
+            "Kafka rejects them with INVALID_TIMESTAMP (32). Check the unit (milliseconds), the clock of the producer, and message.timestamp.after.max.ms",
+        ),
+        code => (
+            say!(
+                "Records of {client} for {topic} are rejected: {error}",
+                client,
+                topic,
+                error = Argument::Error(code)
+            )
+            .symptom(),
+            ErrorCode::from_code(code).map_or("", |known| known.remedy),
+        ),
+    };
+    // The words about an invalid record say more than any guess.
+    let remedy = match error_message(context, rejection) {
+        Some(said) if rejection.code == INVALID => said,
+        Some(said) => say!("{remedy}. {said}", remedy, said),
+        None => remedy.into(),
+    };
+    (cause, remedy)
+}
+
+/// Whether the first record of the request is further ahead of the capture than Kafka 4 allows by default. That alone is
+/// no violation: older releases and some topics accept any timestamp.
+fn is_in_future(context: &Context) -> bool {
+    let first = context
+        .request_info
+        .produce()
+        .and_then(|request| request.first_timestamp);
+    first.is_some_and(|timestamp| timestamp - context.now > MAX_TIMESTAMP_LEAD)
+}
+
+/// The server's message for the first invalid record, or else for the error. Often there is none.
+fn error_message(context: &Context, rejection: &ResponseError) -> Option<Sentence> {
+    const TOPICS: u16 = PRODUCE_RESPONSE.ord("Responses");
+    const ERROR: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
+    const OF_RECORD: u16 = PRODUCE_RESPONSE
+        .ord("Responses.Response.PartitionResponses.PartitionResponse.RecordErrors.RecordError.BatchIndexErrorMessage");
+    let behind = context
+        .message
+        .all_values(TOPICS)
+        .take(SEARCHED)
+        .skip_while(|(_, value)| value.at <= rejection.range.at);
+    let of_record = behind
+        .take_while(|(ord, _)| *ord != ERROR)
+        .find(|(ord, _)| *ord == OF_RECORD);
+    let words = of_record.and_then(|(_, words)| words.text()).or(rejection.message)?;
+    Some(say!("The broker says: {words}", words = said(context, words)))
+}

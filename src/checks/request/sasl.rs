@@ -1,0 +1,299 @@
+//! Checks for SASL: unsupported mechanisms and failed logins. Findings never contain passwords, proofs or keys.
+
+use crate::bytes::tape::ByteRange;
+use crate::checks::context::Context;
+use crate::checks::words;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::{Rule, rules};
+use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::facts::errors::ResponseError;
+use crate::facts::message::MessageContent;
+use crate::schema::error_codes;
+use crate::schema::messages::{
+    BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_REQUEST, CONTROLLER_REGISTRATION_REQUEST, FETCH_REQUEST,
+    PRODUCE_REQUEST, SASL_AUTHENTICATE_RESPONSE as AUTHENTICATED, SASL_HANDSHAKE_RESPONSE as SHAKEN, VOTE_REQUEST,
+};
+use crate::thresholds::LATE_RESPONSE;
+use crate::util::name::{Name, NameKind};
+use crate::util::text::truncate_utf8;
+use crate::util::time::TimeDelta;
+
+rules! {
+    cause SASL_MECHANISM = "sasl_mechanism", Error, Response, "SASL mechanism is not enabled on the server";
+    cause SASL_NOT_USED = "sasl_not_used", Error, Response, "Client uses SASL on a listener without SASL";
+    cause SASL_FAILED = "sasl_failed", Error, Response, "SASL authentication failed";
+    note SASL_TOKEN_EXPIRED = "sasl_token_expired", Warn, Request, "Authentication with an expired token", can_end;
+    note SASL_EXPIRED = "sasl_expired", Warn, Request, "Request after the end of the SASL session";
+}
+
+const UNSUPPORTED_SASL_MECHANISM: i64 = error_codes::code("UNSUPPORTED_SASL_MECHANISM");
+const ILLEGAL_SASL_STATE: i64 = error_codes::code("ILLEGAL_SASL_STATE");
+const SASL_AUTHENTICATION_FAILED: i64 = error_codes::code("SASL_AUTHENTICATION_FAILED");
+
+/// The maximum number of enabled mechanisms in a text.
+const MOST_MECHANISMS: usize = 4;
+/// The maximum length of a mechanism in a text.
+const MAX_NAME: usize = 64;
+
+/// Requests that nodes send to each other all the time. They show when a SASL session has expired.
+const OF_NODES: [u16; 5] = [
+    FETCH_REQUEST.id,
+    BROKER_REGISTRATION_REQUEST.id,
+    BROKER_HEARTBEAT_REQUEST.id,
+    CONTROLLER_REGISTRATION_REQUEST.id,
+    VOTE_REQUEST.id,
+];
+
+/// Checks whether the token or the session of a request has expired.
+pub(super) fn on_request(context: &Context, out: &mut Recorder) {
+    token_expired(context, out);
+    if context.session.expires.is_some()
+        && OF_NODES.contains(&context.kind.id)
+        && context.state.connection(context.connection).is_complete()
+    {
+        session_expired(context, out);
+    }
+}
+
+/// The cause of an error during an authentication.
+pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Finding> {
+    match error.code {
+        UNSUPPORTED_SASL_MECHANISM if context.kind.id == SHAKEN.id => Some(mechanism_refused(context)),
+        ILLEGAL_SASL_STATE if context.kind.id == SHAKEN.id => Some(listener_without_sasl(context)),
+        SASL_AUTHENTICATION_FAILED if context.kind.id == AUTHENTICATED.id => Some(login_refused(context)),
+        _ => None,
+    }
+}
+
+fn mechanism_refused(context: &Context) -> Finding {
+    let asked = context.session.mechanism;
+    let enabled = enabled(context);
+    let key = (context.server, asked, enabled);
+    let find =
+        |cause: Sentence, remedy: &'static str| SASL_MECHANISM.at(context.error_range(), cause, remedy).once_per(key);
+    let compare = "Compare sasl.enabled.mechanisms and `sasl.mechanism`";
+    match (asked, enabled) {
+        (Some(asked), Some(only)) => find(
+            say!(
+                "SASL mechanism {asked} is not enabled on the server, only {only}",
+                asked,
+                only
+            ),
+            compare,
+        ),
+        (None, Some(only)) => find(
+            say!("The SASL mechanism is not enabled on the server, only {only}", only),
+            compare,
+        ),
+        (Some(asked), None) => find(
+            say!(
+                "SASL mechanism {asked} is not enabled on the server, and no other is",
+                asked
+            ),
+            "Check sasl.enabled.mechanisms there",
+        ),
+        (None, None) => find(say!("The SASL mechanism is not enabled on the server"), compare),
+    }
+}
+
+fn listener_without_sasl(context: &Context) -> Finding {
+    let server = context.server;
+    let cause = say!("{server} does not use SASL, but a client tries to authenticate", server);
+    let remedy = "Check `security.protocol` of the client: this listener needs PLAINTEXT or SSL";
+    SASL_NOT_USED
+        .at(context.error_range(), cause, remedy)
+        .once_per(context.server)
+}
+
+/// The enabled mechanisms of the server, as one text.
+fn enabled(context: &Context) -> Option<Name> {
+    let mut all = Vec::new();
+    for mechanism in context
+        .message
+        .values(SHAKEN.ord("Mechanisms"))
+        .take(MOST_MECHANISMS)
+        .filter_map(|found| found.text())
+    {
+        if !all.is_empty() {
+            all.extend_from_slice(b", ");
+        }
+        all.extend_from_slice(truncate_utf8(mechanism, MAX_NAME / 2));
+    }
+    (!all.is_empty()).then(|| context.name(NameKind::Keyword, &all))
+}
+
+/// Whether somebody logs in to a controller with a password that only the metadata log has.
+fn needs_log(context: &Context) -> bool {
+    let is_scram = context
+        .session
+        .mechanism
+        .is_some_and(|name| context.state.names.bytes(name).starts_with(b"SCRAM"));
+    // Brokers offer Produce, controllers do not.
+    is_scram
+        && context
+            .session
+            .api_versions
+            .as_ref()
+            .is_some_and(|offer| !offer.supports(PRODUCE_REQUEST.key))
+}
+
+/// Whether a quorum has stopped working. Its nodes fetch twice a second.
+fn is_quorum_silent(context: &Context) -> bool {
+    context
+        .state
+        .last_quorum_response_at
+        .is_some_and(|heard_at| context.now - heard_at >= LATE_RESPONSE)
+}
+
+fn login_refused(context: &Context) -> Finding {
+    let said = context
+        .message
+        .text(AUTHENTICATED.ord("ErrorMessage"))
+        .filter(|said| !said.is_empty());
+
+    let user = context.session.user;
+    let key = (context.server, user, said);
+    let place = context.error_range();
+    if let Some(late) = context.session.token_expired_for {
+        return expired_token(&SASL_FAILED, late, place, context);
+    }
+    if context.session.repeats_nonce {
+        let (cause, remedy) = repeated_nonce(context);
+        return SASL_FAILED.at(place, cause, remedy).once_per((key, "nonce"));
+    }
+    if needs_log(context)
+        && context
+            .state
+            .quorums
+            .clusters()
+            .all(|(_, quorum)| quorum.leader().is_none())
+    {
+        let who = user.map_or(say!("The controller"), |user| say!("SASL user {user}", user));
+        let cause = say!(
+            "{who} failed to authenticate: SCRAM passwords are in the metadata log, and there is no leader yet",
+            who
+        );
+        let remedy =
+            "Use PLAIN or mutual TLS between controllers, or kafka-storage.sh format --add-scram on each of them";
+        return SASL_FAILED.at(place, cause, remedy).once_per(key);
+    }
+    let is_known = user.is_some_and(|user| context.state.clients.users.get(&user).is_some());
+    if is_known && needs_log(context) && is_quorum_silent(context) {
+        let cause = say!(
+            "SCRAM authentication worked earlier but now fails: the passwords are in the metadata log, and there is likely no leader"
+        )
+        .likely();
+        let remedy = "Were all controllers down at once? Use PLAIN or mutual TLS between them";
+        return SASL_FAILED.at(place, cause, remedy).once_per(key);
+    }
+    let cause = match user {
+        Some(user) if is_known => say!("SASL user {user} failed to authenticate, but succeeded earlier", user),
+        Some(user) => say!("SASL user {user} failed to authenticate", user),
+        None => say!("SASL authentication failed"),
+    };
+    let check = what_to_check(context, is_known);
+    let said = said.map_or(say!("See the server log"), |said| {
+        say!("The server says: {words}", words = words::said(context, said))
+    });
+    let remedy = say!("{check} {said}", check, said);
+    SASL_FAILED.at(place, cause, remedy).once_per(key)
+}
+
+/// Kafka refuses such a login from 3.8.1 on, with the same words as for a wrong password. Older releases accept it.
+fn repeated_nonce(context: &Context) -> (Sentence, &'static str) {
+    let who = context
+        .session
+        .user
+        .map_or(say!("The client"), |user| say!("SASL user {user}", user));
+    if context
+        .session
+        .api_versions
+        .as_ref()
+        .is_some_and(|offer| offer.is_kafka_4)
+    {
+        (
+            say!(
+                "{who} failed to authenticate because its librdkafka repeats the SCRAM nonce",
+                who
+            ),
+            "Upgrade librdkafka to 2.6.1 or newer. The password may be right: Kafka 4 rejects this client with any password",
+        )
+    } else {
+        (
+            say!(
+                "{who} failed to authenticate: is the password wrong, or librdkafka too old?",
+                who
+            )
+            .symptom(),
+            "It repeats the SCRAM nonce, which Kafka rejects from 3.8.1 on: upgrade it to 2.6.1 or newer. Otherwise check user and password",
+        )
+    }
+}
+
+fn token_expired(context: &Context, out: &mut Recorder) {
+    let MessageContent::Sasl(step) = context.content else {
+        return;
+    };
+    if let Some((late, place)) = step.expired_for(context.now) {
+        let finding = expired_token(&SASL_TOKEN_EXPIRED, late, place, context);
+        out.report_for(context.api(), finding.of(context.requests()));
+    }
+}
+
+/// The request and its refusal have the same text, so the report tells them once.
+fn expired_token(rule: &'static Rule, late: TimeDelta, place: ByteRange, context: &Context) -> Finding {
+    let (late, unit) = match late.as_secs_f64() as i64 {
+        seconds @ ..120 => (seconds, "s"),
+        seconds @ 120..7200 => (seconds / 60, "min"),
+        seconds => (seconds / 3600, "h"),
+    };
+    let cause = say!(
+        "The OAUTHBEARER token had expired {late} {unit} before this authentication",
+        late = Argument::Measure(late),
+        unit
+    );
+    let remedy = "Check the clock of the client, and whether it gets a new token in time";
+    rule.at(place, cause, remedy).once_per(context.server)
+}
+
+/// A server checks the expiry time when it receives a request. Only a new login keeps the connection alive.
+fn session_expired(context: &Context, out: &mut Recorder) {
+    let session = context.session;
+    let Some((_, seen)) = session.expires.filter(|(ends_at, _)| context.now > *ends_at) else {
+        return;
+    };
+    let whose = session.user.map(|user| say!(" of {user}", user));
+    let cause = say!(
+        "The SASL session{whose} has expired: the server closes the connection",
+        whose
+    );
+    let remedy = "The client must re-authenticate in time (KIP-368)";
+    let finding = SASL_EXPIRED
+        .says(cause, remedy)
+        .citing(seen)
+        .once_per((context.server, session.user));
+    out.report(finding);
+}
+
+/// The advice for rejected credentials. Only some mechanisms have a password.
+fn what_to_check(context: &Context, has_logged_in: bool) -> &'static str {
+    match context
+        .session
+        .mechanism
+        .map(|name| context.state.names.bytes(name))
+        .as_deref()
+    {
+        Some(b"OAUTHBEARER") => {
+            "Compare audience, issuer, scope and signing key of the token with sasl.oauthbearer.* of the server."
+        }
+        Some(b"GSSAPI") => "Check the Kerberos principals and keytabs, sasl.kerberos.service.name, and the clocks.",
+        None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") if has_logged_in => {
+            "Has its password changed, or does this client have another one?"
+        }
+        None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") => {
+            "Check user and password (`sasl.jaas.config`) on both sides."
+        }
+        Some(_) => "Check the credentials of the client.",
+    }
+}

@@ -1,0 +1,83 @@
+//! The causes for topics that do not exist, and for partitions that have no leader.
+
+use foldhash::HashMap;
+
+use crate::checks::context::Context;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::engine::Engine;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::say;
+use crate::facts::errors::{ResponseError, TopicPartition};
+use crate::schema::messages::METADATA_RESPONSE;
+use crate::state::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
+use crate::thresholds::{BRIEF, LONG};
+use crate::util::name::Name;
+use crate::util::pdu::FindingId;
+
+rules! {
+    note TOPIC_MISSING = "topic_missing", Warn, Response, "Client requests a topic that does not exist", can_end;
+    note NO_PARTITION_LEADER = "no_partition_leader", Warn, Response,
+        "Topic has partitions without a leader", observation, can_end;
+}
+
+/// The cause of an error that a topic has had for a while, according to Metadata responses.
+pub(super) fn unusable(context: &Context, error: &ResponseError) -> Option<Finding> {
+    if context.kind.id != METADATA_RESPONSE.id {
+        return None;
+    }
+    let topic = error.topic?;
+    let (began, first_response) = *context.state.failing_topics.get(&(topic, error.code))?;
+    // Kafka Streams creates these itself, when its source topics exist.
+    let is_of_streams = [&b"-repartition"[..], b"-changelog"]
+        .iter()
+        .any(|end| context.state.names.bytes(topic).ends_with(end));
+    let finding = if error.code == UNKNOWN_TOPIC && context.now - began >= LONG && !is_of_streams {
+        let cause = say!(
+            "Topic {topic} does not exist, but {client} keeps requesting it",
+            topic,
+            client = context.client
+        );
+        TOPIC_MISSING.at(error.range, cause, "Check the name, or create the topic")
+    } else if error.code == LEADER_NOT_AVAILABLE && context.now - began >= BRIEF {
+        let cause = say!(
+            "Topic {topic} has partitions without a leader: clients cannot produce to or consume from them",
+            topic
+        );
+        let remedy = "The brokers with their data are likely down: start them again";
+        NO_PARTITION_LEADER.at(error.range, cause, remedy)
+    } else {
+        return None;
+    };
+    Some(
+        finding
+            .citing(first_response)
+            .about(TopicPartition::topic(topic))
+            .of(Component::Client(context.client, None))
+            .once(),
+    )
+}
+
+/// Ends the notes about topics that have existed since, with leaders, whoever has learned it.
+pub(super) fn at_end(out: &mut Recorder) {
+    out.resolve(&[&TOPIC_MISSING, &NO_PARTITION_LEADER], |episode, state| {
+        let failing = |error: &i64| state.failing_topics.get(&(episode.involved.target?.topic, *error));
+        PERSISTENT_ERRORS
+            .iter()
+            .filter_map(failing)
+            .all(|(began, _)| *began > episode.last.at.time)
+    });
+}
+
+/// For each topic that is still missing, the first finding that says so. It explains the errors of any client and API.
+pub(super) fn missing_at_end(engine: &Engine) -> HashMap<Name, FindingId> {
+    let mut missing = HashMap::default();
+    for episode in engine.episodes().filter(|episode| *episode.symptom == TOPIC_MISSING) {
+        if let (Some(target), Some(&finding)) = (episode.involved.target, episode.causes.first()) {
+            let first = missing.entry(target.topic).or_insert(finding);
+            *first = finding.min(*first);
+        }
+    }
+    missing
+}

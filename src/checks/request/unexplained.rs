@@ -1,0 +1,99 @@
+//! The words for any error of any API: who cannot do what, and what Kafka says about it.
+
+use super::operations::wish;
+use crate::checks::context::{Context, is_node};
+use crate::checks::words::{error_message, said, the_client, user_or_client};
+use crate::diagnosis::episode::Failure;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::rule::{Rule, rules};
+use crate::diagnosis::sentence::{Argument, Extent, Sentence, api_name, say};
+use crate::facts::errors::{ResponseError, TopicPartition};
+use crate::schema::error_codes::{ClientReaction, ErrorCode};
+use crate::schema::errors::client_reaction;
+
+rules! {
+    cause REQUEST_FAILED = "request_failed", Warn, Response, "Request failed", repeats_error;
+    cause RETRIABLE_ERROR = "retriable_error", Note, Response, "Request failed with a retriable error", repeats_error;
+    cause EXPECTED_ERROR = "expected_error", Note, Response,
+        "Request failed with an error that clients expect", repeats_error;
+}
+
+/// An error with this code as a failed attempt of the client.
+pub(super) fn error_failure(
+    symptom: &'static Rule,
+    context: &Context,
+    code: i64,
+    target: Option<TopicPartition>,
+) -> Failure {
+    let about = target.map(|target| say!(" for {target}", target));
+    let text = say!(
+        "{who} got {error} in the {api} response{about} {often}",
+        who = the_client(context.client),
+        error = Argument::Error(code),
+        api = api_name(context.kind.key),
+        about,
+        often = Extent::HowOften
+    );
+    let mut failure = Failure::new(symptom, context.pdu_ref()).saying(text, known(code).remedy);
+    failure.involved.error = Some(code);
+    failure.involved.target = target;
+    failure
+}
+
+/// The words for an error whose cause is unknown. Returns `None` if it is not worth any.
+pub(super) fn describe(context: &Context, error: &ResponseError) -> Option<Finding> {
+    let reaction = client_reaction(context.kind.key, error.code);
+    let is_retriable = reaction == ClientReaction::Retriable;
+    let rule = match reaction {
+        ClientReaction::Fatal => &REQUEST_FAILED,
+        ClientReaction::Expected | ClientReaction::Routine => &EXPECTED_ERROR,
+        // Brokers get such errors whenever a partition moves, and nobody complains.
+        ClientReaction::Retriable if is_node(context.client, context.state) => return None,
+        ClientReaction::Retriable => &RETRIABLE_ERROR,
+    };
+    let finding = rule
+        .at(error.range, cause(context, error), remedy(error, is_retriable))
+        .about(error.target());
+    if is_retriable {
+        return Some(finding.once_per(error.code));
+    }
+    // The broker that forwards a request gets the same response as the administrator.
+    Some(finding.once_per((
+        context.server,
+        error.code,
+        error.name,
+        error_message(context.kind.key, error),
+    )))
+}
+
+fn known(code: i64) -> &'static ErrorCode {
+    ErrorCode::from_code(code).unwrap_or(&ErrorCode::UNKNOWN)
+}
+
+/// `Client shop cannot write to partition orders-0: the partition has no leader`. The server's own words know more than the table.
+fn cause(context: &Context, rejection: &ResponseError) -> Sentence {
+    let words = error_message(context.kind.key, rejection);
+    let why = words.map_or(Argument::Term(known(rejection.code).meaning), |words| {
+        said(context, words).into()
+    });
+    say!(
+        "{who} cannot {wish}: {why}",
+        who = user_or_client(context),
+        wish = wish(context, rejection),
+        why
+    )
+}
+
+/// Kafka's name of the error, by which people search, and where to look.
+fn remedy(rejection: &ResponseError, is_retriable: bool) -> Sentence {
+    let advice = known(rejection.code).remedy;
+    if advice.is_empty() {
+        return say!("The error is {error}", error = Argument::Error(rejection.code));
+    }
+    let error = if is_retriable {
+        Argument::RetriableError(rejection.code)
+    } else {
+        Argument::Error(rejection.code)
+    };
+    say!("The error is {error}. {advice}", error, advice)
+}

@@ -1,0 +1,83 @@
+//! A client and a server do not support the same versions.
+
+use crate::bytes::expert::Severity;
+use crate::checks::context::Context;
+use crate::checks::words::the_client;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::rule::rules;
+use crate::diagnosis::sentence::{Argument, Sentence, api_name, say};
+use crate::facts::errors::ResponseError;
+use crate::schema::error_codes::code;
+use crate::schema::messages::API_VERSIONS_RESPONSE;
+use crate::schema::removed_in_kafka_4;
+use crate::state::State;
+
+rules! {
+    note API_VERSIONS_UNSUPPORTED = "api_versions_unsupported", Note, Response,
+        "ApiVersions version is not supported by the server", can_end;
+    cause API_VERSIONS_FAILED = "api_versions_failed", Error, Response,
+        "ApiVersions request was rejected", repeats_error;
+    note CLIENT_BLOCKS_UPGRADE = "client_blocks_upgrade",
+        "Client uses a version that Kafka 4 would reject", severity(Severity::Note);
+}
+
+/// Notes an ApiVersions response that asks for an older version.
+pub(super) fn on_response(context: &Context, out: &mut Recorder) {
+    if context.kind.id == API_VERSIONS_RESPONSE.id
+        && context.error_code() == Some(const { code("UNSUPPORTED_VERSION") })
+    {
+        let text = "The server does not support this version of ApiVersions; the client has to retry with a supported version (KIP-511)";
+        let finding = API_VERSIONS_UNSUPPORTED.at(context.error_range(), text, "");
+        out.report_for(context.api(), finding.of(context.requests()).once_per(context.server));
+    }
+}
+
+/// The words for any other error in an ApiVersions response.
+pub(super) fn rejected(context: &Context, error: &ResponseError) -> Option<Finding> {
+    if context.kind.id != API_VERSIONS_RESPONSE.id {
+        return None;
+    }
+    let text = say!(
+        "The ApiVersions request was rejected with {error}",
+        error = Argument::Error(error.code)
+    );
+    Some(
+        API_VERSIONS_FAILED
+            .at(error.range, text, "")
+            .once_per((context.server, error.code)),
+    )
+}
+
+/// Notes the clients that work today, but would not after an upgrade of the brokers to Kafka 4 (KIP-896).
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    for (client, outdated) in state.clients.outdated.iter() {
+        let mut lowest = Vec::new();
+        for &(key, version) in &outdated.apis {
+            lowest.extend(removed_in_kafka_4((key, version)).map(|accepted| (key, accepted)));
+        }
+        let cause = say!(
+            "{who} sends {apis}, which Kafka 4 would reject",
+            who = the_client(client),
+            apis = list(&outdated.apis)
+        );
+        let remedy = say!(
+            "Before you upgrade the brokers, upgrade its Kafka library, or remove a setting that pins its protocol version. Kafka 4 needs at least {lowest}",
+            lowest = list(&lowest)
+        );
+        let finding = CLIENT_BLOCKS_UPGRADE.says(cause, remedy);
+        out.conclude(Component::Client(client, None), outdated.requests, finding);
+    }
+}
+
+/// Lists API keys with their versions: `Produce v2, Fetch v2 and ListOffsets v0`.
+fn list(apis: &[(i16, i16)]) -> Sentence {
+    let one = |(key, version): (i16, i16)| say!("{api} v{version}", api = api_name(key), version);
+    match *apis {
+        [] => say!(""),
+        [only] => one(only),
+        [first, last] => say!("{first} and {last}", first = one(first), last = one(last)),
+        [first, ref rest @ ..] => say!("{first}, {rest}", first = one(first), rest = list(rest)),
+    }
+}

@@ -1,0 +1,31 @@
+//! Two running brokers with the same `node.id`. Several checks find them, and all of them use the same words.
+
+use crate::diagnosis::sentence::{Sentence, say};
+use crate::facts::registration::RegistrationOrigin;
+use crate::util::name::Endpoint;
+
+/// Two brokers with one id, at these addresses if the capture tells them apart.
+pub(crate) fn same_id(id: i32, machines: Option<[Endpoint; 2]>) -> Sentence {
+    match machines {
+        Some([one, other]) => say!(
+            "Two brokers have node.id {id}, change one: {one} and {other}",
+            id,
+            one,
+            other
+        ),
+        None => say!("Two brokers have node.id {id}: change one of them", id),
+    }
+}
+
+/// The addresses of two brokers: their listeners, or the addresses that they registered from if the listeners are the same.
+pub(crate) fn locate(one: RegistrationOrigin, other: RegistrationOrigin) -> Option<[Endpoint; 2]> {
+    pair([one.listener, other.listener]).or_else(|| pair([one.sender, other.sender]))
+}
+
+/// Two machines, always in the same order. `None` if they are the same, or if one is unknown.
+pub(crate) fn pair([one, other]: [Endpoint; 2]) -> Option<[Endpoint; 2]> {
+    if one == other || !one.is_known() || !other.is_known() {
+        return None;
+    }
+    Some([one.min(other), one.max(other)])
+}

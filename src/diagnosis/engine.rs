@@ -1,0 +1,244 @@
+//! Everything that the checks have recorded.
+
+use std::rc::Rc;
+
+use foldhash::HashSet;
+
+use super::component::Component;
+use super::episode::{Detail, Episode, EpisodeWindow, Failure, Persistence};
+use super::finding::Location;
+use super::log::ExpertLog;
+use super::rule::Rule;
+use super::store::EpisodeStore;
+use crate::net::clock::CaptureClock;
+use crate::thresholds::BRIEF;
+use crate::util::bounded::BoundedMap;
+use crate::util::pdu::{FindingId, PduId};
+use crate::util::time::TimeDelta;
+
+/// The maximum number of components that are remembered as working.
+const MAX_WORKING: usize = 50_000;
+/// The maximum number of episodes. Those with one key that have ended count as one.
+const MAX_EPISODES: usize = 12_000;
+/// The number of open episodes of a component that are evicted last. They suffice to show that all its partitions fail.
+const LEADING: usize = 4;
+/// The maximum number of open episodes for one detail of a component. Each success of that detail looks at all of them.
+const MAX_PER_DETAIL: usize = 1000;
+
+/// The episodes and the expert log of a capture.
+#[derive(Debug, Default)]
+pub struct Engine {
+    /// The findings and their expert items.
+    pub log: ExpertLog,
+    /// Whether nobody reads the expert items of messages, so that their checks need not run.
+    pub(crate) skips_messages: bool,
+    /// Whether nobody will ask for a report. No expert item may depend on what is skipped then.
+    pub(crate) skips_report: bool,
+    /// Whether this is the copy for the end of the capture, which has no limits and no expert items.
+    pub(super) is_at_end: bool,
+    pub(super) open: EpisodeStore,
+    pub(super) past: EpisodeStore,
+    /// The components that were seen working.
+    pub(super) working: Rc<BoundedMap<Component, (), MAX_WORKING>>,
+    /// The frames in which a connection has failed, in capture order.
+    pub(super) failed_frames: Vec<u32>,
+    /// For each component and symptom, the past episodes of all its topics and partitions, and the end of the latest.
+    across_targets: BoundedMap<(Component, &'static str), (EpisodeWindow, u32), MAX_EPISODES>,
+    /// The memory of the latest episode that has ended, for the next one. Some symptoms have one for each message.
+    spare: Option<Rc<Episode>>,
+    next_number: u32,
+    evictions: u64,
+}
+
+impl Engine {
+    /// A copy for the checks at the end of the capture. What they add is not kept: a live capture may still go on.
+    pub(crate) fn copy_for_end(&self) -> Engine {
+        Engine {
+            log: self.log.copy_findings(),
+            is_at_end: true,
+            open: self.open.clone(),
+            past: self.past.clone(),
+            working: Rc::clone(&self.working),
+            next_number: self.next_number,
+            ..Engine::default()
+        }
+    }
+
+    /// The number of open episodes.
+    pub const fn open_count(&self) -> usize {
+        self.open.len()
+    }
+
+    /// All episodes, in no particular order.
+    pub(crate) fn episodes(&self) -> impl Iterator<Item = &Rc<Episode>> {
+        self.open.iter().chain(self.past.iter())
+    }
+
+    /// The frames in which components have worked again.
+    pub(crate) fn recovery_frames(&self) -> impl Iterator<Item = u32> {
+        self.past
+            .iter()
+            .filter_map(|episode| Some(episode.past.as_ref()?.recovered_at?.at.frame))
+    }
+
+    /// The open episodes of one detail of a component.
+    pub(crate) fn open_episodes(&self, component: Component, detail: Detail) -> &[Rc<Episode>] {
+        self.open.of_detail(component, detail)
+    }
+
+    /// The causes of the open and past episodes of one detail of a component.
+    pub(crate) fn causes_of(&self, component: Component, detail: Detail) -> Vec<FindingId> {
+        let episodes = self
+            .open
+            .of_detail(component, detail)
+            .iter()
+            .chain(self.past.of_detail(component, detail));
+        episodes.flat_map(|episode| &episode.causes).copied().collect()
+    }
+
+    /// Whether the success of any topic or partition could end an episode of a component.
+    pub(crate) fn has_open_target(&self, component: Component) -> bool {
+        let episodes = self.open.of(component).iter().rev();
+        episodes
+            .take_while(|episode| matches!(episode.detail, Detail::Target(_)))
+            .any(|episode| episode.persistence != Persistence::Damage)
+    }
+
+    /// An open episode of a component as a whole with this symptom.
+    pub(crate) fn current(&self, component: Component, symptom: &Rule) -> Option<&Rc<Episode>> {
+        let episodes = self.open.of_detail(component, Detail::Whole);
+        episodes.iter().find(|episode| episode.symptom == symptom)
+    }
+
+    /// The components that were seen working.
+    pub(crate) fn working(&self) -> impl Iterator<Item = Component> {
+        self.working.iter().map(|(component, ())| component)
+    }
+
+    /// Whether a component was ever seen working. If it may have been evicted, it has the benefit of the doubt.
+    pub(crate) fn has_worked(&self, component: Component) -> bool {
+        self.working.get(&component).is_some() || self.working.evictions() > 0
+    }
+
+    /// Whether a connection has failed in this frame.
+    pub(crate) fn has_failure_in(&self, frame: u32) -> bool {
+        self.failed_frames.binary_search(&frame).is_ok()
+    }
+
+    /// Evicts the data that only a later pass or a display filter needs, except for that of these PDUs.
+    pub(crate) fn evict_history(&mut self, needed: &HashSet<PduId>) {
+        self.log.retain_pdus(needed);
+        self.failed_frames.clear();
+    }
+
+    /// The numbers of evicted episodes and findings.
+    pub(crate) const fn evictions(&self) -> [(&'static str, u64); 2] {
+        [("problems", self.evictions), ("findings", self.log.evictions)]
+    }
+
+    /// Adds a failure to its episode, or opens one. The episode is outside the store until it is [kept](Engine::keep).
+    pub(super) fn take_episode(&mut self, component: Component, failure: Failure, clock: &CaptureClock) -> Rc<Episode> {
+        if let Some(mut episode) = self.open.take(component, &failure) {
+            // An episode without words only counts until it has its finding, which then holds.
+            if episode.is_one_finding() || failure.first.at.time - episode.last.at.time <= episode.max_gap {
+                Rc::make_mut(&mut episode).add(failure);
+                return episode;
+            }
+            self.end(episode, None, clock);
+        }
+        self.next_number = self.next_number.wrapping_add(1);
+        let episode = Episode::new(component, failure, self.next_number);
+        let Some(mut spare) = self.spare.take() else {
+            return Rc::new(episode);
+        };
+        *Rc::make_mut(&mut spare) = episode;
+        spare
+    }
+
+    /// Stores an open episode.
+    pub(super) fn keep(&mut self, episode: Rc<Episode>) {
+        let may_be_full = !self.is_at_end && self.open.len() >= MAX_PER_DETAIL;
+        if may_be_full && self.open.of_detail(episode.component, episode.detail).len() >= MAX_PER_DETAIL {
+            self.evictions += 1;
+        } else {
+            self.open.insert(episode);
+        }
+    }
+
+    /// Ends an episode. `recovery` is the place where the component works again, if it does.
+    pub(super) fn end(&mut self, episode: Rc<Episode>, recovery: Option<Location>, clock: &CaptureClock) {
+        self.open.remove(&episode);
+        if let Some(length) = episode.final_length(recovery, clock) {
+            let earlier = self.past.take(episode.component, &episode);
+            let next = earlier.as_ref().map(|_| &*episode);
+            let mut total = earlier.unwrap_or_else(|| Rc::clone(&episode));
+            let sum = Rc::make_mut(&mut total);
+            sum.end(next, length, recovery);
+            if let (Detail::Target(_), Some(past)) = (episode.detail, &mut sum.past) {
+                past.is_recurring |= self.recurs_across_targets(&episode, length);
+            }
+            self.past.insert(total);
+        }
+        self.spare = Some(episode);
+    }
+
+    /// Counts an episode that has ended, and returns whether its component keeps failing for one partition after another.
+    fn recurs_across_targets(&mut self, episode: &Episode, length: TimeDelta) -> bool {
+        let (window, last_frame) = self.across_targets.entry((episode.component, episode.symptom.name));
+        // Episodes that overlap are one outage.
+        let is_later = episode.first.at.frame > *last_frame;
+        *last_frame = episode.last.at.frame.max(*last_frame);
+        is_later && window.add(episode, length)
+    }
+
+    /// Removes an episode, as if it had never been.
+    pub(super) fn discard(&mut self, episode: &Episode) {
+        if episode.is_open() {
+            self.open.remove(episode);
+        } else {
+            self.past.remove(episode);
+        }
+    }
+
+    /// Evicts an eighth of the findings or the episodes if they are at their limit. The first episodes of each
+    /// component go last, so that a flood of errors hides neither itself nor others.
+    pub(super) fn make_room(&mut self) {
+        if self.is_at_end {
+            return;
+        }
+        let open_causes = || {
+            self.open
+                .leading(LEADING)
+                .flat_map(|episode| &episode.causes)
+                .copied()
+                .collect()
+        };
+        self.log.make_room(open_causes);
+        if self.open.len() + self.past.len() < MAX_EPISODES {
+            return;
+        }
+
+        let is_serious = |episode: &Episode| {
+            let is_lasting = episode.persistence != Persistence::Transient || episode.seen().duration() >= BRIEF;
+            is_lasting && !episode.symptom.is_note()
+        };
+        let leading: HashSet<u32> = self.open.leading(LEADING).map(|episode| episode.number).collect();
+        let mut ranked: Vec<Rc<Episode>> = self.episodes().cloned().collect();
+        ranked.select_nth_unstable_by_key(MAX_EPISODES / 8, |episode| {
+            let is_leading = leading.contains(&episode.number) && !episode.symptom.is_note();
+            (
+                is_leading,
+                is_serious(episode),
+                episode.is_open(),
+                episode.last.at.frame,
+                episode.number,
+            )
+        });
+        for episode in &ranked[..MAX_EPISODES / 8] {
+            self.discard(episode);
+            // Followers have blips without any finding whenever many partitions move. No report would miss those.
+            self.evictions +=
+                u64::from(is_serious(episode) || !episode.causes.is_empty() || leading.contains(&episode.number));
+        }
+    }
+}

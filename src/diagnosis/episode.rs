@@ -1,0 +1,438 @@
+//! Consecutive failures of a component with the same symptom and detail form an episode, which ends when the component
+//! works again.
+
+use std::hash::Hash;
+use std::ops::Deref;
+
+use smallvec::SmallVec;
+
+use super::component::{Component, ComponentKind, Involved};
+use super::finding::{Location, add_client, hash_of};
+use super::frames::FrameSet;
+use super::rule::Rule;
+use super::sentence::Sentence;
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::net::clock::CaptureClock;
+use crate::state::occurrences::Occurrences;
+use crate::thresholds::{BRIEF, EPISODE_GAP, MANY_BLIPS, REPEATED, SAME_EVENT, WINDOW};
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{FindingId, PduRef};
+use crate::util::time::{TimeDelta, Timestamp};
+
+/// The maximum number of causes of an episode.
+pub(super) const MAX_CAUSES: usize = 1024;
+
+/// How long a failure speaks for its component.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Persistence {
+    /// A failed attempt. Unless it is repeated, it says nothing about later times.
+    Transient,
+    /// A state that lasts until the component works again.
+    Held,
+    /// A failure that no retry cures. It lasts until the component works again.
+    Final,
+    /// Something that cannot be undone, such as lost records.
+    Damage,
+}
+
+/// The part of a component that fails. Only a success of the same part ends the episode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Detail {
+    /// The component as a whole.
+    Whole,
+    /// Its requests to one server.
+    Server(Endpoint),
+    /// One of its clients.
+    Client(ClientKey),
+    /// Its requests with this API key.
+    Api(i16),
+    /// Its requests with this API key that are meant for one voter.
+    Voter(i16, i32),
+    /// Its requests with this API version.
+    Version(i16),
+    /// Its requests for a group or a transactional id.
+    Key(Name),
+    /// A partition while its topic has this id.
+    TopicId([u8; 16]),
+    /// Its requests for a topic or a partition. This must sort last.
+    Target(TopicPartition),
+}
+
+/// Evidence that a component does not work: one failed attempt, or several in a row.
+#[derive(Clone, Debug)]
+#[must_use]
+pub(crate) struct Failure {
+    /// The symptom.
+    pub(crate) symptom: &'static Rule,
+    /// The part of the component that fails.
+    pub(crate) detail: Detail,
+    /// Tells apart the episodes that the same success ends.
+    pub(super) variant: u64,
+    /// The cluster of a node, or the SASL user of a client, if it is known. A success of another one ends nothing.
+    pub(crate) scope: Option<Name>,
+    /// The observation with its latest numbers, and where to look. Without them, only findings describe the episode.
+    pub(super) words: Option<(Sentence, &'static str)>,
+    /// The things that the latest failure involves.
+    pub(crate) involved: Involved,
+    /// For a connection that fails, how it ends: `refused`.
+    pub(crate) outcome: Option<&'static str>,
+    /// After a longer time without a failure, the next one starts a new episode.
+    pub(super) max_gap: TimeDelta,
+    /// After a longer time without a failure, the next one starts a new [streak](Episode::streak).
+    pub(crate) max_pause: TimeDelta,
+    /// Only failures in the same manner add up to a streak.
+    manner: u64,
+    /// The start of the failure.
+    pub(crate) first: Location,
+    /// The latest evidence of the failure.
+    pub(crate) last: Location,
+    /// The number of failed attempts.
+    pub(crate) attempts: u32,
+    /// How long the failure speaks for its component.
+    pub(crate) persistence: Persistence,
+    /// The time for which this is a normal step, such as a rebalance. A shorter episode does not count at all.
+    pub(crate) grace: TimeDelta,
+    /// Whether somebody may want this, as with a paused consumer or a quota.
+    pub(crate) may_be_intended: bool,
+    /// Whether the capture may lack the evidence that the component works.
+    pub(crate) is_uncertain: bool,
+    /// Whether the episode is serious however short it is, like a restart.
+    pub(crate) is_setback: bool,
+}
+
+impl Failure {
+    /// One failed attempt.
+    pub(crate) fn new(symptom: &'static Rule, at: impl Into<Location>) -> Failure {
+        let at = at.into();
+        Failure {
+            symptom,
+            detail: Detail::Whole,
+            variant: 0,
+            scope: None,
+            words: None,
+            involved: Involved::default(),
+            outcome: None,
+            max_gap: EPISODE_GAP,
+            max_pause: EPISODE_GAP,
+            manner: 0,
+            first: at,
+            last: at,
+            attempts: 1,
+            persistence: Persistence::Transient,
+            grace: TimeDelta::ZERO,
+            may_be_intended: false,
+            is_uncertain: false,
+            is_setback: false,
+        }
+    }
+
+    /// A series of failed attempts.
+    pub(crate) fn repeated(symptom: &'static Rule, seen: Occurrences<PduRef>) -> Failure {
+        Failure {
+            attempts: seen.count,
+            ..Failure::new(symptom, seen.last).since(seen.first)
+        }
+    }
+
+    /// Sets the start of the failure.
+    pub(crate) fn since(mut self, first: impl Into<Location>) -> Failure {
+        self.first = first.into();
+        self
+    }
+
+    /// Sets the observation, which contains no guess, and where to look. The text may have [extents](super::sentence::Extent).
+    pub(crate) fn saying(mut self, text: Sentence, remedy: &'static str) -> Failure {
+        self.words = Some((text, remedy));
+        self
+    }
+
+    /// Sets the part of the component that fails.
+    pub(crate) const fn of(mut self, detail: Detail) -> Failure {
+        self.detail = detail;
+        match detail {
+            Detail::Server(server) => self.involved.server = Some(server),
+            Detail::Client(client) => self.involved.client = Some(client),
+            Detail::Target(target) => self.involved.target = Some(target),
+            _ => {}
+        }
+        self
+    }
+
+    /// Gives each `key` its own episode.
+    pub(crate) fn separate_for(mut self, key: impl Hash) -> Failure {
+        self.variant = hash_of(key);
+        self
+    }
+
+    /// Starts a new [streak](Episode::streak) whenever `key` changes.
+    pub(crate) fn in_manner(mut self, key: impl Hash) -> Failure {
+        self.manner = hash_of(key);
+        self
+    }
+
+    /// Sets the client that shows the failure.
+    pub(crate) const fn of_client(mut self, client: ClientKey) -> Failure {
+        self.involved.client = Some(client);
+        self
+    }
+
+    /// Sets how long the failure speaks for its component. Only a transient one ends by a gap.
+    pub(crate) const fn lasting(mut self, persistence: Persistence) -> Failure {
+        self.persistence = persistence;
+        if !matches!(persistence, Persistence::Transient) {
+            self.max_gap = TimeDelta::MAX;
+        }
+        self
+    }
+
+    /// Sets the time without a failure after which the next one starts a new episode.
+    pub(crate) const fn max_gap(mut self, gap: TimeDelta) -> Failure {
+        self.max_gap = gap;
+        self
+    }
+
+    /// Says that a connection fails, and how it ends.
+    pub(crate) const fn outcome(mut self, outcome: &'static str) -> Failure {
+        self.outcome = Some(outcome);
+        self
+    }
+
+    /// Makes the failure final if it has lasted for this long.
+    pub(crate) fn final_after(self, limit: TimeDelta) -> Failure {
+        if self.last.at.time - self.first.at.time >= limit {
+            self.lasting(Persistence::Final)
+        } else {
+            self
+        }
+    }
+
+    /// Sets the time for which this is a normal step.
+    pub(crate) const fn normal_for(mut self, grace: TimeDelta) -> Failure {
+        self.grace = grace;
+        self
+    }
+
+    /// Keeps the episode from ever having a status. While it is open, its cause is a note.
+    pub(crate) const fn only_for_cause(self) -> Failure {
+        self.normal_for(TimeDelta::MAX)
+    }
+
+    /// Sets whether somebody may want this.
+    pub(crate) const fn may_be_intended(mut self, may_be_intended: bool) -> Failure {
+        self.may_be_intended = may_be_intended;
+        self
+    }
+
+    /// Sets whether the capture may lack the evidence that the component works.
+    pub(crate) const fn uncertain(mut self, is_uncertain: bool) -> Failure {
+        self.is_uncertain = is_uncertain;
+        self
+    }
+
+    /// Makes the episode serious however short it is.
+    pub(crate) const fn setback(mut self) -> Failure {
+        self.is_setback = true;
+        self
+    }
+
+    /// The frame of a single failed attempt. The frames of a state or of a series of attempts are unknown.
+    fn frames(&self) -> FrameSet {
+        if self.attempts == 1 && !self.symptom.is_state {
+            FrameSet::of(self.last.at)
+        } else {
+            FrameSet::unknown()
+        }
+    }
+
+    /// The length of the episode at the time `now`. A transient failure has only lasted until its latest evidence.
+    pub(super) fn length(&self, now: Timestamp, clock: &CaptureClock) -> TimeDelta {
+        let end = match self.persistence {
+            Persistence::Held => now,
+            Persistence::Transient | Persistence::Final | Persistence::Damage => self.last.at.time,
+        };
+        clock.observed_time(self.first.at.time, end).max(TimeDelta::ZERO)
+    }
+
+    /// The failed attempts.
+    pub(crate) const fn seen(&self) -> Occurrences {
+        Occurrences::new(self.first.at, self.last.at, self.attempts)
+    }
+
+    /// Whether a success of this cluster or user says anything about the failure.
+    pub(crate) fn is_in_scope(&self, scope: Option<Name>) -> bool {
+        self.scope.zip(scope).is_none_or(|(own, other)| own == other)
+    }
+}
+
+/// An open episode, or the sum of those with the same key that have ended.
+#[derive(Clone, Debug)]
+pub(crate) struct Episode {
+    /// The component.
+    pub(crate) component: Component,
+    /// All failures as one: from the start of the first to the evidence of the last, with all attempts.
+    pub(crate) failure: Failure,
+    /// The number of the episode, in the order in which they have opened.
+    pub(super) number: u32,
+    /// The frames in which the attempts have failed.
+    pub(super) frames: FrameSet,
+    /// The findings that explain or describe the episode.
+    pub(crate) causes: SmallVec<[FindingId; 2]>,
+    /// The latest attempts that have failed with the same outcome, error code and manner. A cause may wait for them to add up.
+    pub(crate) streak: Occurrences,
+    /// The clients of an endpoint in the first attempts of that streak, for a cause that is found late.
+    pub(super) earlier_clients: Vec<ClientKey>,
+    /// The number of attempts that have had an outcome.
+    pub(crate) failed_connections: u32,
+    /// `None` while the episode is open.
+    pub(super) past: Option<Box<PastEpisodes>>,
+}
+
+/// The numbers of the episodes with one key that have ended.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PastEpisodes {
+    /// The number of episodes.
+    pub(super) count: u32,
+    /// The length of the longest episode.
+    pub(super) longest: TimeDelta,
+    /// The place where the component worked again after the last episode. `None` if it just made no further attempt.
+    pub(super) recovered_at: Option<Location>,
+    /// Whether the sliding window has ever had too many episodes.
+    pub(super) is_recurring: bool,
+    window: EpisodeWindow,
+}
+
+impl Deref for Episode {
+    type Target = Failure;
+
+    fn deref(&self) -> &Failure {
+        &self.failure
+    }
+}
+
+impl Episode {
+    /// Opens an episode.
+    pub(super) fn new(component: Component, failure: Failure, number: u32) -> Episode {
+        Episode {
+            component,
+            frames: failure.frames(),
+            failed_connections: failure.outcome.is_some().into(),
+            earlier_clients: Vec::new(),
+            streak: failure.seen(),
+            failure,
+            number,
+            causes: SmallVec::new(),
+            past: None,
+        }
+    }
+
+    /// Whether the episode has not ended.
+    pub(crate) const fn is_open(&self) -> bool {
+        self.past.is_none()
+    }
+
+    /// Whether the episode has no words of its own, and has got the finding that describes it.
+    pub(super) fn is_one_finding(&self) -> bool {
+        self.words.is_none() && !self.causes.is_empty()
+    }
+
+    /// Adds a failure. Several failures in one message are one attempt.
+    pub(super) fn add(&mut self, failure: Failure) {
+        // The finding has its own frames.
+        if !self.is_one_finding() {
+            self.frames.extend(&failure.frames());
+        }
+        self.failed_connections += u32::from(failure.outcome.is_some());
+        let is_alike = failure.outcome.is_none_or(|outcome| Some(outcome) == self.outcome)
+            && failure.involved.error == self.involved.error
+            && failure.manner == self.manner;
+        if !is_alike || failure.last.at.time - self.last.at.time > failure.max_pause {
+            self.streak = failure.seen();
+            self.earlier_clients.clear();
+        } else if failure.last != self.last {
+            self.streak.record(failure.last.at);
+            if self.component.kind() == ComponentKind::Endpoint && self.streak.count <= MANY_BLIPS {
+                add_client(&mut self.earlier_clients, self.failure.involved.client);
+            }
+        }
+
+        let attempts = if failure.last == self.last { 0 } else { failure.attempts };
+        self.failure = Failure {
+            first: self.first,
+            attempts: self.attempts.saturating_add(attempts),
+            is_setback: self.is_setback || failure.is_setback,
+            outcome: failure.outcome.or(self.outcome),
+            ..failure
+        };
+    }
+
+    /// Adds a finding that explains the episode.
+    pub(crate) fn add_cause(&mut self, cause: FindingId) {
+        if self.causes.contains(&cause) {
+            return;
+        }
+        // The latest cause always has room.
+        self.causes.truncate(MAX_CAUSES - 1);
+        self.causes.push(cause);
+    }
+
+    /// The length of the episode if it ends with this `recovery`, or without one. Returns `None` if nothing remains of it,
+    /// because it was a normal step or a note.
+    pub(super) fn final_length(&self, recovery: Option<Location>, clock: &CaptureClock) -> Option<TimeDelta> {
+        let length = self.length(recovery.unwrap_or(self.last).at.time, clock);
+        if length < self.grace || self.symptom.is_note() {
+            None
+        } else {
+            Some(length)
+        }
+    }
+
+    /// Makes this the sum of the past episodes, whose latest one has ended after its [final length](Episode::final_length).
+    /// That is the `next` one, or else this one.
+    pub(super) fn end(&mut self, next: Option<&Episode>, length: TimeDelta, recovery: Option<Location>) {
+        let latest = next.map_or(&self.failure, |next| &next.failure);
+        let past = self.past.get_or_insert_default();
+        past.is_recurring |= past.window.add(latest, length);
+        past.count = past.count.saturating_add(1);
+        past.longest = past.longest.max(length);
+        past.recovered_at = recovery;
+
+        let Some(next) = next else { return };
+        self.failure = Failure {
+            first: self.first,
+            attempts: self.attempts.saturating_add(next.attempts),
+            outcome: next.outcome.or(self.outcome),
+            ..next.failure.clone()
+        };
+        self.failed_connections += next.failed_connections;
+        self.frames.extend(&next.frames);
+        for cause in &next.causes {
+            self.add_cause(*cause);
+        }
+    }
+}
+
+/// The start of each episode in the sliding window, and whether it was more than a blip.
+#[derive(Clone, Debug, Default)]
+pub(super) struct EpisodeWindow(SmallVec<[(Timestamp, bool); 1]>);
+
+impl EpisodeWindow {
+    /// Adds an episode to the sliding window, and returns whether that now has too many.
+    pub(super) fn add(&mut self, episode: &Failure, length: TimeDelta) -> bool {
+        let start = episode.first.at.time;
+        let is_serious = episode.is_setback || length >= BRIEF;
+        self.0.retain(|(earlier, _)| start - *earlier <= WINDOW);
+        // Failures on several connections at once are one event.
+        match self.0.last_mut() {
+            Some((earlier, was_serious)) if (start - *earlier).abs() < SAME_EVENT => *was_serious |= is_serious,
+            _ => self.0.push((start, is_serious)),
+        }
+
+        let serious = self.0.iter().filter(|(_, is_serious)| *is_serious).count();
+        let is_full = self.0.len() >= MANY_BLIPS as usize;
+        if is_full {
+            self.0.remove(0);
+        }
+        is_full || serious >= REPEATED as usize
+    }
+}

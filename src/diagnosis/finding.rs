@@ -1,0 +1,252 @@
+//! A finding: the words of a rule about one place in the capture.
+
+use std::hash::{BuildHasher, Hash};
+use std::ops::Deref;
+
+use foldhash::quality::FixedState;
+
+use super::component::{Component, Involved};
+use super::frames::FrameSet;
+use super::rule::Rule;
+use super::sentence::{Certainty, Sentence};
+use crate::bytes::tape::ByteRange;
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::state::State;
+use crate::state::occurrences::Occurrences;
+use crate::util::name::{NameTable, TextSink};
+use crate::util::pdu::{ConnectionId, FindingId, FrameRef, PduId, PduRef};
+
+/// The place in the capture that shows something.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Location {
+    /// The frame and its time.
+    pub(crate) at: FrameRef,
+    /// The PDU. `None` for an event of TCP or TLS.
+    pub(crate) pdu: Option<PduId>,
+}
+
+impl From<PduRef> for Location {
+    fn from(pdu: PduRef) -> Location {
+        Location {
+            at: pdu.frame_ref(),
+            pdu: Some(pdu.pdu),
+        }
+    }
+}
+
+impl From<FrameRef> for Location {
+    fn from(at: FrameRef) -> Location {
+        Location { at, pdu: None }
+    }
+}
+
+/// An event of a connection, as an arrow between its client and its server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EventLabel {
+    /// The event in words: `TCP: refuses the connection`.
+    pub(crate) text: &'static str,
+    /// Whether the client does it or the server, if that is known.
+    pub(crate) is_from_client: Option<bool>,
+    /// The connection, if anything was read on it.
+    pub(crate) connection: Option<ConnectionId>,
+}
+
+/// The result of a check. [`Rule::at`] and [`Rule::says`] create it, and a [`Recorder`](super::recorder::Recorder) takes it.
+#[derive(Clone, Debug)]
+#[must_use]
+pub(crate) struct Finding {
+    /// The rule.
+    pub(crate) rule: &'static Rule,
+    /// The observation or the cause.
+    pub(crate) text: Sentence,
+    /// The remedy. May be empty.
+    pub(crate) remedy: Sentence,
+    /// The earlier message that is evidence.
+    pub(crate) evidence: Option<PduId>,
+    pub(super) range: ByteRange,
+    pub(super) once_per: Option<u64>,
+    pub(super) component: Option<Component>,
+    pub(super) target: Option<TopicPartition>,
+}
+
+impl Rule {
+    /// A finding about some bytes of a message. Each occurrence gets an expert item.
+    pub(crate) fn at(
+        &'static self,
+        range: ByteRange,
+        text: impl Into<Sentence>,
+        remedy: impl Into<Sentence>,
+    ) -> Finding {
+        Finding {
+            rule: self,
+            text: text.into(),
+            remedy: remedy.into(),
+            evidence: None,
+            range,
+            once_per: None,
+            component: None,
+            target: None,
+        }
+    }
+
+    /// A finding about a whole message, an event of a connection, or the end of the capture. For events, only the first
+    /// occurrence in an episode gets an expert item.
+    pub(crate) fn says(&'static self, text: impl Into<Sentence>, remedy: impl Into<Sentence>) -> Finding {
+        self.at(ByteRange::WHOLE_PDU, text, remedy)
+    }
+}
+
+impl Finding {
+    /// Sets the earlier message that is evidence.
+    pub(crate) fn citing(mut self, evidence: impl Into<Option<PduId>>) -> Finding {
+        self.evidence = evidence.into();
+        self
+    }
+
+    /// Shows the finding once for each `key` and episode, and counts its repetitions there.
+    pub(crate) fn once_per(mut self, key: impl Hash) -> Finding {
+        self.once_per = Some(hash_of(key));
+        self
+    }
+
+    /// Shows the finding once for each text and episode, and counts its repetitions there.
+    pub(crate) fn once(mut self) -> Finding {
+        self.once_per = Some(hash_of(&self.text));
+        self
+    }
+
+    /// Sets the component that the finding is about, if that is not the sender of the request.
+    pub(crate) const fn of(mut self, component: Component) -> Finding {
+        self.component = Some(component);
+        self
+    }
+
+    /// Sets the topic or partition that the finding is about.
+    pub(crate) fn about(mut self, target: impl Into<Option<TopicPartition>>) -> Finding {
+        self.target = target.into();
+        self
+    }
+
+    /// Whether the finding has this rule, and is shown [once per](Finding::once_per) this key.
+    pub(crate) fn is(&self, rule: &Rule, key: impl Hash) -> bool {
+        self.rule == rule && self.once_per == Some(hash_of(key))
+    }
+
+    /// How sure the finding is.
+    pub(crate) fn certainty(&self) -> Certainty {
+        self.rule.certainty.max(self.text.certainty())
+    }
+
+    /// Writes the text and the remedy.
+    pub(crate) fn write(&self, names: &NameTable, out: &mut impl TextSink) {
+        self.text.write(names, out);
+        self.remedy.write_next(names, out);
+    }
+}
+
+/// A hash that is the same in each run, so that the order of a report is, too.
+pub(super) fn hash_of(key: impl Hash) -> u64 {
+    FixedState::default().hash_one(key)
+}
+
+/// The message or event at which something is recorded.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Occasion {
+    /// The frame and the PDU.
+    pub(crate) location: Location,
+    /// The event of a connection, if it is one.
+    pub(crate) event: Option<EventLabel>,
+    /// The component that findings are about: the sender of the request, or the endpoint of an event.
+    pub(crate) component: Component,
+    /// The other things that they involve.
+    pub(crate) involved: Involved,
+}
+
+impl Occasion {
+    /// A frame that shows something about a component, without a message or an event.
+    pub(crate) fn in_frame(at: FrameRef, component: Component) -> Occasion {
+        Occasion {
+            location: at.into(),
+            event: None,
+            component,
+            involved: Involved::default(),
+        }
+    }
+
+    /// The one who is affected: the client if there is one, and otherwise the component.
+    pub(crate) fn affected(&self) -> Component {
+        let client = self.involved.client.or(self.component.client());
+        client.map_or(self.component, |client| Component::Client(client, None))
+    }
+}
+
+/// A finding with all its occurrences.
+#[derive(Clone, Debug)]
+pub(crate) struct LoggedFinding {
+    /// The number of the finding.
+    pub(crate) id: FindingId,
+    /// The finding at its first occurrence.
+    pub(super) finding: Finding,
+    /// The occasion of its first expert item.
+    pub(crate) occasion: Occasion,
+    /// The clients on one host whose connections fail in this way, as far as they have client ids.
+    pub(super) clients: Vec<ClientKey>,
+    /// How often it was found.
+    pub(crate) occurrences: Occurrences,
+    /// The frames of those occurrences.
+    pub(crate) frames: FrameSet,
+}
+
+impl Deref for LoggedFinding {
+    type Target = Finding;
+
+    fn deref(&self) -> &Finding {
+        &self.finding
+    }
+}
+
+impl LoggedFinding {
+    /// The first occurrence of a finding. Its settings get the names that the library of the affected client has for them.
+    pub(super) fn new(id: FindingId, mut finding: Finding, occasion: Occasion, state: &State) -> LoggedFinding {
+        if let Some(client) = occasion.affected().client() {
+            let library = state.library_of(client);
+            finding.text = finding.text.for_library(library);
+            finding.remedy = finding.remedy.for_library(library);
+        }
+        let mut clients = Vec::new();
+        add_client(&mut clients, occasion.involved.client);
+        let at = occasion.location.at;
+        LoggedFinding {
+            id,
+            finding,
+            occasion,
+            clients,
+            occurrences: Occurrences::once(at),
+            frames: FrameSet::of(at),
+        }
+    }
+
+    /// Adds an occurrence.
+    pub(super) fn repeat(&mut self, occasion: &Occasion) {
+        self.occurrences.record(occasion.location.at);
+        self.frames.insert(occasion.location.at);
+        add_client(&mut self.clients, occasion.involved.client);
+    }
+
+    /// All who are affected. One may come several times.
+    pub(crate) fn affected(&self) -> impl Iterator<Item = Component> {
+        let clients = self.clients.iter().map(|client| Component::Client(*client, None));
+        clients.chain(self.clients.is_empty().then(|| self.occasion.affected()))
+    }
+}
+
+/// Adds a client to those of an endpoint, if it has a client id. It is only compared with the latest ones.
+pub(super) fn add_client(clients: &mut Vec<ClientKey>, client: Option<ClientKey>) {
+    const RECENT: usize = 16;
+
+    let is_new = |client: &ClientKey| !clients.iter().rev().take(RECENT).any(|other| other == client);
+    if let Some(client) = client.filter(|client| client.id.is_some() && is_new(client)) {
+        clients.push(client);
+    }
+}

@@ -1,0 +1,215 @@
+//! The expert log: each finding once, and the places at which it is shown. Nothing in it opens or ends.
+//!
+//! A failing broker has the same findings for hours. So a repetition is recognized by its key, and only counted.
+
+use std::rc::Rc;
+
+use foldhash::{HashMap, HashSet};
+
+use super::finding::{Location, LoggedFinding, Occasion};
+use super::rule::Rule;
+use crate::bytes::expert::{ExpertGroup, Severity};
+use crate::bytes::tape::ByteRange;
+use crate::util::cursor::SearchCursor;
+use crate::util::pdu::{FindingId, PduId};
+
+/// The maximum number of findings.
+const MAX_FINDINGS: usize = 12_000;
+
+/// Where a finding stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Site {
+    /// In a PDU.
+    Pdu(PduId),
+    /// In a frame. It is about the connection.
+    Frame(u32),
+}
+
+impl From<Location> for Site {
+    fn from(location: Location) -> Site {
+        location.pdu.map_or(Site::Frame(location.at.frame), Site::Pdu)
+    }
+}
+
+/// A place at which a finding is shown.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ExpertItem {
+    /// The rule that found it.
+    pub rule: &'static Rule,
+    /// The finding, which has the text.
+    pub(crate) finding: FindingId,
+    /// The PDU or the frame.
+    pub site: Site,
+    /// The bytes it is about.
+    pub range: ByteRange,
+    /// The PDU that is evidence.
+    pub evidence: Option<PduId>,
+    /// Whether it stands for the repetitions of its finding, too. Otherwise, each has its own item.
+    pub(crate) counts_repetitions: bool,
+}
+
+impl ExpertItem {
+    /// Whether the finding explains the error of a response. A text that only repeats the error does not, and neither does a
+    /// note without evidence.
+    pub(crate) fn is_reason(&self) -> bool {
+        let counts = self.rule.severity > Severity::Note || self.evidence.is_some();
+        self.rule.group == ExpertGroup::Response && counts && !self.rule.repeats_error
+    }
+}
+
+/// All findings and expert items.
+#[derive(Debug, Default)]
+pub struct ExpertLog {
+    pub(super) findings: HashMap<FindingId, Rc<LoggedFinding>>,
+    by_key: HashMap<u64, FindingId>,
+    next_id: u32,
+    /// The number of findings that had to make room.
+    pub(super) evictions: u64,
+    /// The items in PDUs, in the order of the capture.
+    in_pdus: Vec<ExpertItem>,
+    /// The items about connections, in the same order.
+    in_frames: Vec<ExpertItem>,
+    /// The PDUs that repeat a finding without an item of their own, so that a filter can count them.
+    pub(super) repeats: Vec<(PduId, FindingId)>,
+    /// The PDUs in which a topic or partition works again, each with a finding about its errors.
+    pub(super) recoveries: Vec<(PduId, FindingId)>,
+    /// Where the last searches in `in_pdus`, `repeats` and `recoveries` ended.
+    places: [SearchCursor; 3],
+}
+
+impl ExpertLog {
+    /// A finding, unless it had to make room.
+    pub(crate) fn get(&self, id: FindingId) -> Option<&Rc<LoggedFinding>> {
+        self.findings.get(&id)
+    }
+
+    /// All findings, in no particular order.
+    pub(crate) fn findings(&self) -> impl Iterator<Item = &Rc<LoggedFinding>> {
+        self.findings.values()
+    }
+
+    /// The number of findings.
+    pub fn finding_count(&self) -> usize {
+        self.findings.len()
+    }
+
+    /// The items in a PDU. The newest one usually has none, and then nothing is searched.
+    #[inline]
+    pub fn items_of(&self, pdu: PduId) -> &[ExpertItem] {
+        let is_before = |item: &ExpertItem| matches!(item.site, Site::Pdu(of) if of < pdu);
+        if self.in_pdus.last().is_none_or(is_before) {
+            return &[];
+        }
+        let rest = &self.in_pdus[self.places[0].partition_point(&self.in_pdus, is_before)..];
+        &rest[..rest.iter().take_while(|item| item.site == Site::Pdu(pdu)).count()]
+    }
+
+    /// The items about all connections.
+    pub fn connection_items(&self) -> &[ExpertItem] {
+        &self.in_frames
+    }
+
+    /// The items about the connection in a frame.
+    #[inline]
+    pub(crate) fn items_in(&self, frame: u32) -> &[ExpertItem] {
+        let start = self
+            .in_frames
+            .partition_point(|item| matches!(item.site, Site::Frame(of) if of < frame));
+        let rest = &self.in_frames[start..];
+        &rest[..rest.iter().take_while(|item| item.site == Site::Frame(frame)).count()]
+    }
+
+    /// Each place at which a finding has occurred, with that finding. Repetitions on frames without a PDU are missing.
+    pub(crate) fn occurrences(&self) -> impl Iterator<Item = (Site, FindingId)> {
+        let shown = self
+            .in_pdus
+            .iter()
+            .chain(&self.in_frames)
+            .map(|item| (item.site, item.finding));
+        shown.chain(self.repeats.iter().map(|&(pdu, id)| (Site::Pdu(pdu), id)))
+    }
+
+    /// The findings that a PDU repeats without an item of its own.
+    pub(crate) fn repeated_in(&self, pdu: PduId) -> impl Iterator<Item = FindingId> {
+        of_pdu(pdu, &self.repeats, &self.places[1])
+    }
+
+    /// The findings about the errors of the topics and partitions that work again in a PDU.
+    pub(crate) fn recovered_in(&self, pdu: PduId) -> impl Iterator<Item = FindingId> {
+        of_pdu(pdu, &self.recoveries, &self.places[2])
+    }
+
+    /// Forgets what was found in all other PDUs than these, and the items of findings that had to make room.
+    pub(super) fn retain_pdus(&mut self, needed: &HashSet<PduId>) {
+        self.in_pdus
+            .retain(|item| matches!(item.site, Site::Pdu(pdu) if needed.contains(&pdu)));
+        self.in_frames.retain(|item| self.findings.contains_key(&item.finding));
+        self.repeats.retain(|(pdu, _)| needed.contains(pdu));
+        self.recoveries.retain(|(pdu, _)| needed.contains(pdu));
+    }
+
+    /// A log that shares the findings of this one, and has no items.
+    pub(super) fn copy_findings(&self) -> ExpertLog {
+        ExpertLog {
+            findings: self.findings.clone(),
+            next_id: self.next_id,
+            evictions: self.evictions,
+            ..ExpertLog::default()
+        }
+    }
+
+    /// The number for a new finding.
+    pub(super) fn new_id(&mut self) -> FindingId {
+        self.next_id = self.next_id.wrapping_add(1);
+        FindingId(self.next_id)
+    }
+
+    /// Adds a new finding.
+    pub(super) fn insert(&mut self, key: u64, finding: LoggedFinding) {
+        self.by_key.insert(key, finding.id);
+        self.findings.insert(finding.id, Rc::new(finding));
+    }
+
+    /// Counts another occurrence of the finding with this key. Returns `None` if there is no such finding.
+    pub(super) fn repeat(&mut self, key: u64, occasion: &Occasion) -> Option<FindingId> {
+        let id = *self.by_key.get(&key)?;
+        Rc::make_mut(self.findings.get_mut(&id)?).repeat(occasion);
+        Some(id)
+    }
+
+    /// Adds an item about the newest PDU or frame.
+    pub(super) fn show(&mut self, item: ExpertItem) {
+        match item.site {
+            Site::Pdu(_) => self.in_pdus.push(item),
+            Site::Frame(_) => self.in_frames.push(item),
+        }
+    }
+
+    /// If the log is full, evicts an eighth of it: the `open_causes` last, notes before errors, and otherwise the idlest.
+    pub(super) fn make_room(&mut self, open_causes: impl FnOnce() -> HashSet<FindingId>) {
+        if self.findings.len() < MAX_FINDINGS {
+            return;
+        }
+        let open = open_causes();
+        let mut ranked = Vec::with_capacity(MAX_FINDINGS);
+        for (id, finding) in &self.findings {
+            let is_serious = finding.rule.severity > Severity::Note;
+            ranked.push((open.contains(id), is_serious, finding.occurrences.last.frame, *id));
+        }
+        ranked.select_nth_unstable(MAX_FINDINGS / 8);
+        for (.., id) in &ranked[..MAX_FINDINGS / 8] {
+            self.findings.remove(id);
+            self.evictions += 1;
+        }
+        self.by_key.retain(|_, id| self.findings.contains_key(id));
+    }
+}
+
+/// The findings that a list in the order of the capture has for a PDU.
+fn of_pdu(pdu: PduId, list: &[(PduId, FindingId)], place: &SearchCursor) -> impl Iterator<Item = FindingId> {
+    let start = place.partition_point(list, |(of, _)| *of < pdu);
+    list[start..]
+        .iter()
+        .take_while(move |(of, _)| *of == pdu)
+        .map(|(_, finding)| *finding)
+}

@@ -1,0 +1,392 @@
+//! Judges each episode at the end of the capture, and picks its best cause. Nothing is deleted because of another
+//! problem: what follows from one is later [folded](super::fold) under it.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use foldhash::{HashMap, HashSet};
+
+use super::component::{Component, ComponentKind, Status};
+use super::engine::Engine;
+use super::episode::{Episode, MAX_CAUSES};
+use super::finding::{EventLabel, Finding, Location, LoggedFinding, Occasion};
+use super::frames::FrameSet;
+use super::rule::RuleRole;
+use super::sentence::Certainty;
+use super::status::{Judgment, judge};
+use crate::bytes::expert::Severity;
+use crate::state::State;
+use crate::util::name::Endpoint;
+use crate::util::pdu::FindingId;
+
+/// A problem of one component, with its cause if one is known.
+#[derive(Clone, Debug)]
+pub(crate) struct Diagnosed {
+    /// The component, under its latest name.
+    pub(crate) component: Component,
+    /// The episode, or all episodes with its key.
+    pub(crate) episode: Rc<Episode>,
+    /// The status, which decides the section of the report.
+    pub(crate) status: Status,
+    /// Whether the problem lasts until the end of the capture.
+    pub(crate) is_ongoing: bool,
+    /// The words of the symptom. `None` if the headline stands alone.
+    pub(crate) symptom: Option<Rc<LoggedFinding>>,
+    /// The finding that explains or shows the problem, or else the symptom.
+    pub(crate) headline: Rc<LoggedFinding>,
+    /// The violation of the protocol from which the symptom follows, if there is one.
+    pub(crate) follows_from: Option<FindingId>,
+}
+
+/// Identifies a problem while its numbers and its words change.
+pub(crate) type ProblemKey = (Component, &'static str, u64);
+
+impl Diagnosed {
+    /// Whether the problem is a violation of the protocol.
+    pub(crate) fn is_violation(&self) -> bool {
+        self.headline.rule.violation.is_some()
+    }
+
+    /// The place where the component was seen working again. `None` if it was not.
+    pub(crate) fn recovery(&self) -> Option<Location> {
+        if self.is_ongoing {
+            None
+        } else {
+            self.episode.past.as_ref()?.recovered_at
+        }
+    }
+
+    /// The keys by which the problem is recognized while a capture grows. As more is seen, a component may get another
+    /// symptom with the same cause. Each violation of the protocol is a problem of its own.
+    pub(crate) fn keys(&self) -> [ProblemKey; 2] {
+        let variant = if self.is_violation() { self.episode.variant } else { 0 };
+        [
+            (self.component, self.episode.symptom.name, variant),
+            (self.component.as_counted(), self.headline.rule.name, variant),
+        ]
+    }
+
+    /// The symptom, if the headline is its cause. A finding that names no cause only describes it more precisely.
+    pub(crate) fn explained_symptom(&self) -> Option<&LoggedFinding> {
+        let symptom = self.symptom.as_deref()?;
+        // A proven cause stands alone if it covers other attempts than the symptom, such as those for another topic.
+        let cause = &self.headline;
+        let attempts = symptom.occurrences.count;
+        let has_other_count = attempts > 1 && attempts != cause.occurrences.count;
+        let has_other_attempts = has_other_count && !cause.frames.is_subset_of(&symptom.frames);
+        // The same goes for a cause that counts the attempts of all nodes of a quorum, whatever its certainty.
+        let is_of_all_nodes =
+            matches!(cause.occasion.component, Component::Quorum(_)) && !matches!(self.component, Component::Quorum(_));
+        match cause.certainty() {
+            Certainty::Symptom => None,
+            Certainty::Proven if has_other_attempts => None,
+            Certainty::Likely if has_other_attempts && is_of_all_nodes => None,
+            Certainty::Proven | Certainty::Likely => Some(symptom),
+        }
+    }
+}
+
+/// The number of components of each kind that have each status.
+pub type ComponentCounts = BTreeMap<ComponentKind, BTreeMap<Status, u64>>;
+
+/// An episode of failed connections.
+#[derive(Debug)]
+pub(crate) struct FailedConnections {
+    /// The server.
+    pub(crate) server: Endpoint,
+    /// The episode, which has an outcome.
+    pub(crate) episode: Rc<Episode>,
+    /// Its best cause, or else its symptom.
+    pub(crate) headline: Rc<LoggedFinding>,
+}
+
+/// The episodes of a capture, judged as if it ended now.
+pub(crate) struct JudgedCapture<'a> {
+    /// Each problem of each component, before anything is grouped or folded.
+    pub(crate) problems: Vec<Diagnosed>,
+    /// The episodes in which connections have failed, however briefly.
+    pub(crate) failed_connections: Vec<FailedConnections>,
+    /// The status of each episode that has no entry.
+    blips: Vec<(Component, Status)>,
+    /// The findings that are symptoms themselves, and still hold.
+    holding: HashSet<FindingId>,
+    engine: Engine,
+    state: &'a State,
+}
+
+impl<'a> JudgedCapture<'a> {
+    /// Judges the selected episodes of a [copy for the end](Engine::copy_for_end).
+    pub(crate) fn new(engine: Engine, state: &'a State, is_selected: impl Fn(&Episode) -> bool) -> JudgedCapture<'a> {
+        let mut episodes: Vec<Rc<Episode>> = engine
+            .episodes()
+            .filter(|episode| is_selected(episode))
+            .cloned()
+            .collect();
+        episodes.sort_by_key(|episode| (episode.first.at.frame, episode.component, episode.number));
+        let standing_alone = engine
+            .open
+            .iter()
+            .filter(|episode| episode.words.is_none() && (episode.symptom.is_note() || is_selected(episode)));
+        let holding = standing_alone.flat_map(|episode| &episode.causes).copied().collect();
+
+        let mut judged = JudgedCapture {
+            problems: Vec::new(),
+            failed_connections: Vec::new(),
+            blips: Vec::new(),
+            holding,
+            engine,
+            state,
+        };
+        for episode in &episodes {
+            judged.add_failed_connections(episode);
+            let open = judged
+                .engine
+                .open
+                .get(episode.component, episode)
+                .filter(|open| is_selected(open))
+                .cloned();
+            if episode.is_open() || open.is_none() {
+                judged.add(episode, open.as_ref());
+            }
+        }
+
+        // Some violations only count if the peer reacts to them.
+        let with_reaction: HashSet<FindingId> = judged
+            .problems
+            .iter()
+            .filter_map(|problem| problem.follows_from)
+            .collect();
+        judged
+            .problems
+            .retain(|problem| !problem.headline.rule.needs_reaction || with_reaction.contains(&problem.headline.id));
+        judged.drop_told_notes();
+        judged
+            .problems
+            .sort_by_key(|problem| (problem.headline.occurrences.first.frame, problem.headline.id));
+        judged
+    }
+
+    /// Adds the problems of all episodes with the key of `episode`.
+    fn add(&mut self, episode: &Episode, open: Option<&Rc<Episode>>) {
+        let past = self.engine.past.get(episode.component, episode);
+        let has_worked = self.engine.has_worked(episode.component);
+        let judgment = judge(open, past, has_worked, self.state.now, &self.state.clock);
+        match &judgment {
+            Some(judgment) if judgment.is_notable() => self.add_judged(judgment),
+            Some(blip) => self.blips.push((self.latest_component(episode), blip.status)),
+            None => {}
+        }
+
+        // The causes of a failure that no success has followed are worth a note, even if it cannot be judged.
+        let Some(open) = open.filter(|open| open.words.is_some()) else {
+            return;
+        };
+        let causes = self.all_causes(open);
+        let best = causes.iter().find(|cause| fits(cause, open));
+        for cause in &causes {
+            let says_more = |best: &Rc<LoggedFinding>| {
+                rank(cause) == rank(best) || (cause.rule != best.rule && cause.certainty() != Certainty::Symptom)
+            };
+            if cause.rule.role == RuleRole::Cause && (!fits(cause, open) || best.is_some_and(says_more)) {
+                self.problems.push(Diagnosed {
+                    component: self.latest_component(open),
+                    episode: Rc::clone(open),
+                    status: Status::Unsure,
+                    is_ongoing: true,
+                    symptom: None,
+                    headline: Rc::clone(cause),
+                    follows_from: None,
+                });
+            }
+        }
+    }
+
+    /// Adds a symptom: once for each finding that explains it best, or else by itself. Its status is the same in either case.
+    fn add_judged(&mut self, judgment: &Judgment) {
+        let episode = &judgment.episode;
+        let symptom = self.describe(judgment);
+        let violation = episode.causes.iter().find(|id| self.is_violation(**id));
+        let follows_from = symptom.as_ref().and(violation.copied());
+
+        let mut headlines = self.ranked_causes(episode);
+        let best = headlines.first().map(|cause| rank(cause));
+        // Other findings would only guess at what a violation proves.
+        headlines.retain(|cause| follows_from.is_none() && Some(rank(cause)) == best);
+        if headlines.is_empty() {
+            headlines.extend(symptom.clone());
+        }
+        let lacks_causes = episode.causes.len() == MAX_CAUSES
+            || (self.engine.log.evictions > 0 && episode.causes.iter().any(|id| self.engine.log.get(*id).is_none()));
+        for mut headline in headlines {
+            // The causes that remain would give a count that is too low.
+            if lacks_causes {
+                Rc::make_mut(&mut headline).frames = FrameSet::unknown();
+            }
+            self.problems.push(Diagnosed {
+                component: self.latest_component(episode),
+                episode: Rc::clone(episode),
+                status: judgment.status,
+                is_ongoing: judgment.is_ongoing,
+                symptom: symptom.clone(),
+                headline,
+                follows_from,
+            });
+        }
+    }
+
+    /// Whether a finding is a violation of the protocol that is a problem.
+    fn is_violation(&self, id: FindingId) -> bool {
+        let rule = self.engine.log.get(id).map(|finding| finding.rule);
+        self.holding.contains(&id)
+            && rule.is_some_and(|rule| rule.violation.is_some() && rule.role == RuleRole::Symptom(Status::Failing))
+    }
+
+    fn add_failed_connections(&mut self, episode: &Rc<Episode>) {
+        let (Some(_), Some(server)) = (episode.outcome, episode.involved.with(episode.component).server) else {
+            return;
+        };
+        let unjudged = Judgment {
+            status: Status::Unsure,
+            episode: Rc::clone(episode),
+            length: episode.seen().duration(),
+            is_ongoing: episode.is_open(),
+        };
+        let cause = self.ranked_causes(episode).into_iter().next();
+        if let Some(headline) = cause.or_else(|| self.describe(&unjudged)) {
+            self.failed_connections.push(FailedConnections {
+                server,
+                episode: unjudged.episode,
+                headline,
+            });
+        }
+    }
+
+    /// Drops the notes whose finding explains a symptom, or adds nothing to a better cause of that symptom.
+    fn drop_told_notes(&mut self) {
+        let mut told = HashSet::default();
+        let mut episodes = HashSet::default();
+        for problem in self.problems.iter().filter(|problem| problem.symptom.is_some()) {
+            told.insert(problem.headline.id);
+            if !episodes.insert(problem.episode.number) {
+                continue;
+            }
+            for cause in self.ranked_causes(&problem.episode) {
+                if problem.follows_from.is_some()
+                    || cause.certainty() == Certainty::Symptom
+                    || cause.rule == problem.headline.rule
+                {
+                    told.insert(cause.id);
+                }
+            }
+        }
+        self.problems.retain(|problem| {
+            problem.symptom.is_some() || problem.status != Status::Unsure || !told.contains(&problem.headline.id)
+        });
+    }
+
+    /// The causes of the latest failure of an episode, best first.
+    fn ranked_causes(&self, episode: &Episode) -> Vec<Rc<LoggedFinding>> {
+        let mut causes = self.all_causes(episode);
+        causes.retain(|cause| fits(cause, episode));
+        causes
+    }
+
+    /// The causes of an episode, best first. A violation from which it follows is an entry of its own.
+    fn all_causes(&self, episode: &Episode) -> Vec<Rc<LoggedFinding>> {
+        let mut causes: Vec<_> = episode
+            .causes
+            .iter()
+            .filter_map(|id| self.engine.log.get(*id))
+            .cloned()
+            .collect();
+        causes.retain(|cause| cause.rule.violation.is_none() || cause.rule == episode.symptom);
+        // A note that has ended does not explain an episode that goes on.
+        causes.retain(|cause| !(episode.is_open() && cause.rule.is_note()) || self.holding.contains(&cause.id));
+        causes.sort_by_key(|cause| rank(cause));
+        causes
+    }
+
+    /// The words of a symptom with their numbers. Returns `None` if only findings describe it.
+    fn describe(&mut self, judgment: &Judgment) -> Option<Rc<LoggedFinding>> {
+        let episode = &judgment.episode;
+        let (text, remedy) = episode.words.clone()?;
+        let text = text.with_extents(|extent| judgment.extent(extent)).symptom();
+        let finding = episode.symptom.says(text, remedy).citing(episode.first.pdu);
+
+        let component = self.latest_component(episode);
+        let label = EventLabel {
+            text: episode.symptom.summary,
+            is_from_client: None,
+            connection: None,
+        };
+        let occasion = Occasion {
+            location: episode.last,
+            event: if episode.last.pdu.is_none() { Some(label) } else { None },
+            component,
+            involved: episode.involved.with(component),
+        };
+        Some(Rc::new(LoggedFinding {
+            occurrences: episode.seen(),
+            frames: episode.frames.clone(),
+            ..LoggedFinding::new(self.engine.log.new_id(), finding, occasion, self.state)
+        }))
+    }
+
+    /// It may only become known later that a node is a broker, or what the name of a topic is.
+    fn latest_component(&self, episode: &Episode) -> Component {
+        let cluster = episode.involved.cluster_id(self.state);
+        match episode.component {
+            Component::Node(id) if episode.involved.cluster.is_some() && self.state.may_be_broker(cluster, id) => {
+                Component::broker(cluster, id, self.state)
+            }
+            Component::Partition(_) => self.with_latest_name(episode.component),
+            component => component,
+        }
+    }
+
+    /// The component under the name that its topic has by now.
+    fn with_latest_name(&self, component: Component) -> Component {
+        let named = |target| self.state.inferred_topics.latest_name(target, &self.state.names);
+        match component {
+            Component::Partition(target) => Component::Partition(named(target)),
+            Component::Producer(client, target) => Component::Producer(client, named(target)),
+            Component::Reader(reader, target) => Component::Reader(reader, named(target)),
+            _ => component,
+        }
+    }
+
+    /// Counts the components by their worst status.
+    pub(crate) fn count_components(&self) -> ComponentCounts {
+        let working = self.engine.working().map(|component| (component, Status::Ok));
+        let judged = self
+            .problems
+            .iter()
+            .filter(|problem| problem.symptom.is_some() || problem.status != Status::Unsure);
+        let reported = judged.map(|problem| (problem.component, problem.status));
+
+        let mut statuses: HashMap<Component, Status> = HashMap::default();
+        for (component, status) in working.chain(reported).chain(self.blips.iter().copied()) {
+            let worst = statuses
+                .entry(self.with_latest_name(component).as_counted())
+                .or_insert(status);
+            *worst = status.min(*worst);
+        }
+        let mut counts = ComponentCounts::new();
+        for (component, status) in statuses {
+            *counts.entry(component.kind()).or_default().entry(status).or_default() += 1;
+        }
+        counts
+    }
+}
+
+/// Orders the causes of one episode, best first. Findings of the same rule and certainty are equally good.
+fn rank(cause: &Finding) -> (Certainty, Reverse<Severity>, &'static str) {
+    (cause.certainty(), Reverse(cause.rule.severity), cause.rule.name)
+}
+
+/// Whether a cause can explain the latest failure of an episode. That of another error code cannot.
+fn fits(cause: &LoggedFinding, episode: &Episode) -> bool {
+    let codes = cause.occasion.involved.error.zip(episode.involved.error);
+    codes.is_none_or(|(explained, latest)| explained == latest)
+}

@@ -1,0 +1,424 @@
+//! The interface through which checks record failures, their causes, and successes.
+
+use std::ops::Deref;
+use std::rc::Rc;
+
+use smallvec::SmallVec;
+
+use super::component::Component;
+use super::engine::Engine;
+use super::episode::{Detail, Episode, Failure, Persistence};
+use super::finding::{Finding, LoggedFinding, Occasion, add_client, hash_of};
+use super::log::ExpertItem;
+use super::rule::{Rule, RuleRole};
+use crate::state::State;
+use crate::state::occurrences::Occurrences;
+use crate::util::pdu::{FindingId, FrameRef, PduRef};
+
+/// The number of expert items in a PDU beyond which each rule only gets its first one. All are counted.
+const MAX_ITEMS: usize = 100;
+
+/// Records what the checks find in one message, in one event, or at the end of the capture.
+pub(crate) struct Recorder<'a> {
+    engine: &'a mut Engine,
+    state: &'a State,
+    /// At the end of the capture, this is the last evidence of the latest failure.
+    occasion: Occasion,
+    /// The rules of the expert items so far.
+    shown: SmallVec<[&'static Rule; 4]>,
+}
+
+impl Deref for Recorder<'_> {
+    type Target = Engine;
+
+    fn deref(&self) -> &Engine {
+        self.engine
+    }
+}
+
+impl<'a> Recorder<'a> {
+    /// Creates the recorder for a message or an event.
+    pub(crate) fn new(engine: &'a mut Engine, state: &'a State, occasion: Occasion) -> Recorder<'a> {
+        Recorder {
+            engine,
+            state,
+            occasion,
+            shown: SmallVec::new(),
+        }
+    }
+
+    /// Creates the recorder for a [copy for the end](Engine::copy_for_end).
+    pub(crate) fn at_end(copy: &'a mut Engine, state: &'a State) -> Recorder<'a> {
+        let end = FrameRef {
+            frame: state.coverage.frames,
+            time: state.now,
+        };
+        let occasion = Occasion::in_frame(end, Component::Quorum(state.unknown_cluster()));
+        Recorder::new(copy, state, occasion)
+    }
+
+    /// The message or event that is checked.
+    pub(crate) const fn occasion(&self) -> &Occasion {
+        &self.occasion
+    }
+
+    /// Records that a component works.
+    pub(crate) fn success(&mut self, component: Component) {
+        if !self.skips_report {
+            Rc::make_mut(&mut self.engine.working).entry(component);
+        }
+    }
+
+    /// Forgets that a component works, because it goes on under another name.
+    pub(crate) fn forget_success(&mut self, component: Component) {
+        Rc::make_mut(&mut self.engine.working).remove(&component);
+    }
+
+    /// Records that a component does not work. Returns its episode, to which the caller adds the cause.
+    pub(crate) fn failure(&mut self, component: Component, failure: Failure) -> OpenEpisode<'_, 'a> {
+        self.engine.make_room();
+        if self.is_at_end {
+            self.occasion = Occasion {
+                location: failure.last,
+                event: None,
+                component,
+                involved: failure.involved.with(component),
+            };
+        } else if self.occasion.event.is_some() && !self.skips_report {
+            self.engine.failed_frames.push(self.occasion.location.at.frame);
+        }
+        // A note that explains this failure is about the same error.
+        self.occasion.involved.error = failure.involved.error;
+        let episode = self.engine.take_episode(component, failure, &self.state.clock);
+        OpenEpisode {
+            out: self,
+            episode,
+            is_over: false,
+        }
+    }
+
+    /// Like [`failure`](Recorder::failure), for an episode that ends with its last evidence.
+    pub(crate) fn episode(&mut self, component: Component, failure: Failure) -> OpenEpisode<'_, 'a> {
+        let mut episode = self.failure(component, failure);
+        episode.is_over = true;
+        episode
+    }
+
+    /// Records a finding that stands alone: a lint, or a symptom with its own expert item.
+    pub(crate) fn report(&mut self, finding: Finding) -> FindingId {
+        self.report_for(finding.target.map_or(Detail::Whole, Detail::Target), finding)
+    }
+
+    /// Like [`report`](Recorder::report), for a symptom that a success of this `detail` ends.
+    pub(crate) fn report_for(&mut self, detail: Detail, finding: Finding) -> FindingId {
+        let occasion = self.occasion_of(&finding);
+        let key = hash_of((self.key_of(&finding), occasion.involved.cluster));
+        if finding.rule.role == RuleRole::Lint {
+            self.engine.make_room();
+            return self.log(hash_of((key, occasion.affected())), finding, None);
+        }
+        let failure = Failure::new(finding.rule, occasion.location)
+            .of(detail)
+            .separate_for(key);
+        self.open_for(failure, &occasion, finding)
+    }
+
+    /// At the end of the capture, records a finding about a component that the messages `seen` have shown.
+    pub(crate) fn conclude(&mut self, component: Component, seen: Occurrences<PduRef>, finding: Finding) -> FindingId {
+        let failure = Failure::repeated(finding.rule, seen).separate_for((self.key_of(&finding), seen.first.pdu));
+        let occasion = Occasion {
+            component,
+            involved: failure.involved,
+            ..self.occasion
+        };
+        self.open_for(failure, &occasion, finding)
+    }
+
+    /// Records the failure that a finding describes.
+    fn open_for(&mut self, mut failure: Failure, occasion: &Occasion, finding: Finding) -> FindingId {
+        failure.involved = occasion.involved;
+        failure.scope = occasion.involved.cluster_id(self.state);
+        let persistence = if finding.rule.can_end {
+            Persistence::Final
+        } else {
+            Persistence::Damage
+        };
+        // The cluster of a broker may get its name before the success that ends the episode.
+        let component = if self.is_at_end {
+            occasion.component
+        } else {
+            occasion.component.as_node()
+        };
+        self.failure(component, failure.lasting(persistence)).because(finding)
+    }
+
+    /// Records that a component as a whole works again with regard to these symptoms.
+    #[inline]
+    pub(crate) fn recovery(&mut self, component: Component, symptoms: &[&Rule]) {
+        self.recovery_of(component, Detail::Whole, |failure| symptoms.contains(&failure.symptom));
+    }
+
+    /// Records that a part of a component works again, with regard to the episodes for which `is_over` holds.
+    #[inline]
+    pub(crate) fn recovery_of(&mut self, component: Component, detail: Detail, is_over: impl Fn(&Failure) -> bool) {
+        let is_over = |episode: &&Rc<Episode>| episode.persistence != Persistence::Damage && is_over(episode);
+        while let Some(episode) = self.open.of_detail(component, detail).iter().find(is_over).cloned() {
+            self.recover(episode);
+        }
+    }
+
+    fn recover(&mut self, episode: Rc<Episode>) {
+        let location = self.occasion.location;
+        if let (Detail::Target(_), Some(pdu), Some(cause)) = (episode.detail, location.pdu, episode.causes.first()) {
+            self.engine.log.recoveries.push((pdu, *cause));
+        }
+        self.engine.end(episode, Some(location), &self.state.clock);
+    }
+
+    /// Ends the episodes of a component with this symptom, without any evidence that it works again.
+    pub(crate) fn lapse(&mut self, component: Component, symptom: &Rule) {
+        let lapsed: Vec<_> = self
+            .open
+            .of(component)
+            .iter()
+            .filter(|episode| episode.symptom == symptom)
+            .cloned()
+            .collect();
+        for episode in lapsed {
+            self.engine.end(episode, None, &self.state.clock);
+        }
+    }
+
+    /// Removes the [current](Engine::current) episode with this symptom, because it has turned out to be no failure.
+    pub(crate) fn retract(&mut self, component: Component, symptom: &Rule) {
+        if let Some(episode) = self.current(component, symptom).cloned() {
+            self.engine.discard(&episode);
+        }
+    }
+
+    /// At the end of the capture, ends the open episodes with these symptoms if the state shows that they are over.
+    pub(crate) fn resolve(&mut self, symptoms: &[&Rule], is_over: impl Fn(&Episode, &State) -> bool) {
+        for episode in self.with_symptoms(symptoms) {
+            if episode.is_open() && is_over(&episode, self.state) {
+                let last = episode.last;
+                self.engine.end(episode, Some(last), &self.state.clock);
+            }
+        }
+    }
+
+    /// At the end of the capture, reopens the episodes with this symptom if their component has not worked since.
+    pub(crate) fn reopen(&mut self, symptom: &Rule, goes_on: impl Fn(&Episode) -> bool) {
+        self.revise(&[symptom], |episode, _| {
+            if goes_on(episode) {
+                episode.past = None;
+            }
+            true
+        });
+    }
+
+    /// At the end of the capture, lets a check change the open and past episodes with these symptoms. It returns whether
+    /// to keep each.
+    pub(crate) fn revise(&mut self, symptoms: &[&Rule], revise: impl Fn(&mut Episode, &Engine) -> bool) {
+        for mut episode in self.with_symptoms(symptoms) {
+            self.engine.discard(&episode);
+            if !revise(Rc::make_mut(&mut episode), self.engine) {
+                continue;
+            }
+            if episode.is_open() {
+                self.engine.open.insert(episode);
+            } else {
+                self.engine.past.insert(episode);
+            }
+        }
+    }
+
+    /// At the end of the capture, withdraws the causes with this rule that later traffic has refuted. Their expert items stay.
+    pub(crate) fn withdraw(&mut self, rule: &Rule, is_refuted: impl Fn(&LoggedFinding) -> bool) {
+        self.engine
+            .log
+            .findings
+            .retain(|_, finding| finding.rule != rule || !is_refuted(finding));
+    }
+
+    /// At the end of the capture, adds a cause to the open and past episodes of a component that it explains.
+    pub(crate) fn explain(&mut self, component: Component, cause: FindingId, is_explained: impl Fn(&Episode) -> bool) {
+        for episode in self
+            .engine
+            .open
+            .of_mut(component)
+            .iter_mut()
+            .chain(self.engine.past.of_mut(component))
+        {
+            if is_explained(episode) {
+                Rc::make_mut(episode).add_cause(cause);
+            }
+        }
+    }
+
+    fn with_symptoms(&self, symptoms: &[&Rule]) -> Vec<Rc<Episode>> {
+        self.episodes()
+            .filter(|episode| symptoms.contains(&episode.symptom))
+            .cloned()
+            .collect()
+    }
+
+    fn occasion_of(&self, finding: &Finding) -> Occasion {
+        let mut occasion = self.occasion;
+        if let Some(component) = finding.component {
+            occasion.component = component;
+            occasion.involved.client = None;
+        }
+        occasion.involved.target = finding.target.or(occasion.involved.target);
+        occasion
+    }
+
+    /// Tells a finding from the others of its episode or sender.
+    fn key_of(&self, finding: &Finding) -> u64 {
+        let key = match finding.once_per {
+            Some(key) => key,
+            None if self.occasion.event.is_some() => 0,
+            None if finding.rule.violation.is_some() => hash_of(&finding.text),
+            None => hash_of((&finding.text, &finding.remedy)),
+        };
+        hash_of((finding.rule.name, finding.target, key))
+    }
+
+    /// Counts a finding in the log, and shows it if it is due.
+    fn log(&mut self, key: u64, finding: Finding, episode: Option<&Episode>) -> FindingId {
+        let occasion = self.occasion_of(&finding);
+
+        let known = self.engine.log.repeat(key, &occasion);
+        let id = known.unwrap_or_else(|| self.engine.log.new_id());
+
+        let rule = finding.rule;
+        let counts_repetitions = finding.once_per.is_some() || occasion.event.is_some();
+        let is_due = rule.has_expert_item && (known.is_none() || !counts_repetitions);
+        if is_due && (self.shown.len() < MAX_ITEMS || !self.shown.contains(&rule)) {
+            self.shown.push(rule);
+            self.engine.log.show(ExpertItem {
+                rule,
+                finding: id,
+                site: occasion.location.into(),
+                range: finding.range,
+                evidence: finding.evidence,
+                counts_repetitions,
+            });
+        } else if let (Some(pdu), false) = (occasion.location.pdu, rule.is_only_in_report()) {
+            self.engine.log.repeats.push((pdu, id));
+        }
+
+        if known.is_none() {
+            let mut logged = LoggedFinding::new(id, finding, occasion, self.state);
+
+            if let Some(episode) = episode {
+                self.adopt_attempts(&mut logged, episode);
+            }
+            self.engine.log.insert(key, logged);
+        }
+        id
+    }
+
+    /// A cause may wait for several attempts, and then stands for all of them, unless they had one that is as serious.
+    fn adopt_attempts(&self, cause: &mut LoggedFinding, episode: &Episode) {
+        if self.is_at_end {
+            cause.finding.evidence = episode.first.pdu;
+            cause.occurrences = episode.seen();
+            cause.frames = episode.frames.clone();
+            return;
+        }
+        let streak = episode.streak;
+        let previous = episode.causes.last().and_then(|id| self.engine.log.get(*id));
+        let is_taken = previous.is_some_and(|previous| {
+            previous.rule.severity >= cause.rule.severity && previous.occurrences.last.frame >= streak.first.frame
+        });
+        if streak.count > 1 && !episode.symptom.is_state && !is_taken {
+            cause.occurrences = streak;
+            cause.frames = episode.frames.since(streak.first);
+            cause.clients.clone_from(&episode.earlier_clients);
+            add_client(&mut cause.clients, cause.occasion.involved.client);
+        }
+    }
+}
+
+/// The episode to which a failure was just added. It is stored when this is dropped.
+pub(crate) struct OpenEpisode<'r, 'a> {
+    out: &'r mut Recorder<'a>,
+    episode: Rc<Episode>,
+    is_over: bool,
+}
+
+impl Deref for OpenEpisode<'_, '_> {
+    type Target = Episode;
+
+    fn deref(&self) -> &Episode {
+        &self.episode
+    }
+}
+
+impl Drop for OpenEpisode<'_, '_> {
+    fn drop(&mut self) {
+        self.out.occasion.involved.error = None;
+        let episode = Rc::clone(&self.episode);
+        if self.is_over {
+            self.out
+                .engine
+                .end(episode, Some(self.episode.last), &self.out.state.clock);
+        } else {
+            self.out.engine.keep(episode);
+        }
+    }
+}
+
+impl OpenEpisode<'_, '_> {
+    /// Names the cause of the episode. A note also has an episode of its own, so it can outlast this one. A lint is only shown.
+    pub(crate) fn because(&mut self, finding: Finding) -> FindingId {
+        let rule = finding.rule;
+        let id = if rule.role == RuleRole::Cause || rule == self.symptom {
+            let key = hash_of((self.out.key_of(&finding), self.number));
+            self.out.log(key, finding, Some(&self.episode))
+        } else {
+            self.out.report(finding)
+        };
+        if rule.role != RuleRole::Lint {
+            self.explained_by(Some(id));
+        }
+        id
+    }
+
+    /// Names the cause of the episode, if one was found.
+    pub(crate) fn maybe_because(&mut self, finding: Option<Finding>) -> Option<FindingId> {
+        Some(self.because(finding?))
+    }
+
+    /// Names causes that are already recorded, because they explain other symptoms, too.
+    pub(crate) fn explained_by(&mut self, causes: impl IntoIterator<Item = FindingId>) {
+        for cause in causes {
+            Rc::make_mut(&mut self.episode).add_cause(cause);
+        }
+    }
+
+    /// Shares the causes with these rules that the open episodes of another component have.
+    pub(crate) fn inherit(&mut self, component: Component, detail: Detail, rules: &[&Rule]) {
+        self.inherit_if(component, detail, |cause| rules.contains(&cause.rule));
+    }
+
+    /// Like [`inherit`](OpenEpisode::inherit), for the causes that pass a test.
+    pub(crate) fn inherit_if(
+        &mut self,
+        component: Component,
+        detail: Detail,
+        explains: impl Fn(&LoggedFinding) -> bool,
+    ) {
+        let engine = &self.out.engine;
+        for id in engine
+            .open
+            .of_detail(component, detail)
+            .iter()
+            .flat_map(|episode| &episode.causes)
+        {
+            if engine.log.get(*id).is_some_and(|cause| explains(cause)) {
+                Rc::make_mut(&mut self.episode).add_cause(*id);
+            }
+        }
+    }
+}

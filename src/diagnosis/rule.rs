@@ -1,0 +1,264 @@
+//! The declaration of a rule: its name, its expert item, and its role in the report.
+
+use std::ops::Deref;
+
+use super::component::Status;
+use super::sentence::Certainty;
+use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
+use crate::schema::generated;
+
+/// The relation between a message and the earlier one that a finding cites.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Evidence {
+    /// The cause (`kraft.evidence`).
+    Cause,
+    /// The previous attempt to register (`kraft.retry_of`).
+    RetryOf,
+    /// The last accepted registration with the same broker id (`kraft.previous_registration`).
+    PreviousRegistration,
+}
+
+impl Evidence {
+    /// The filter name of the link to its frame.
+    pub(crate) const fn filter_name(self) -> &'static str {
+        match self {
+            Evidence::Cause => generated::EVIDENCE,
+            Evidence::RetryOf => generated::RETRY_OF,
+            Evidence::PreviousRegistration => generated::PREVIOUS_REGISTRATION,
+        }
+    }
+}
+
+/// Declares the rules of a file as statics, and lists them in `RULES`:
+///
+/// ```text
+/// ROLE STATIC = "name", Severity, ExpertGroup, "Summary", option, option(argument);
+/// ```
+///
+/// The roles and the options are the methods of [`Rule`]. A rule without severity and group has no expert item.
+macro_rules! rules {
+    ($($role:ident $rule:ident = $name:literal, $($severity:ident, $group:ident,)? $summary:literal
+        $(, $option:ident $(($($argument:expr),*))?)*;)*) => {
+        $(
+            #[doc = $summary]
+            pub(crate) static $rule: $crate::diagnosis::rule::Rule = $crate::diagnosis::rule::Rule::new($name, $summary)
+                $(.expert_item($crate::bytes::expert::Severity::$severity, $crate::bytes::expert::ExpertGroup::$group))?
+                .$role()
+                $(.$option($($($argument),*)?))*;
+        )*
+        pub(super) static RULES: &[&$crate::diagnosis::rule::Rule] = &[$(&$rule),*];
+    };
+}
+pub(crate) use rules;
+
+/// The role of a rule in the report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RuleRole {
+    /// An observation that has episodes. Their status is never worse than this ceiling.
+    Symptom(Status),
+    /// An explanation of an episode. It ends with the episode, and never changes its status.
+    Cause,
+    /// Only an expert item.
+    Lint,
+}
+
+/// The reaction of Kafka, or of its Java client, to a violation of the protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PeerReaction {
+    /// The peer closes the connection, or leaves it without a response.
+    Disconnects,
+    /// The server responds with one of these error codes.
+    RespondsWith(&'static [i64]),
+    /// The client makes no progress in the partition.
+    Stalls,
+}
+
+/// A symptom, a cause or a lint. `rules!` declares them.
+#[derive(Debug)]
+pub struct Rule {
+    /// The name, severity, group and summary.
+    pub info: ExpertInfo,
+    /// The role in the report.
+    pub role: RuleRole,
+    /// Whether the findings are expert items. Otherwise, only a report has them.
+    pub has_expert_item: bool,
+    /// Whether those items are only on frames with an event of TCP, TLS or DNS, and never on a message.
+    pub is_about_connection: bool,
+    /// The relation to the message that a finding cites.
+    pub evidence: Evidence,
+    /// For a violation of the protocol: the reaction of a real peer, whose symptoms the violation explains.
+    pub violation: Option<PeerReaction>,
+    /// The highest certainty that a finding can have.
+    pub(crate) certainty: Certainty,
+    /// Whether the list of events has the findings.
+    pub(crate) is_event: bool,
+    /// See [`Rule::repeats_error`].
+    pub(crate) repeats_error: bool,
+    /// See [`Rule::of_log`].
+    pub(crate) is_about_log: bool,
+    /// See [`Rule::if_peer_reacts`].
+    pub(crate) needs_reaction: bool,
+    pub(super) is_state: bool,
+    pub(super) can_end: bool,
+    pub(super) blames_endpoint: bool,
+}
+
+impl Deref for Rule {
+    type Target = ExpertInfo;
+
+    fn deref(&self) -> &ExpertInfo {
+        &self.info
+    }
+}
+
+impl PartialEq for Rule {
+    fn eq(&self, other: &Rule) -> bool {
+        self.name == other.name
+    }
+}
+
+impl Rule {
+    /// Creates a rule without an expert item.
+    pub(crate) const fn new(name: &'static str, summary: &'static str) -> Rule {
+        Rule {
+            info: ExpertInfo::new(name, Severity::Warn, ExpertGroup::Sequence, summary),
+            role: RuleRole::Lint,
+            has_expert_item: false,
+            is_about_connection: false,
+            evidence: Evidence::Cause,
+            violation: None,
+            certainty: Certainty::Proven,
+            is_event: true,
+            repeats_error: false,
+            is_about_log: false,
+            needs_reaction: false,
+            is_state: false,
+            can_end: false,
+            blames_endpoint: false,
+        }
+    }
+
+    /// Makes the findings expert items.
+    pub(crate) const fn expert_item(mut self, severity: Severity, group: ExpertGroup) -> Rule {
+        self.has_expert_item = true;
+        self.info.severity = severity;
+        self.info.group = group;
+        self
+    }
+
+    /// The role of a symptom that can be a problem. Its words state what the capture shows, and never guess.
+    pub(crate) const fn symptom(mut self) -> Rule {
+        self.role = RuleRole::Symptom(Status::Failing);
+        self
+    }
+
+    /// The role of a symptom that is at most a warning, because somebody may want it.
+    pub(crate) const fn warning(mut self) -> Rule {
+        self.role = RuleRole::Symptom(Status::Degraded);
+        self
+    }
+
+    /// The role of a symptom that is only a note, unless it explains another one.
+    pub(crate) const fn note(mut self) -> Rule {
+        self.role = RuleRole::Symptom(Status::Unsure);
+        self
+    }
+
+    /// The role of a [cause](RuleRole::Cause).
+    pub(crate) const fn cause(mut self) -> Rule {
+        self.role = RuleRole::Cause;
+        self
+    }
+
+    /// The role of a lint that is also in the list of events.
+    pub(crate) const fn event(mut self) -> Rule {
+        self.role = RuleRole::Lint;
+        self
+    }
+
+    /// The role of a lint that is only an expert item.
+    pub(crate) const fn lint(mut self) -> Rule {
+        self.role = RuleRole::Lint;
+        self.is_event = false;
+        self
+    }
+
+    /// Sets the severity of a rule without an expert item.
+    pub(crate) const fn severity(mut self, severity: Severity) -> Rule {
+        self.info.severity = severity;
+        self
+    }
+
+    /// Says that the findings only describe what can be seen, and name no cause.
+    pub(crate) const fn observation(mut self) -> Rule {
+        self.certainty = Certainty::Symptom;
+        self
+    }
+
+    /// Says that the texts only repeat the error of a response, which the Info column shows anyway.
+    pub(crate) const fn repeats_error(mut self) -> Rule {
+        self.repeats_error = true;
+        self.certainty = Certainty::Symptom;
+        self
+    }
+
+    /// Says that a symptom is a state that lasts. Its failures only confirm it, so their frames are not counted.
+    pub(crate) const fn state(mut self) -> Rule {
+        self.is_state = true;
+        self
+    }
+
+    /// Says that a check ends the episodes of these findings. Otherwise, they hold until the end of the capture.
+    pub(crate) const fn can_end(mut self) -> Rule {
+        self.can_end = true;
+        self
+    }
+
+    /// Sets what the evidence is.
+    pub(crate) const fn evidence(mut self, evidence: Evidence) -> Rule {
+        self.evidence = evidence;
+        self
+    }
+
+    /// Says that a finding is about a record of the metadata log, and not about the node that reads the record.
+    pub(crate) const fn of_log(mut self) -> Rule {
+        self.is_about_log = true;
+        self
+    }
+
+    /// Says that the expert items are never on a message.
+    pub(crate) const fn of_connection(mut self) -> Rule {
+        self.is_about_connection = true;
+        self
+    }
+
+    /// Says that the fault is the endpoint's, although only the requests of clients show it.
+    pub(crate) const fn blames_endpoint(mut self) -> Rule {
+        self.blames_endpoint = true;
+        self
+    }
+
+    /// Says that a message violates the protocol, and how a real peer reacts.
+    pub(crate) const fn violation(mut self, reaction: PeerReaction) -> Rule {
+        self.info.severity = Severity::Error;
+        self.info.group = ExpertGroup::Protocol;
+        self.violation = Some(reaction);
+        self
+    }
+
+    /// Makes a violation a problem only if the peer reacts to it. Otherwise, it is just an expert item.
+    pub(crate) const fn if_peer_reacts(mut self) -> Rule {
+        self.needs_reaction = true;
+        self
+    }
+
+    /// Whether no packet shows the findings. For a violation without an expert item, the decoder marks the bytes.
+    pub(crate) const fn is_only_in_report(&self) -> bool {
+        !self.has_expert_item && self.violation.is_none()
+    }
+
+    /// Whether the rule is a symptom that is only a note.
+    pub(super) fn is_note(&self) -> bool {
+        self.role == RuleRole::Symptom(Status::Unsure)
+    }
+}

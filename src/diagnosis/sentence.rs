@@ -1,0 +1,476 @@
+//! The texts of findings and events: a template, and its values by name. Nothing is written until somebody reads it.
+//!
+//! People read these texts in a list that is cut off after some 80 characters. So a text begins with the cause and the machines
+//! that matter; then comes what to do. The same cause has the same values each time: frames and counts are shown beside the
+//! text.
+
+use std::fmt::Write;
+use std::hash::{BuildHasher, Hash, Hasher};
+use std::mem::discriminant;
+use std::rc::Rc;
+
+use foldhash::quality::FixedState;
+use smallvec::SmallVec;
+
+use super::settings;
+use crate::bytes::fault::Fault;
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::facts::library::Library;
+use crate::schema;
+use crate::schema::values::{self, ValueNames};
+use crate::util::name::{Endpoint, Name, NameKind, NameTable, TextSink};
+use crate::util::text::kafka_uuid;
+use crate::util::time::{TimeDelta, Timestamp};
+
+/// Makes a [`Sentence`]: `say!("Broker {id} is at {host}", id, host = listener)`. The compiler checks that all values are listed.
+macro_rules! say {
+    ($text:literal $(, $name:ident $(= $value:expr)?)* $(,)?) => {{
+        // `concat!` keeps the text from using variables that are not listed.
+        let _ = format_args!(concat!($text) $(, $name = "")*);
+        $crate::diagnosis::sentence::Sentence::new(
+            &$crate::diagnosis::sentence::Template { text: $text, names: &[$(stringify!($name)),*] },
+            smallvec::smallvec![$($crate::diagnosis::sentence::Argument::from(say!(@value $name $($value)?))),*],
+        )
+    }};
+    (@value $name:ident) => { $name };
+    (@value $name:ident $value:expr) => { $value };
+}
+pub(crate) use say;
+
+/// How sure a finding is of its cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Certainty {
+    /// The bytes prove it.
+    Proven,
+    /// The cause fits, but something else may look the same.
+    Likely,
+    /// The cause is unknown. The finding says what can be seen.
+    Symptom,
+}
+
+/// A value in a sentence.
+#[derive(Clone, Debug)]
+pub(crate) enum Argument {
+    /// Words of the plugin or of Kafka's protocol.
+    Term(&'static str),
+    /// The id of a broker or a node.
+    Node(i32),
+    /// Several of them: `3001, 3002`.
+    Nodes(Rc<[i32]>),
+    /// Another number.
+    Number(i64),
+    /// A number that was measured. The cause is the same if it is another one next time.
+    Measure(i64),
+    /// A name from the wire.
+    Name(Name),
+    /// The client that has the problem, by its id or else by its host. The cause is the same if it hits another one.
+    Party(Name),
+    /// The topic or partition that the problem is about: `orders-0`. The cause is the same if it hits another one.
+    Target(TopicPartition),
+    /// An address.
+    Machine(Endpoint),
+    /// An id, as Kafka writes it.
+    Uuid([u8; 16]),
+    /// A process, by the start of its incarnation id. That is enough to tell it from others.
+    Process([u8; 16]),
+    /// An error by its name in Kafka and its code: `NOT_CONTROLLER (41)`.
+    Error(i64),
+    /// An error that clients retry: `NOT_CONTROLLER (retriable)`.
+    RetriableError(i64),
+    /// A level of metadata.version, with its release if that is known: `21 (3.9-IV0)`.
+    Level(i64),
+    /// A configured time: `500 ms`, `2.5 s`.
+    Seconds(TimeDelta),
+    /// A time that was measured, with two or three digits: `62 ms`, `12.4 s`. The cause is the same if it is another one next time.
+    Time(TimeDelta),
+    /// A number of bytes that was measured: `77 kB`.
+    Size(i64),
+    /// A day in UTC: `2026-01-01`.
+    Day(Timestamp),
+    /// A fault in the bytes of a message. The cause is the same if its numbers are other ones next time.
+    Fault(Fault),
+    /// A part of the sentence that has values of its own.
+    Part(Rc<Sentence>),
+    /// A placeholder in the words of a symptom, which is filled in when its episode is judged.
+    Extent(Extent),
+}
+
+/// A number of an episode that is only known when a report is made. It cannot stand in a part of a sentence.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Extent {
+    /// `once`, or `9 times in 7 s`. Name the value `often`: an entry with another count replaces it.
+    HowOften,
+    /// `for 25 s`, or `3 times in 61 s, for up to 6 s`.
+    HowLong,
+    /// The length of the episode in seconds.
+    Seconds,
+    /// The seconds from the first evidence to the last.
+    Span,
+    /// `for` or `the last time for`, before a duration that belongs to the last attempt.
+    LastFor,
+}
+
+/// A number that was measured. Entries that differ only in such numbers are joined.
+pub(crate) fn measured(number: impl TryInto<i64>) -> Argument {
+    Argument::Measure(number.try_into().unwrap_or(i64::MAX))
+}
+
+/// A duration that was measured, in whole seconds.
+pub(crate) fn seconds(duration: TimeDelta) -> Argument {
+    Argument::Measure(duration.as_secs_f64().round() as i64)
+}
+
+/// The number of ids that a list shows.
+const MOST_LISTED: usize = 5;
+
+impl Argument {
+    /// The ids of nodes. Only the first ones of a long list are shown.
+    pub(crate) fn nodes(ids: impl Iterator<Item = i32>) -> Argument {
+        Argument::Nodes(ids.take(MOST_LISTED + 1).collect())
+    }
+
+    /// Writes it for people.
+    pub(crate) fn write(&self, names: &NameTable, out: &mut impl TextSink) {
+        let _ = match self {
+            Argument::Name(name) | Argument::Party(name) => return names.write(*name, out),
+            Argument::Machine(machine) => return names.write_endpoint(*machine, out),
+            Argument::Uuid(id) => return out.write_name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id))),
+            Argument::Process(id) => return out.write_name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id)[..6])),
+            Argument::Part(part) => return part.write(names, out),
+            Argument::Term(term) => return settings::write(term, Library::default(), out.text()),
+            Argument::Target(TopicPartition { topic, partition }) => {
+                names.write(*topic, out);
+                partition.map_or(Ok(()), |partition| write!(out.text(), "-{partition}"))
+            }
+            Argument::Node(id) => write!(out.text(), "{id}"),
+            Argument::Nodes(ids) => return write_ids(ids, out.text()),
+            Argument::Number(number) | Argument::Measure(number) => write!(out.text(), "{number}"),
+            Argument::Error(code) => write!(out.text(), "{} ({code})", error_name(*code)),
+            Argument::RetriableError(code) => write!(out.text(), "{} (retriable)", error_name(*code)),
+            Argument::Level(level) => match values::metadata_version(*level) {
+                Some(release) => write!(out.text(), "{level} ({release})"),
+                None => write!(out.text(), "{level}"),
+            },
+            Argument::Seconds(span) if span.as_secs_f64().abs() < 1.0 => {
+                write!(out.text(), "{} ms", span.rounded_millis())
+            }
+            Argument::Seconds(span) => write!(out.text(), "{} s", (span.as_secs_f64() * 1e3).round() / 1e3),
+            Argument::Time(span) => match span.as_secs_f64() {
+                ..0.00995 => write!(out.text(), "{:.1} ms", span.as_secs_f64() * 1e3),
+                ..0.9995 => write!(out.text(), "{} ms", span.rounded_millis()),
+                seconds => write!(out.text(), "{seconds:.1} s"),
+            },
+            Argument::Size(bytes) => match *bytes {
+                ..1000 => write!(out.text(), "{bytes} bytes"),
+                1000..999_500 => write!(out.text(), "{:.0} kB", *bytes as f64 / 1e3),
+                _ => write!(out.text(), "{:.1} MB", *bytes as f64 / 1e6),
+            },
+            Argument::Extent(_) => write!(out.text(), "unknown"),
+            Argument::Fault(fault) => write!(out.text(), "{fault}"),
+            Argument::Day(time) => write!(out.text(), "{}", time.date_time().date()),
+        };
+    }
+}
+
+/// Writes `1, 2, 3`, with an ellipsis in place of the ids beyond [`MOST_LISTED`].
+fn write_ids(ids: &[i32], out: &mut String) {
+    for (index, id) in ids.iter().enumerate() {
+        let _ = match index {
+            0 => write!(out, "{id}"),
+            MOST_LISTED => write!(out, " ..."),
+            _ => write!(out, ", {id}"),
+        };
+    }
+}
+
+/// The name of an API: `Produce`.
+pub(crate) fn api_name(key: i16) -> &'static str {
+    schema::api(key).map_or("its", |api| api.name)
+}
+
+fn error_name(code: i64) -> &'static str {
+    ValueNames::ErrorCodes.name_of(code).unwrap_or("an unknown error")
+}
+
+impl Hash for Argument {
+    /// Only what makes a cause another one.
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        match self {
+            Argument::Party(_)
+            | Argument::Target(_)
+            | Argument::Measure(_)
+            | Argument::Time(_)
+            | Argument::Size(_)
+            | Argument::Extent(_) => {}
+            Argument::Term(term) => term.hash(hasher),
+            Argument::Node(id) => id.hash(hasher),
+            Argument::Nodes(ids) => ids.hash(hasher),
+            Argument::Number(number)
+            | Argument::Error(number)
+            | Argument::RetriableError(number)
+            | Argument::Level(number) => number.hash(hasher),
+            Argument::Name(name) => name.hash(hasher),
+            Argument::Machine(machine) => machine.hash(hasher),
+            Argument::Uuid(id) | Argument::Process(id) => id.hash(hasher),
+            Argument::Seconds(span) => span.hash(hasher),
+            Argument::Day(time) => time.hash(hasher),
+            Argument::Fault(Fault::InvalidBatch(defect)) => discriminant(defect).hash(hasher),
+            Argument::Fault(fault) => discriminant(fault).hash(hasher),
+            Argument::Part(part) => part.hash(hasher),
+        }
+    }
+}
+
+macro_rules! values_from {
+    ($($from:ty => $make:expr),* $(,)?) => {$(
+        impl From<$from> for Argument {
+            fn from(value: $from) -> Argument {
+                $make(value)
+            }
+        }
+    )*};
+}
+values_from!(
+    &'static str => Argument::Term,
+    i32 => Argument::Node,
+    i64 => Argument::Number,
+    i16 => |number: i16| Argument::Number(number.into()),
+    u16 => |number: u16| Argument::Number(number.into()),
+    u32 => |number: u32| Argument::Number(number.into()),
+    usize => |number: usize| Argument::Number(number as i64),
+    Extent => Argument::Extent,
+    Fault => Argument::Fault,
+    Name => Argument::Name,
+    ClientKey => |client: ClientKey| Argument::Party(client.id.unwrap_or(client.host)),
+    Endpoint => Argument::Machine,
+    TopicPartition => Argument::Target,
+    TimeDelta => Argument::Seconds,
+    Sentence => |part| Argument::Part(Rc::new(part)),
+    Option<Sentence> => |part: Option<Sentence>| part.map_or(Argument::Term(""), Argument::from),
+);
+
+/// A text with `{name}` at the place of each value.
+#[derive(Debug)]
+pub(crate) struct Template {
+    /// The text.
+    pub(crate) text: &'static str,
+    /// The names of its values.
+    pub(crate) names: &'static [&'static str],
+}
+
+/// A cause, a remedy or an event. Two that have the same hash say the same, whichever client they are about.
+#[derive(Clone, Debug)]
+pub(crate) struct Sentence {
+    template: &'static Template,
+    values: SmallVec<[Argument; 3]>,
+    certainty: Certainty,
+    /// The library whose names of settings it uses.
+    library: Library,
+}
+
+impl Sentence {
+    /// A sentence with the values of its template. Use `say!`.
+    #[inline]
+    pub(crate) const fn new(template: &'static Template, values: SmallVec<[Argument; 3]>) -> Sentence {
+        Sentence {
+            template,
+            values,
+            certainty: Certainty::Proven,
+            library: Library::Java,
+        }
+    }
+
+    /// Says that this cause is only likely.
+    pub(crate) const fn likely(mut self) -> Sentence {
+        self.certainty = Certainty::Likely;
+        self
+    }
+
+    /// Says that this is no cause, only what can be seen.
+    pub(crate) const fn symptom(mut self) -> Sentence {
+        self.certainty = Certainty::Symptom;
+        self
+    }
+
+    /// Says that it is for the user of a library.
+    pub(crate) const fn for_library(mut self, library: Library) -> Sentence {
+        self.library = library;
+        self
+    }
+
+    /// How sure it is: as sure as its weakest part.
+    pub(crate) fn certainty(&self) -> Certainty {
+        let parts = self.values.iter().filter_map(|value| {
+            if let Argument::Part(part) = value {
+                Some(part)
+            } else {
+                None
+            }
+        });
+        parts.map(|part| part.certainty()).fold(self.certainty, Ord::max)
+    }
+
+    /// A hash of the words and values, without the client, the partition and the measured numbers. Sentences with the same
+    /// wording can be printed as one. It never identifies a problem.
+    pub(crate) fn wording(&self) -> u64 {
+        FixedState::default().hash_one(self)
+    }
+
+    /// The values with their names, including those of the parts.
+    pub(crate) fn values(&self) -> Vec<(&'static str, &Argument)> {
+        let all = self
+            .template
+            .names
+            .iter()
+            .zip(&self.values)
+            .flat_map(|(name, value)| match value {
+                Argument::Part(part) => part.values(),
+                _ => vec![(*name, value)],
+            });
+        all.collect()
+    }
+
+    /// The value with this name.
+    pub(crate) fn value(&self, name: &str) -> Option<&Argument> {
+        self.values
+            .get(self.template.names.iter().position(|known| *known == name)?)
+    }
+
+    /// Replaces the value with this name, if the sentence has one.
+    pub(crate) fn with_value(mut self, name: &str, value: Argument) -> Sentence {
+        if let Some(index) = self.template.names.iter().position(|known| *known == name) {
+            self.values[index] = value;
+        }
+        self
+    }
+
+    /// Replaces each [`Extent`] with its value.
+    pub(super) fn with_extents(mut self, value_of: impl Fn(Extent) -> Argument) -> Sentence {
+        for value in &mut self.values {
+            if let Argument::Extent(extent) = *value {
+                *value = value_of(extent);
+            }
+        }
+        self
+    }
+
+    /// The topic or partition that it names, if the same cause may hit others.
+    pub(crate) fn target(&self) -> Option<TopicPartition> {
+        if let Argument::Target(target) = self.find(&|value| matches!(value, Argument::Target(_)))? {
+            Some(*target)
+        } else {
+            None
+        }
+    }
+
+    /// Whether it names a broker or node.
+    pub(crate) fn names_node(&self, node: i32) -> bool {
+        self.find(&|value| matches!(value, Argument::Node(id) if *id == node))
+            .is_some()
+    }
+
+    /// Whether it names the client that has the problem.
+    pub(crate) fn names_party(&self) -> bool {
+        self.find(&|value| matches!(value, Argument::Party(_))).is_some()
+    }
+
+    /// The first value of a kind, also in its parts. The history asks this for each finding, so nothing is allocated.
+    fn find(&self, is_it: &dyn Fn(&Argument) -> bool) -> Option<&Argument> {
+        self.values.iter().find_map(|value| match value {
+            Argument::Part(part) => part.find(is_it),
+            _ if is_it(value) => Some(value),
+            _ => None,
+        })
+    }
+
+    /// Writes it for people.
+    pub(crate) fn write(&self, names: &NameTable, out: &mut impl TextSink) {
+        self.write_for(self.library, names, out);
+    }
+
+    fn write_for(&self, library: Library, names: &NameTable, out: &mut impl TextSink) {
+        let mut rest = self.template.text;
+        while let Some((before, (name, behind))) = rest
+            .split_once('{')
+            .and_then(|(before, rest)| Some((before, rest.split_once('}')?)))
+        {
+            settings::write(before, library, out.text());
+            match self.value(name) {
+                Some(Argument::Term(term)) => settings::write(term, library, out.text()),
+                Some(Argument::Part(part)) => part.write_for(library, names, out),
+                Some(value) => value.write(names, out),
+                None => {}
+            }
+            rest = behind;
+        }
+        settings::write(rest, library, out.text());
+    }
+
+    /// Writes it behind another sentence. One without words adds nothing.
+    pub(crate) fn write_next(&self, names: &NameTable, out: &mut impl TextSink) {
+        let end = out.end_sentence();
+        let start = out.text().len();
+        self.write(names, out);
+        if out.text().len() == start {
+            out.text().truncate(end);
+        }
+    }
+}
+
+impl From<&'static str> for Sentence {
+    fn from(text: &'static str) -> Sentence {
+        static PLAIN: Template = Template {
+            text: "{}",
+            names: &[""],
+        };
+        Sentence::new(&PLAIN, smallvec::smallvec![Argument::Term(text)])
+    }
+}
+
+impl Hash for Sentence {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.template.text.hash(hasher);
+        for value in &self.values {
+            value.hash(hasher);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_is_only_a_value() {
+        let names = NameTable::default();
+        let mut text = String::new();
+        let sentence = say!(
+            "{host} refuses node {id}",
+            host = names.intern(NameKind::Host, b"unlikely{id}\n"),
+            id = 7
+        );
+        sentence.write(&names, &mut text);
+        assert_eq!(
+            (&*text, sentence.certainty()),
+            ("unlikely{id}\u{240a} refuses node 7", Certainty::Proven)
+        );
+        assert_eq!(
+            say!("{why}", why = say!("late").likely()).certainty(),
+            Certainty::Likely
+        );
+    }
+
+    #[test]
+    fn a_cause_is_the_same_for_each_client_that_it_hits() {
+        let names = NameTable::default();
+        let hash = |client: &[u8], topic: &[u8]| {
+            let client = Argument::Party(names.intern(NameKind::Client, client));
+            let topic = names.intern(NameKind::Topic, topic);
+            say!("{client} cannot produce to {topic}", client, topic).wording()
+        };
+        assert_eq!(hash(b"shop", b"orders"), hash(b"till", b"orders"));
+        assert_ne!(hash(b"shop", b"orders"), hash(b"shop", b"prices"));
+    }
+}

@@ -1,0 +1,93 @@
+//! A set of episodes, by component and detail.
+
+use std::rc::Rc;
+
+use foldhash::HashMap;
+
+use super::component::Component;
+use super::episode::{Detail, Episode, Failure};
+
+/// The episodes of each component, sorted by detail and variant. A copy shares them until they change.
+#[derive(Clone, Debug, Default)]
+pub(super) struct EpisodeStore {
+    by_component: HashMap<Component, Vec<Rc<Episode>>>,
+    len: usize,
+}
+
+/// The index of the episode that a failure belongs to, or else the index at which to insert it.
+fn search(episodes: &[Rc<Episode>], failure: &Failure) -> Result<usize, usize> {
+    let key = |failure: &Failure| (failure.detail, failure.variant, failure.scope, failure.symptom.name);
+    episodes.binary_search_by_key(&key(failure), |episode| key(episode))
+}
+
+impl EpisodeStore {
+    /// The number of episodes.
+    pub(super) const fn len(&self) -> usize {
+        self.len
+    }
+
+    /// All episodes, in no particular order.
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Rc<Episode>> {
+        self.by_component.values().flatten()
+    }
+
+    /// The first `count` episodes of each component.
+    pub(super) fn leading(&self, count: usize) -> impl Iterator<Item = &Rc<Episode>> {
+        self.by_component
+            .values()
+            .flat_map(move |episodes| episodes.iter().take(count))
+    }
+
+    /// The episodes of a component.
+    #[inline]
+    pub(super) fn of(&self, component: Component) -> &[Rc<Episode>] {
+        self.by_component.get(&component).map_or(&[], Vec::as_slice)
+    }
+
+    /// The episodes of a component. Their keys must not be changed.
+    pub(super) fn of_mut(&mut self, component: Component) -> &mut [Rc<Episode>] {
+        self.by_component.get_mut(&component).map_or(&mut [], Vec::as_mut_slice)
+    }
+
+    /// The episodes of one detail of a component.
+    #[inline]
+    pub(super) fn of_detail(&self, component: Component, detail: Detail) -> &[Rc<Episode>] {
+        let episodes = self.of(component);
+        let rest = &episodes[episodes.partition_point(|episode| episode.detail < detail)..];
+        &rest[..rest.partition_point(|episode| episode.detail == detail)]
+    }
+
+    /// The episode that a failure belongs to.
+    pub(super) fn get(&self, component: Component, failure: &Failure) -> Option<&Rc<Episode>> {
+        let episodes = self.of(component);
+        Some(&episodes[search(episodes, failure).ok()?])
+    }
+
+    /// Removes the episode that a failure belongs to. The list of its component stays, because most episodes come back at once.
+    pub(super) fn take(&mut self, component: Component, failure: &Failure) -> Option<Rc<Episode>> {
+        let episodes = self.by_component.get_mut(&component)?;
+        let episode = episodes.remove(search(episodes, failure).ok()?);
+        self.len -= 1;
+        Some(episode)
+    }
+
+    /// Removes an episode for good.
+    pub(super) fn remove(&mut self, episode: &Episode) {
+        self.take(episode.component, episode);
+        if self.of(episode.component).is_empty() {
+            self.by_component.remove(&episode.component);
+        }
+    }
+
+    /// Adds an episode, or replaces the one with its key.
+    pub(super) fn insert(&mut self, episode: Rc<Episode>) {
+        let episodes = self.by_component.entry(episode.component).or_default();
+        match search(episodes, &episode) {
+            Ok(index) => episodes[index] = episode,
+            Err(index) => {
+                episodes.insert(index, episode);
+                self.len += 1;
+            }
+        }
+    }
+}
