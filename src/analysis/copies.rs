@@ -10,8 +10,8 @@ use crate::net::recognize::Side;
 use crate::net::relay::{MessageHash, RelayOutcome, WatchedRequest};
 use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
 use crate::state::State;
+use crate::state::connection::copies::{CopyStatus, SuspectedPdu};
 use crate::state::connection::{Connection, PendingRequest, is_workload_api};
-use crate::state::copies::{CopyStatus, SuspectedPdu};
 use crate::util::pdu::{Direction, PduId};
 
 /// Determines and records the status of a new PDU, and returns whether the PDU has to be diagnosed. If a proxy may

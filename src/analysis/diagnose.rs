@@ -30,10 +30,14 @@ use crate::net::pdus::{ForwardedHeader, PduKind};
 use crate::net::recognize::{Side, expects_no_response};
 use crate::schema::messages::*;
 use crate::schema::{self, Direction, MessageSpec};
+use crate::state::State;
+use crate::state::cluster::raft;
 use crate::state::connection::{PendingRequest, ThrottleDoubt};
 use crate::state::latency::tracker::MessageTimes;
-use crate::state::update::{accounts, apply_message, latency, progress};
-use crate::state::{State, raft};
+use crate::state::latency::update_latency;
+use crate::state::partition::update_accounts;
+use crate::state::partition::update_progress;
+use crate::state::update::apply_message;
 use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
 
@@ -155,7 +159,7 @@ fn track_exchange(
     if summary.kind == PduKind::Stray {
         state.connection_mut(id).latency.wire.has_missing_bytes = true;
     } else if let Some(exchange) = &new_pdu.exchange {
-        latency::on_exchange_end(exchange, Some(pending.first_byte_at), id, receiver, pdu_ref, state);
+        update_latency::on_exchange_end(exchange, Some(pending.first_byte_at), id, receiver, pdu_ref, state);
     } else if let Some(request) = new_exchange(summary, new_pdu, pdu, pending) {
         let mut exchange = request.exchange;
         let (key, _) = exchange.api;
@@ -164,15 +168,15 @@ fn track_exchange(
             last_byte: pdu.frame.time,
         };
         let connection = state.connection_mut(id);
-        exchange.fact.shares_segment = latency::on_request(key, times, connection);
+        exchange.fact.shares_segment = update_latency::on_request(key, times, connection);
 
         if expects_response {
             connection.exchanges.add_request(request.correlation_id, exchange);
         } else if connection.exchanges.next_expected().is_none() {
-            latency::on_exchange_end(&exchange, None, id, pdu.sender, pdu_ref, state);
+            update_latency::on_exchange_end(&exchange, None, id, pdu.sender, pdu_ref, state);
         }
     } else if summary.kind == PduKind::Message && summary.direction == Direction::Response {
-        latency::on_unmatched_response(id, receiver, pdu_ref, state);
+        update_latency::on_unmatched_response(id, receiver, pdu_ref, state);
     }
 }
 
@@ -500,14 +504,14 @@ impl<'a> MessageContext<'a> {
             self.record_fetch_offsets(state);
         } else if id == FETCH_RESPONSE.id {
             self.record_lags(state);
-            latency::on_follower_response(self.partitions, self.pdu.connection, state);
+            update_latency::on_follower_response(self.partitions, self.pdu.connection, state);
         } else if id == PRODUCE_RESPONSE.id {
             self.record_produced_offsets(state);
         }
     }
 
     fn record_fetch_offsets(&self, state: &mut State) {
-        latency::on_follower_fetch(self.partitions, self.pdu.connection, self.pdu.frame.time, state);
+        update_latency::on_follower_fetch(self.partitions, self.pdu.connection, self.pdu.frame.time, state);
 
         let connection = state.connection_mut(self.pdu.connection);
         for partition in self.partitions {
@@ -534,9 +538,9 @@ impl<'a> MessageContext<'a> {
         let response = PduRef::new(self.new_pdu.id, self.pdu.frame);
         let request = exchange.fact.info.produce();
 
-        progress::on_produce_response(self.partitions, response, client, server, request, state);
+        update_progress::on_produce_response(self.partitions, response, client, server, request, state);
         if request.is_some_and(|request| request.is_acks_all) {
-            latency::find_slowest_follower(self.partitions, self.pdu.connection, exchange.sent_at, state);
+            update_latency::find_slowest_follower(self.partitions, self.pdu.connection, exchange.sent_at, state);
         }
     }
 }
@@ -551,7 +555,7 @@ fn check_and_apply(
 ) -> RequestInfo {
     checks::on_message(&Context::new(facts, exchange, state), engine);
     if !engine.skips_report {
-        accounts::apply(facts, state);
+        update_accounts::apply(facts, state);
     }
     let info = apply_message(facts, state);
     if !state.transitions.is_empty() && !engine.skips_messages {

@@ -12,7 +12,7 @@ use crate::diagnosis::recorder::Recorder;
 use crate::net::dns::DnsResponse;
 use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
 use crate::state::State;
-use crate::state::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName};
+use crate::state::connection::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName};
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::{ConnectionId, FrameRef};
 

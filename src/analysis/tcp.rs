@@ -9,7 +9,7 @@ use crate::net::streams::{TcpStream, TrackedSegment};
 use crate::net::tcp::{TcpFrame, TcpHeader};
 use crate::net::tcp_timing::TimedSegment;
 use crate::state::State;
-use crate::state::update::latency;
+use crate::state::latency::update_latency;
 use crate::util::pdu::{ConnectionId, FrameRef};
 
 /// The segment whose payload is being dissected.
@@ -174,7 +174,7 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
         sender: tracked.sender,
         scale,
     };
-    latency::on_tcp_segment(id, &timed, state);
+    update_latency::on_tcp_segment(id, &timed, state);
 }
 
 /// Whether a segment changes anything that the checks or the report look at. Most segments do not.

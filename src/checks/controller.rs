@@ -21,7 +21,7 @@ use crate::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE, BROKER_HEARTBEAT_RESPONSE, BROKER_REGISTRATION_RESPONSE, DESCRIBE_QUORUM_RESPONSE,
     FETCH_RESPONSE, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE, VOTE_RESPONSE,
 };
-use crate::state::quorum::Leader;
+use crate::state::cluster::quorum::Leader;
 use crate::thresholds::{BRIEF, PATIENCE};
 use crate::util::name::NameKind;
 use crate::util::time::TimeDelta;

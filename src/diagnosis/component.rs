@@ -6,7 +6,7 @@ use crate::facts::errors::TopicPartition;
 use crate::state::State;
 use crate::util::name::{Endpoint, Name};
 
-pub(crate) use crate::state::reader_account::ReaderId;
+pub(crate) use crate::state::partition::reader_account::ReaderId;
 
 /// The kinds of components. A failure spreads from earlier kinds to later ones, so the report has them in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]

@@ -15,7 +15,7 @@ use super::stats_tree::OpenStatsTree;
 use super::sys;
 use crate::report::statistics::{PduStats, ROOTS};
 use crate::schema;
-use crate::state::copies::CopyStatus;
+use crate::state::connection::copies::CopyStatus;
 use crate::util::time::{TimeDelta, Timestamp};
 
 // The shim allocates the memory for a `PduStats`, and never drops it.

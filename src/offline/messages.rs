@@ -14,7 +14,7 @@ use crate::export::message::Message;
 use crate::net::recognize::expects_no_response;
 use crate::report::NotRead;
 use crate::state::State;
-use crate::state::copies::OriginalsOnly;
+use crate::state::connection::copies::OriginalsOnly;
 use crate::util::pdu::{ConnectionId, Direction, PduId};
 
 /// The memory in bytes that the messages behind a request may take while it waits for its response.

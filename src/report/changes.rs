@@ -4,7 +4,7 @@ use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::facts::quorum::VoterChange;
 use crate::state::State;
 use crate::state::changes::{BrokerChange, Change, ElectionRound, GroupChange};
-use crate::state::process::BrokerProcess;
+use crate::state::cluster::process::BrokerProcess;
 
 /// The sentence for a change. Returns `None` if a rule reports the change instead, or if its process was evicted.
 pub(crate) fn describe(change: Change, state: &State) -> Option<Sentence> {

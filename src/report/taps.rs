@@ -9,7 +9,7 @@ use super::tables::table::Table;
 use super::{DetailCollectors, Report, diagnosis_table};
 use crate::analysis::Analysis;
 use crate::diagnosis::fold::Diagnosis;
-use crate::state::copies::OriginalsOnly;
+use crate::state::connection::copies::OriginalsOnly;
 
 /// The index of the text report. The indexes before it are those of the tables.
 pub const REPORT_TAP: usize = TABLES.len();

@@ -4,9 +4,9 @@
 //! lane of the timeline needs it, because the finding says more. For a repeated change only the PDU is stored, so that
 //! a filter can count it.
 
-use super::process::ProcessId;
 use crate::facts::client::ClientKey;
 use crate::facts::quorum::{Vote, VoterChange};
+use crate::state::cluster::process::ProcessId;
 use crate::util::bounded::BoundedMap;
 use crate::util::cursor::SearchCursor;
 use crate::util::name::Name;

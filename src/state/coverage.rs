@@ -1,6 +1,6 @@
 //! The extent of a capture, and the parts of it that could not be analyzed.
 
-use super::connection::Connection;
+use crate::state::connection::Connection;
 use crate::util::name::Endpoint;
 use crate::util::time::Timestamp;
 

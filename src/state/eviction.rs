@@ -2,10 +2,10 @@
 
 use foldhash::HashSet;
 
-use super::State;
-use super::broker::Broker;
-use super::lags::FetchLags;
-use super::latency::Timings;
+use crate::state::State;
+use crate::state::cluster::broker::Broker;
+use crate::state::latency::Timings;
+use crate::state::partition::lags::FetchLags;
 use crate::util::pdu::{ConnectionId, PduId};
 
 /// The budget of in-flight requests that all connections share. In a capture without responses, every request stays in

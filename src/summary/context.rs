@@ -1,7 +1,7 @@
 //! The data from other messages that a summary may use.
 
 use crate::state::State;
-use crate::state::appends::Append;
+use crate::state::partition::appends::Append;
 use crate::util::name::NameTable;
 use crate::util::pdu::PduId;
 

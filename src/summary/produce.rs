@@ -10,7 +10,7 @@ use crate::decode::records::OffsetRange;
 use crate::facts::partitions::partition_key;
 use crate::schema::messages::{PRODUCE_REQUEST as REQUEST, PRODUCE_RESPONSE as RESPONSE};
 use crate::schema::values::{ACKS, ValueNames};
-use crate::state::appends::Append;
+use crate::state::partition::appends::Append;
 use crate::util::text::write_number;
 
 const REQUEST_PARTITIONS: PartitionFields = PartitionFields {

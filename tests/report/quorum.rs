@@ -1,6 +1,6 @@
 //! Tests the state of the quorum at the end of a recording.
 
-use kraft::internals::state::quorum::QuorumRole;
+use kraft::internals::state::cluster::quorum::QuorumRole;
 
 use crate::support::corpus::{captures, name};
 use crate::support::dissection::{DissectedCapture, dissect_capture};

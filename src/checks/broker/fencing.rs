@@ -17,10 +17,10 @@ use crate::facts::message::MessageContent;
 use crate::facts::registration::HeartbeatRequest;
 use crate::schema::messages::FETCH_REQUEST;
 use crate::state::State;
-use crate::state::broker::{BrokerStatus, LastHeartbeat};
-use crate::state::heartbeat::SessionEnd;
-use crate::state::life_cycle::Unfencing;
-use crate::state::status::ProcessStatus;
+use crate::state::cluster::broker::{BrokerStatus, LastHeartbeat};
+use crate::state::cluster::heartbeat::SessionEnd;
+use crate::state::cluster::life_cycle::Unfencing;
+use crate::state::cluster::status::ProcessStatus;
 use crate::thresholds::{PATIENCE, REPEATED};
 use crate::util::pdu::{PduId, PduRef};
 

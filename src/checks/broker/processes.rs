@@ -8,7 +8,7 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::{Evidence, rules};
 use crate::diagnosis::sentence::say;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
-use crate::state::broker::{AcceptedRegistration, Broker};
+use crate::state::cluster::broker::{AcceptedRegistration, Broker};
 use crate::util::time::TimeDelta;
 
 rules! {

@@ -10,8 +10,8 @@ use crate::diagnosis::sentence::{Extent, say};
 use crate::facts::errors::TopicPartition;
 use crate::facts::replicas::NO_LEADER;
 use crate::state::State;
-use crate::state::life_cycle::MAX_LIFE_CYCLES;
-use crate::state::replicas::{IsrSource, OutOfSyncReplica, PartitionChange};
+use crate::state::cluster::life_cycle::MAX_LIFE_CYCLES;
+use crate::state::partition::replicas::{IsrSource, OutOfSyncReplica, PartitionChange};
 use crate::thresholds::{BRIEF, METADATA_AGE, PATIENCE};
 
 rules! {

@@ -15,8 +15,8 @@ use crate::facts::registration::RegistrationOrigin;
 use crate::schema::Direction;
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
-use crate::state::broker::RegistrationAttempt;
 use crate::state::cluster::Cluster;
+use crate::state::cluster::broker::RegistrationAttempt;
 use crate::util::name::Endpoint;
 use crate::util::pdu::PduId;
 

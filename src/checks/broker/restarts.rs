@@ -8,8 +8,8 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
 use crate::state::State;
-use crate::state::life_cycle::LifeCycleSteps;
-use crate::state::starts::{StartSeries, StartStage};
+use crate::state::cluster::life_cycle::LifeCycleSteps;
+use crate::state::cluster::starts::{StartSeries, StartStage};
 use crate::thresholds::{FAILED_START, REPEATED};
 
 rules! {

@@ -10,10 +10,10 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, say};
 use crate::state::State;
-use crate::state::broker::BrokerStatus;
+use crate::state::cluster::broker::BrokerStatus;
+use crate::state::cluster::process::ProcessId;
+use crate::state::cluster::status::ProcessStatus;
 use crate::state::occurrences::Occurrences;
-use crate::state::process::ProcessId;
-use crate::state::status::ProcessStatus;
 use crate::thresholds::PATIENCE;
 use crate::util::pdu::FindingId;
 

@@ -19,7 +19,7 @@ use crate::schema::messages::PRODUCE_REQUEST;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
 use crate::state::partition::ProducedPartition;
-use crate::state::producer_account::{Duplicates, ProducerAccount};
+use crate::state::partition::producer_account::{Duplicates, ProducerAccount};
 use crate::util::pdu::PduRef;
 use crate::util::time::Timestamp;
 

@@ -11,7 +11,7 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::{Rule, rules};
 use crate::diagnosis::sentence::{Extent, Sentence, measured, say};
 use crate::facts::errors::TopicPartition;
-use crate::state::reader_account::{ReaderChange, ReaderId, ReaderKey};
+use crate::state::partition::reader_account::{ReaderChange, ReaderId, ReaderKey};
 use crate::thresholds::{MANY_DELIVERIES, PATIENCE, STALE};
 use crate::util::pdu::PduRef;
 

@@ -21,9 +21,9 @@ use crate::net::tcp::seen;
 use crate::schema::messages::PRODUCE_REQUEST;
 use crate::schema::removed_in_kafka_4;
 use crate::state::State;
+use crate::state::connection::server::ServerKind;
 use crate::state::connection::{Connection, SaslTurn, is_workload_api};
 use crate::state::occurrences::Occurrences;
-use crate::state::server::ServerKind;
 use crate::thresholds::{EPISODE_GAP, REPEATED, SAME_EVENT};
 use crate::util::pdu::FindingId;
 

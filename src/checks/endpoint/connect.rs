@@ -11,10 +11,10 @@ use crate::diagnosis::sentence::{Extent, Sentence, say};
 use crate::net::ports::{is_common_broker_port, resembles_default_port};
 use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
 use crate::state::State;
-use crate::state::advertised::AdvertisedBroker;
-use crate::state::encrypted::BootstrapContact;
+use crate::state::connection::advertised::AdvertisedBroker;
+use crate::state::connection::encrypted::BootstrapContact;
+use crate::state::connection::server::ServerKind;
 use crate::state::occurrences::Occurrences;
-use crate::state::server::ServerKind;
 use crate::thresholds::{
     BRIEF, LATE_RESPONSE, NODE_RETRY_INTERVAL, PATIENCE, REPEATED, RESTART, SAME_EVENT, WRONG_ADDRESS,
 };

@@ -8,7 +8,7 @@ use crate::checks::context::{EventContext, NetworkEvent};
 use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
 use crate::net::tls::TlsEvent;
 use crate::net::tls_session::{MAX_SHORT_RECORD, TlsSession};
-use crate::state::encrypted::first_label;
+use crate::state::connection::encrypted::first_label;
 use crate::thresholds::{
     CLOSE_AFTER_REJECTION, FAILED_AUTHENTICATION_DELAY, HANG, LATE_RESPONSE, RECONNECT, SHORTEST_CONNECT_TIMEOUT,
 };

@@ -16,7 +16,7 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::Rule;
 use crate::net::ports::{is_common_broker_port, may_be_typo_of, resembles_default_port};
 use crate::state::State;
-use crate::state::server::ServerKind;
+use crate::state::connection::server::ServerKind;
 use crate::thresholds::{REPEATED, WRONG_ADDRESS};
 use crate::util::name::Endpoint;
 use crate::util::time::TimeDelta;

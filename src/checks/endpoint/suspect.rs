@@ -6,8 +6,8 @@
 use crate::checks::context::EventContext;
 use crate::net::ports::{may_be_typo_of, resembles_default_port};
 use crate::net::tcp::seen;
+use crate::state::connection::server::ServerKind;
 use crate::state::occurrences::Occurrences;
-use crate::state::server::ServerKind;
 use crate::thresholds::PATIENCE;
 
 /// A server to which a connection fails.

@@ -21,7 +21,7 @@ use crate::state::group::{CommitTrend, LagTrend};
 use crate::state::latency::breakdown::{ConnectionRole, Phase};
 use crate::state::occurrences::Occurrences;
 use crate::state::partition::ConsumedPartition;
-use crate::state::reader_account::ReaderId;
+use crate::state::partition::reader_account::ReaderId;
 use crate::thresholds::{BRIEF, REPEATED, STALE};
 use crate::util::name::Name;
 use crate::util::pdu::PduRef;

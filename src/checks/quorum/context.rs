@@ -5,7 +5,7 @@ use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::Episode;
 use crate::facts::quorum::{QuorumContent, QuorumMessage};
 use crate::state::State;
-use crate::state::quorum::{NodeState, Quorum};
+use crate::state::cluster::quorum::{NodeState, Quorum};
 use crate::util::name::Name;
 
 /// A message about a quorum, its cluster, and what was known about the quorum before.

@@ -10,8 +10,8 @@ use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
 use crate::facts::quorum::{self, LeaderAndEpoch, QuorumContent, Vote};
 use crate::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_RESPONSE};
-use crate::state::quorum::{Leader, LeaderUpdate, NodeState, Quorum, Resignation};
-use crate::state::raft::{follows_another_leader, named_leader, resigned_leader};
+use crate::state::cluster::quorum::{Leader, LeaderUpdate, NodeState, Quorum, Resignation};
+use crate::state::cluster::raft::{follows_another_leader, named_leader, resigned_leader};
 use crate::thresholds::{EPISODE_GAP, MANY_LEADER_CHANGES};
 use crate::util::pdu::PduId;
 

@@ -10,8 +10,8 @@ use crate::diagnosis::sentence::{Argument, say};
 use crate::facts::quorum::QuorumContent;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE};
 use crate::state::State;
-use crate::state::quorum::{NodeState, Quorum, SnapshotFetch};
-use crate::state::raft::{fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
+use crate::state::cluster::quorum::{NodeState, Quorum, SnapshotFetch};
+use crate::state::cluster::raft::{fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
 use crate::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT};
 use crate::util::name::Endpoint;
 

@@ -9,7 +9,7 @@ use crate::facts::quorum::QuorumContent;
 use crate::facts::versions::Release;
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::values;
-use crate::state::raft::log_fetch;
+use crate::state::cluster::raft::log_fetch;
 use crate::util::name::NameKind;
 
 rules! {

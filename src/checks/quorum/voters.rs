@@ -9,8 +9,8 @@ use crate::facts::quorum::{QuorumContent, VoterChange};
 use crate::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE, CONTROLLER_REGISTRATION_REQUEST, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE,
 };
-use crate::state::quorum::ControllerRegistrations;
-use crate::state::raft::MANY_REGISTRATION_ATTEMPTS;
+use crate::state::cluster::quorum::ControllerRegistrations;
+use crate::state::cluster::raft::MANY_REGISTRATION_ATTEMPTS;
 
 rules! {
     event VOTER_ADDED = "voter_added", Note, Response, "Voter was added";

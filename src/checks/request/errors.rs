@@ -24,7 +24,7 @@ use crate::schema::messages::{
 use crate::state::State;
 use crate::state::connection::{Connection, is_regular_api};
 use crate::state::occurrences::Occurrences;
-use crate::state::topic::UNKNOWN_TOPIC;
+use crate::state::partition::topic::UNKNOWN_TOPIC;
 use crate::thresholds::{BRIEF, GIVING_UP, LONG, PATIENCE, REPEATED};
 use crate::util::pdu::FindingId;
 use crate::util::time::TimeDelta;

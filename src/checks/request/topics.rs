@@ -11,7 +11,7 @@ use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::say;
 use crate::facts::errors::{ResponseError, TopicPartition};
 use crate::schema::messages::METADATA_RESPONSE;
-use crate::state::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
+use crate::state::partition::topic::{LEADER_NOT_AVAILABLE, PERSISTENT_ERRORS, UNKNOWN_TOPIC};
 use crate::thresholds::{BRIEF, LONG};
 use crate::util::name::Name;
 use crate::util::pdu::FindingId;

@@ -12,7 +12,7 @@ use crate::epan::convert::nstime;
 use crate::epan::registry::HeaderField;
 use crate::epan::sys;
 use crate::schema::Direction;
-use crate::state::copies::CopyStatus;
+use crate::state::connection::copies::CopyStatus;
 use crate::util::time::TimeDelta;
 
 impl Painter<'_> {

@@ -19,7 +19,7 @@ use crate::report::{NotRead, NotReadReason};
 use crate::schema::Direction;
 use crate::schema::messages::PRODUCE_RESPONSE;
 use crate::state::State;
-use crate::state::copies::{CopyStatus, OriginalsOnly};
+use crate::state::connection::copies::{CopyStatus, OriginalsOnly};
 use crate::state::coverage::count_with_example;
 use crate::util::bounded::BoundedMap;
 use crate::util::pdu::{ConnectionId, PduId};

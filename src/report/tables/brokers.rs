@@ -14,11 +14,11 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION};
-use crate::state::broker::BrokerStatus;
 use crate::state::changes::{BrokerChange, Change};
-use crate::state::heartbeat::SessionEnd;
-use crate::state::process::{BrokerProcess, MAX_PROCESSES, ProcessId, RegistrationStatus};
-use crate::state::status::ProcessStatus;
+use crate::state::cluster::broker::BrokerStatus;
+use crate::state::cluster::heartbeat::SessionEnd;
+use crate::state::cluster::process::{BrokerProcess, MAX_PROCESSES, ProcessId, RegistrationStatus};
+use crate::state::cluster::status::ProcessStatus;
 use crate::util::name::{Name, RedactableText};
 use crate::util::pdu::{Direction, FrameRef};
 use crate::util::time::{TimeDelta, Timestamp};

@@ -18,7 +18,7 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
-use crate::state::reader_account::ReaderAccount;
+use crate::state::partition::reader_account::ReaderAccount;
 use crate::util::name::Name;
 use crate::util::pdu::Direction;
 use crate::util::time::Timestamp;

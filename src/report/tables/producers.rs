@@ -16,7 +16,7 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::PRODUCE_REQUEST;
-use crate::state::producer_account::ProducerAccount;
+use crate::state::partition::producer_account::ProducerAccount;
 use crate::util::name::Name;
 use crate::util::pdu::Direction;
 

@@ -20,8 +20,8 @@ use crate::schema::messages::{
 };
 use crate::state::State;
 use crate::state::changes::{Change, ChangeId, ElectionRound};
-use crate::state::quorum::QuorumRole;
-use crate::state::quorum_node::{QuorumNode, QuorumNodeId};
+use crate::state::cluster::quorum::QuorumRole;
+use crate::state::cluster::quorum_node::{QuorumNode, QuorumNodeId};
 use crate::util::name::{Endpoint, RedactableText};
 use crate::util::pdu::{Direction, FrameRef};
 use crate::util::time::Timestamp;

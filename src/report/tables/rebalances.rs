@@ -11,7 +11,7 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::state::State;
-use crate::state::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
+use crate::state::group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
 use crate::util::name::{Name, RedactableText};
 use crate::util::time::{TimeDelta, Timestamp};
 

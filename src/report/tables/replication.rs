@@ -15,7 +15,7 @@ use crate::report::rows::{
     Column, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, to_total, total,
 };
 use crate::report::selection::TappedPdu;
-use crate::state::reader_account::ReaderAccount;
+use crate::state::partition::reader_account::ReaderAccount;
 use crate::util::name::Endpoint;
 use crate::util::time::Timestamp;
 

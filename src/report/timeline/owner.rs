@@ -6,9 +6,9 @@ use crate::diagnosis::fold::EntryGroup;
 use crate::diagnosis::sentence::{Argument, Sentence, say};
 use crate::report::entry::build_text;
 use crate::state::State;
-use crate::state::process::ProcessId;
-use crate::state::quorum::QuorumRole;
-use crate::state::quorum_node::QuorumNodeId;
+use crate::state::cluster::process::ProcessId;
+use crate::state::cluster::quorum::QuorumRole;
+use crate::state::cluster::quorum_node::QuorumNodeId;
 use crate::util::name::{Endpoint, Name, RedactableText};
 use crate::util::time::TimeDelta;
 

@@ -7,6 +7,7 @@ pub(crate) mod breakdown;
 pub(crate) mod followers;
 pub(crate) mod patterns;
 pub(crate) mod tracker;
+pub(crate) mod update_latency;
 
 use self::breakdown::{BreakdownKey, LatencyBreakdown};
 use self::followers::FollowerAcks;

@@ -1,0 +1,358 @@
+//! The state of the clients of brokers: producers, consumers and admin tools.
+
+pub(super) mod update_client;
+
+use smallvec::SmallVec;
+
+use crate::facts::client::ClientKey;
+use crate::facts::group::MemberId;
+use crate::facts::group::MemberTimeouts;
+use crate::facts::library::Library;
+use crate::facts::metadata::BrokerList;
+use crate::state::occurrences::Occurrences;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId, PduRef};
+use crate::util::time::{TimeDelta, Timestamp};
+
+/// The maximum number of clients that are stored, and of transactional ids.
+const MAX_CLIENTS: usize = 100_000;
+/// The maximum number of clients whose [`OutdatedRequests`] are stored.
+const MAX_OUTDATED_CLIENTS: usize = 1_000;
+/// The number of connections that are stored per client. The newest are kept, and open ones are preferred.
+pub(super) const MAX_CONNECTIONS: usize = 8;
+
+/// The state of one client, which is identified by its host and its client id.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Client {
+    /// The most recent connections, newest first.
+    pub(crate) connections: SmallVec<[ConnectionId; MAX_CONNECTIONS]>,
+    /// The topic in the last Metadata request that named exactly one.
+    pub(crate) topic: Option<Name>,
+    /// The last group whose coordinator or offsets the client has requested.
+    pub(crate) coordinator_group: Option<Name>,
+    /// The `transactional.id`.
+    pub(crate) transactional_id: Option<Name>,
+    /// The latest run of Metadata requests without long pauses.
+    pub(crate) bootstrap: Option<BootstrapAttempts>,
+    /// The group membership, if the client has sent a request to a group.
+    pub(crate) membership: Option<Membership>,
+    /// The client library, according to the last ApiVersions request.
+    pub(crate) library: Library,
+    /// The time at which the client last began to use a connection.
+    pub(crate) connected_at: Timestamp,
+    /// The brokers in the last Metadata response.
+    pub(crate) brokers: Option<BrokerList>,
+    /// The cluster id in the first Metadata response.
+    pub(crate) cluster: Option<Name>,
+    /// Set if a later Metadata response had another cluster id.
+    pub(crate) other_cluster: Option<Box<OtherCluster>>,
+    /// Whether the client has obtained a producer id or a coordinator, and so is not just a tool that inspects the
+    /// cluster.
+    pub(crate) has_producer_id_or_coordinator: bool,
+    /// Whether a server has responded to more than ApiVersions and SASL authentication.
+    pub(crate) is_served: bool,
+    /// The controller listener that has responded to the client's ApiVersions requests, and those responses.
+    pub(crate) controller_contact: Option<Box<(Endpoint, Occurrences<PduRef>)>>,
+    /// The Fetch responses to the client.
+    pub(crate) fetches: Option<FetchHistory>,
+    /// The last PDU that ended a transaction of the client: an EndTxn request or an InitProducerId response.
+    pub(crate) transaction_end: PduId,
+    /// For a broker: the last request that it forwarded to a controller, if that was rejected.
+    pub(crate) rejected_forward: Option<RejectedForward>,
+}
+
+impl Client {
+    /// Records the cluster id in a Metadata response.
+    pub(crate) fn record_cluster_id(&mut self, id: Name, response: PduRef) {
+        let first_id = *self.cluster.get_or_insert(id);
+        if id != first_id && self.other_cluster.is_none() {
+            self.other_cluster = Some(Box::new(OtherCluster {
+                id,
+                first_response: response,
+                last_produced: [None; 2],
+                topic_in_both: None,
+            }));
+        }
+    }
+
+    /// Records that the client has produced to `topic` on a broker of `cluster`. Only matters if it sees two clusters.
+    pub(crate) fn record_produce(&mut self, topic: Name, cluster: Option<Name>) {
+        let Some(other) = &mut self.other_cluster else { return };
+        let index = if cluster == self.cluster {
+            0
+        } else if cluster == Some(other.id) {
+            1
+        } else {
+            return;
+        };
+        other.last_produced[index] = Some(topic);
+        if other.last_produced == [Some(topic); 2] {
+            other.topic_in_both.get_or_insert(topic);
+        }
+    }
+
+    /// The client's group, or `None` unless it is a member of exactly one.
+    pub(crate) fn group(&self) -> Option<Name> {
+        self.membership?.group
+    }
+}
+
+/// The requests of a client in versions that Kafka 4 has removed, but that their server has accepted.
+#[derive(Clone, Debug)]
+pub(crate) struct OutdatedRequests {
+    /// The API keys in ascending order, each with the first such version.
+    pub(crate) apis: Vec<(i16, i16)>,
+    /// The requests.
+    pub(crate) requests: Occurrences<PduRef>,
+}
+
+impl Clients {
+    /// Records an accepted request of a client with an API key and a version that Kafka 4 has removed.
+    pub(crate) fn record_outdated(&mut self, client: ClientKey, (key, version): (i16, i16), request: PduRef) {
+        let Some(outdated) = self.outdated.get_mut(&client) else {
+            let first = OutdatedRequests {
+                apis: vec![(key, version)],
+                requests: Occurrences::once(request),
+            };
+            self.outdated.insert(client, first);
+            return;
+        };
+        outdated.requests.record(request);
+        if let Err(index) = outdated.apis.binary_search_by_key(&key, |(known, _)| *known) {
+            outdated.apis.insert(index, (key, version));
+        }
+    }
+}
+
+/// The Fetch responses that a consumer has received.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FetchHistory {
+    /// The last response.
+    pub(crate) last: PduRef,
+    /// The connection of the last response; `None` after an error, when the consumer may move to another broker.
+    pub(crate) connection: Option<ConnectionId>,
+    /// The longest time between two responses.
+    pub(crate) longest_pause: TimeDelta,
+}
+
+/// A second cluster from which a client gets Metadata responses.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OtherCluster {
+    /// The id of the second cluster.
+    pub(crate) id: Name,
+    /// The first Metadata response with that id.
+    pub(crate) first_response: PduRef,
+    /// The topic that the client last produced to in the first cluster, and in the second.
+    pub(crate) last_produced: [Option<Name>; 2],
+    /// A topic that the client has produced to in both clusters.
+    pub(crate) topic_in_both: Option<Name>,
+}
+
+/// A run of Metadata requests with which a client tries to find the brokers.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BootstrapAttempts {
+    /// The time of the first response.
+    pub(crate) began: Timestamp,
+    /// The time of the last response.
+    pub(crate) last_at: Timestamp,
+    /// The number of responses.
+    pub(crate) count: u32,
+}
+
+impl BootstrapAttempts {
+    /// Whether a response at `now` continues the run. A working client refreshes its metadata less often than this.
+    pub(crate) fn is_ongoing(&self, now: Timestamp) -> bool {
+        now - self.last_at <= TimeDelta::from_secs(10)
+    }
+}
+
+/// A request that a broker has forwarded to a controller that is not the active one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RejectedForward {
+    /// The Envelope request.
+    pub(crate) request: PduId,
+    /// The controller that rejected the request.
+    pub(crate) server: Endpoint,
+    /// The time of the rejection.
+    pub(crate) began: Timestamp,
+}
+
+/// The state of a client as a group member. Several processes on one host may count as one client.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Membership {
+    /// The group; `None` if the client has used several.
+    group: Option<Name>,
+    /// The connection on which the client left without giving a reason, after a long time as a member.
+    leave_connection: Option<ConnectionId>,
+    /// The member id with which the client has last left.
+    pub(crate) left_as: Option<MemberId>,
+    /// The number of times that the client has joined.
+    pub(crate) join_count: u32,
+    /// Whether the client has ever rejoined on the connection in `leave_connection`.
+    has_rejoined: bool,
+    /// Whether the group lacks something that the client needs, such as the source topics of a streams application.
+    is_waiting: bool,
+    /// The time from which the membership counts as stable, unless something happens before.
+    stable_from: Option<Timestamp>,
+}
+
+impl Membership {
+    /// Returns the membership after a request to `group`. `previous` is `None` for the client's first such request.
+    pub(crate) fn after_request(previous: Option<Membership>, group: Name) -> Membership {
+        let Some(mut membership) = previous else {
+            return Membership {
+                group: Some(group),
+                leave_connection: None,
+                left_as: None,
+                join_count: 0,
+                has_rejoined: false,
+                is_waiting: false,
+                stable_from: None,
+            };
+        };
+        if membership.group != Some(group) {
+            membership.group = None;
+        }
+        membership
+    }
+
+    /// Whether the client has left on `connection`, and has left and rejoined like this before.
+    pub(crate) fn is_in_rejoin_loop(&self, connection: ConnectionId) -> bool {
+        self.leave_connection == Some(connection) && self.has_rejoined
+    }
+
+    /// Whether the client has left without giving a reason, after a long time as a member, and has not rejoined yet.
+    pub(crate) const fn has_left_without_reason(&self) -> bool {
+        self.leave_connection.is_some()
+    }
+
+    /// Records a request to join the group.
+    pub(crate) fn on_join_request(&mut self, connection: ConnectionId) {
+        if self.leave_connection == Some(connection) {
+            self.leave_connection = None;
+            self.has_rejoined = true;
+        }
+    }
+
+    /// Records a successful join. If the client calls `poll()` too late, that only shows after `max.poll.interval.ms`.
+    pub(crate) fn on_joined(&mut self, timeouts: MemberTimeouts, now: Timestamp) {
+        self.join_count = self.join_count.saturating_add(1);
+        if !self.is_waiting {
+            self.stable_from = Some(now + timeouts.max_poll_interval() * 2);
+        }
+    }
+
+    /// Records that the client leaves the group.
+    ///
+    /// `unexplained_leave` is the connection of the request if the client gives no reason and was a member for long.
+    /// `is_poll_timeout` is set if the client has not called `poll()` in time.
+    pub(crate) fn on_leave(&mut self, unexplained_leave: Option<ConnectionId>, is_poll_timeout: bool, now: Timestamp) {
+        self.leave_connection = unexplained_leave;
+        if is_poll_timeout || !self.is_stable(now) {
+            self.stable_from = None;
+        }
+    }
+
+    /// Records that the coordinator has removed the client from the group.
+    pub(crate) const fn on_removed(&mut self) {
+        self.stable_from = None;
+    }
+
+    /// Records whether the group lacks something that the client needs.
+    pub(crate) fn set_waiting(&mut self, is_waiting: bool, now: Timestamp) {
+        if self.is_waiting != is_waiting {
+            self.is_waiting = is_waiting;
+            self.stable_from = if is_waiting { None } else { Some(now) };
+        }
+    }
+
+    /// Whether the client has stayed in its group long enough to count as a stable member.
+    pub(crate) fn is_stable(&self, now: Timestamp) -> bool {
+        self.stable_from.is_some_and(|stable_from| now >= stable_from)
+    }
+}
+
+/// The last producer that has initialized a transactional id.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TransactionalProducer {
+    /// The client.
+    pub(crate) client: ClientKey,
+    /// The InitProducerId response.
+    pub(crate) response: PduId,
+    /// Whether the previous producer with this transactional id was the same client.
+    pub(crate) is_repeated: bool,
+}
+
+/// The state of all clients.
+#[derive(Debug, Default)]
+pub(crate) struct Clients {
+    /// The clients, by host and client id.
+    pub(crate) all: BoundedMap<ClientKey, Client, MAX_CLIENTS>,
+    /// The transactional producers, by transactional id.
+    pub(crate) producers: BoundedMap<Name, TransactionalProducer, MAX_CLIENTS>,
+    /// For each client host and server, the last request that was lost on an idle connection.
+    pub(crate) lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, PduId), MAX_CLIENTS>,
+    /// The clients that use versions which Kafka 4 has removed.
+    pub(crate) outdated: BoundedMap<ClientKey, OutdatedRequests, MAX_OUTDATED_CLIENTS>,
+    /// The users that have authenticated with SASL.
+    pub(crate) users: BoundedMap<Name, (), MAX_CLIENTS>,
+    /// Whether any client has got beyond bootstrapping, and so has found a broker.
+    pub(crate) has_any_bootstrapped: bool,
+    /// The time of the last successful Produce or Fetch response to any client.
+    pub(crate) last_traffic_at: Option<Timestamp>,
+    /// Whether any client has found a group coordinator.
+    pub(crate) has_group_coordinator: bool,
+    /// The highest number of replicas that a partition has in any Metadata response.
+    pub(crate) max_replicas: usize,
+    /// Whether a Metadata response with an error has named a replica whose broker it does not list.
+    pub(crate) has_unlisted_broker: bool,
+    /// Whether any client has found a transaction coordinator.
+    pub(crate) has_transaction_coordinator: bool,
+    /// Whether any client has received Metadata responses from two clusters.
+    pub(crate) has_two_clusters: bool,
+    /// Whether a controller has ever rejected a forwarded request.
+    pub(crate) has_rejected_forwards: bool,
+}
+
+impl Clients {
+    /// The state of a client, or `None` if the client is unknown or was evicted.
+    pub(crate) fn get(&self, client: ClientKey) -> Option<&Client> {
+        self.all.get(&client)
+    }
+
+    /// The group membership of a client, or `None` if it has not sent a request to a group.
+    pub(crate) fn membership_mut(&mut self, client: ClientKey) -> Option<&mut Membership> {
+        self.all.get_mut(&client)?.membership.as_mut()
+    }
+
+    /// The number of entries that were evicted.
+    pub(crate) fn evicted(&self) -> u64 {
+        self.all.evictions() + self.producers.evictions() + self.lost_requests.evictions() + self.users.evictions()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_is_stable_after_two_poll_intervals() {
+        let at = Timestamp::from_millis;
+        let timeouts = MemberTimeouts {
+            session: None,
+            max_poll_interval: Some(TimeDelta::from_millis(20)),
+        };
+        let mut member = Membership::after_request(None, Name::MIN);
+        member.on_joined(timeouts, at(0));
+        assert!(!member.is_stable(at(39)) && member.is_stable(at(40)));
+        member.on_leave(None, false, at(50));
+        assert!(member.is_stable(at(51)), "a stable member may leave");
+        member.on_joined(timeouts, at(60));
+        member.on_leave(None, false, at(70));
+        assert!(!member.is_stable(at(1000)), "the member left too soon");
+        member.on_joined(timeouts, at(1000));
+        member.on_leave(None, true, at(2000));
+        assert!(!member.is_stable(at(3000)), "the member polled too late");
+    }
+}

@@ -1,0 +1,247 @@
+//! Updates the state from the messages with which a client bootstraps: Metadata, FindCoordinator and InitProducerId.
+
+use std::cell::OnceCell;
+
+use foldhash::HashSet;
+
+use super::{BootstrapAttempts, RejectedForward, TransactionalProducer};
+use crate::facts::message::{Facts, RequestInfo};
+use crate::facts::metadata::{self, BrokerList, TopicIdFields};
+use crate::facts::replicas::IsrUpdate;
+use crate::schema::error_codes::code;
+use crate::schema::messages::{CREATE_TOPICS_RESPONSE, FIND_COORDINATOR_REQUEST, OFFSET_FETCH_REQUEST};
+use crate::state::State;
+use crate::state::partition::replicas::IsrSource;
+use crate::state::partition::topic::{PERSISTENT_ERRORS, TopicSize, UNKNOWN_TOPIC};
+use crate::util::name::{Name, NameKind};
+use crate::util::time::TimeDelta;
+
+/// Applies a request that looks up a topic, a group or a transactional id. Returns the data to keep for its response.
+pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo {
+    let Some(name) = metadata::lookup_key(facts.kind.id, &facts.message, &state.names) else {
+        return RequestInfo::Other;
+    };
+    let client = state.clients.all.entry(facts.client);
+    match name.kind() {
+        NameKind::Topic => client.topic = Some(name),
+        NameKind::Group => client.coordinator_group = Some(name),
+        _ => client.transactional_id = Some(name),
+    }
+
+    if facts.kind.id == FIND_COORDINATOR_REQUEST.id || facts.kind.id == OFFSET_FETCH_REQUEST.id {
+        RequestInfo::Lookup(name)
+    } else {
+        RequestInfo::Other
+    }
+}
+
+/// Records the names of the topic ids in a response, and that newly created topics are no longer missing.
+/// Does nothing for a message without topic ids.
+pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
+    let Some(fields) = TopicIdFields::of(facts.kind.id) else {
+        return;
+    };
+    for (name, id) in fields.topics(&facts.message) {
+        if let Some(id) = id {
+            let topic = state.names.intern(NameKind::Topic, name);
+            state.names.record_topic_name(id, topic, facts.id);
+        }
+    }
+
+    if facts.kind.id == CREATE_TOPICS_RESPONSE.id && !state.failing_topics.is_empty() {
+        for created in facts
+            .errors
+            .successful_targets(facts.kind, &facts.message, &state.names)
+        {
+            state.failing_topics.remove(&(created.topic, UNKNOWN_TOPIC));
+        }
+    }
+}
+
+/// Applies a Metadata response: the addresses of the brokers, the cluster id, the ISRs, and the errors of topics.
+pub(crate) fn on_metadata_response(facts: &Facts, state: &mut State) {
+    for broker in metadata::brokers(&facts.message) {
+        state
+            .advertised
+            .record(broker.id, broker.host, broker.port, &state.names);
+    }
+    count_bootstrap_attempt(facts, state);
+    if facts.is_complete {
+        record_cluster(facts, state);
+        record_topic_sizes(facts, state);
+        record_isrs(facts, state);
+    }
+    update_failing_topics(facts, state);
+}
+
+/// Counts a response that tells a client where the brokers are.
+fn count_bootstrap_attempt(facts: &Facts, state: &mut State) {
+    /// Responses within this time count as one, because some clients send two requests at once.
+    const MIN_INTERVAL: TimeDelta = TimeDelta::from_millis(500);
+
+    let client = state.clients.all.entry(facts.client);
+    match &mut client.bootstrap {
+        Some(attempts) if attempts.is_ongoing(facts.now) && facts.errors.is_empty() => {
+            if facts.now - attempts.last_at >= MIN_INTERVAL {
+                attempts.last_at = facts.now;
+                attempts.count = attempts.count.saturating_add(1);
+            }
+        }
+        _ => {
+            client.bootstrap = Some(BootstrapAttempts {
+                began: facts.now,
+                last_at: facts.now,
+                count: 1,
+            });
+        }
+    }
+}
+
+/// Records the broker list and the cluster id of a Metadata response.
+fn record_cluster(facts: &Facts, state: &mut State) {
+    let client = state.clients.all.entry(facts.client);
+    client.brokers = Some(BrokerList::read(&facts.message, &state.names));
+
+    let Some(cluster) = metadata::cluster_id(&facts.message, &state.names) else {
+        return;
+    };
+    client.record_cluster_id(cluster, facts.pdu_ref());
+    state.clients.has_two_clusters |= client.other_cluster.is_some();
+    state.servers.all.entry(facts.server).metadata_cluster = Some(cluster);
+}
+
+/// Records the number of partitions of each topic in a Metadata response.
+fn record_topic_sizes(facts: &Facts, state: &mut State) {
+    let since = facts.pdu_ref();
+    for (topic, partitions) in metadata::partition_counts(&facts.message, &state.names) {
+        let before = state.topic_sizes.get(&topic).map(|known| known.partitions);
+        if before != Some(partitions) {
+            state.topic_sizes.insert(
+                topic,
+                TopicSize {
+                    partitions,
+                    since,
+                    before,
+                },
+            );
+        }
+    }
+}
+
+/// Records the replicas and the ISR of each partition in a Metadata response.
+fn record_isrs(facts: &Facts, state: &mut State) {
+    // The set is only built if a replica is out of sync, which is rare.
+    let live_brokers = OnceCell::<HashSet<i32>>::new();
+    let is_down = |id| {
+        let live = live_brokers.get_or_init(|| metadata::brokers(&facts.message).map(|broker| broker.id).collect());
+        !live.contains(&id)
+    };
+
+    for (topic, update) in IsrUpdate::from_metadata(&facts.message) {
+        let replica_count = update.replicas.as_ref().map_or(0, |replicas| replicas.len());
+        state.clients.max_replicas = state.clients.max_replicas.max(replica_count);
+        if !facts.errors.is_empty() {
+            state.clients.has_unlisted_broker |= update.replicas.iter().flatten().any(|id| is_down(*id));
+        }
+        if let Some(partition) = state
+            .replicas
+            .apply(&update, IsrSource::Metadata, facts.pdu_ref(), is_down)
+        {
+            partition
+                .topic
+                .get_or_insert_with(|| state.names.intern(NameKind::Topic, topic));
+        }
+    }
+}
+
+/// Records the persistent topic errors in a Metadata response, and removes those that its topics no longer have.
+fn update_failing_topics(facts: &Facts, state: &mut State) {
+    let mut failing: HashSet<(Name, i64)> = HashSet::default();
+    for error in facts.errors.with_code(PERSISTENT_ERRORS) {
+        let Some(topic) = error.topic else { continue };
+        state
+            .failing_topics
+            .get_or_insert_with((topic, error.code), || (facts.now, facts.id));
+        failing.insert((topic, error.code));
+    }
+    if state.failing_topics.is_empty() {
+        return;
+    }
+
+    let Some(fields) = TopicIdFields::of(facts.kind.id) else {
+        return;
+    };
+    for (name, _) in fields.topics(&facts.message) {
+        let topic = state.names.intern(NameKind::Topic, name);
+        for &code in PERSISTENT_ERRORS {
+            if !failing.contains(&(topic, code)) {
+                state.failing_topics.remove(&(topic, code));
+            }
+        }
+    }
+}
+
+/// Applies a FindCoordinator response.
+pub(crate) fn on_find_coordinator_response(facts: &Facts, state: &mut State) {
+    let RequestInfo::Lookup(key) = facts.request_info else {
+        return;
+    };
+    if let Some(coordinator) = metadata::coordinator(&facts.message) {
+        state
+            .advertised
+            .record(coordinator.id, coordinator.host, coordinator.port, &state.names);
+    }
+    count_bootstrap_attempt(facts, state);
+
+    let client = state.clients.all.entry(facts.client);
+    if !facts.errors.errors.is_empty() {
+        // A client without a coordinator has a good reason to request metadata again.
+        client.bootstrap = None;
+        return;
+    }
+    client.has_producer_id_or_coordinator = true;
+    if key.kind() == NameKind::Group {
+        state.clients.has_group_coordinator = true;
+    } else {
+        state.clients.has_transaction_coordinator = true;
+    }
+}
+
+/// Applies an InitProducerId response, which also ends any open transaction of the producer.
+pub(crate) fn on_init_producer_id_response(facts: &Facts, state: &mut State) {
+    let client = state.clients.all.entry(facts.client);
+    if facts.error_code() != Some(0) {
+        client.bootstrap = None;
+        return;
+    }
+    client.has_producer_id_or_coordinator = true;
+    client.transaction_end = facts.id;
+
+    let Some(transactional_id) = client.transactional_id else {
+        return;
+    };
+    let previous = state.clients.producers.get(&transactional_id);
+    let producer = TransactionalProducer {
+        client: facts.client,
+        response: facts.id,
+        is_repeated: previous.is_some_and(|previous| previous.client == facts.client),
+    };
+    state.clients.producers.insert(transactional_id, producer);
+}
+
+/// Applies the response to a request that a broker has forwarded. Of consecutive rejections, the first is kept.
+pub(crate) fn on_envelope_response(facts: &Facts, state: &mut State) {
+    const NOT_CONTROLLER: i64 = code("NOT_CONTROLLER");
+    let broker = state.clients.all.entry(facts.client);
+    match facts.request {
+        Some(request) if facts.error_code() == Some(NOT_CONTROLLER) => {
+            broker.rejected_forward.get_or_insert(RejectedForward {
+                request,
+                server: facts.server,
+                began: facts.now,
+            });
+            state.clients.has_rejected_forwards = true;
+        }
+        _ => broker.rejected_forward = None,
+    }
+}

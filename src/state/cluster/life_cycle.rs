@@ -1,0 +1,166 @@
+//! The life cycle of a broker id, across its processes and connections.
+//!
+//! A `Broker` only exists if its requests were captured, and there is one for each connection while the cluster is
+//! unknown. A life cycle also follows the brokers that only the metadata log shows.
+
+use smallvec::SmallVec;
+
+use super::broker::BrokerStatus;
+use crate::thresholds::FAILED_START;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::Name;
+use crate::util::pdu::PduRef;
+
+/// The maximum number of brokers that are followed. The largest clusters have some hundreds.
+pub(crate) const MAX_LIFE_CYCLES: usize = 2000;
+/// The number of incarnations that are remembered for each broker. Its request and its record show the same start.
+const MAX_INCARNATIONS: usize = 4;
+
+/// The life cycle of each broker, by `State::distinct_cluster` and broker id.
+pub(crate) type LifeCycles = BoundedMap<(Option<Name>, i32), LifeCycle, MAX_LIFE_CYCLES>;
+
+/// The unfencing of a broker.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Unfencing {
+    /// The PDU that shows it.
+    pub(crate) at: PduRef,
+    /// The start of the outage that it ends; `None` unless the broker was fenced while it was running.
+    pub(crate) down_since: Option<PduRef>,
+}
+
+/// The steps of a life cycle that one message or record shows.
+#[derive(Clone, Copy, Debug, PartialEq, Default)]
+pub(crate) struct LifeCycleSteps {
+    /// The unfencing of a new process that has gone on running.
+    pub(crate) completed_start: Option<Unfencing>,
+    /// The unfencing of a new process that has requested a shutdown at once.
+    pub(crate) aborted_start: Option<Unfencing>,
+    /// The unfencing of a process that is not new.
+    pub(crate) resumed: Option<Unfencing>,
+    /// Whether a new process has registered.
+    pub(crate) has_registered: bool,
+    /// Whether the broker is unfenced.
+    pub(crate) is_running: bool,
+}
+
+/// The life cycle of one broker.
+#[derive(Debug)]
+pub(crate) struct LifeCycle {
+    /// The status. A broker that is catching up counts as fenced.
+    pub(crate) status: BrokerStatus,
+    /// The first PDU that shows the status.
+    pub(crate) since: PduRef,
+    /// The last PDU that shows the status.
+    pub(crate) confirmed: PduRef,
+    /// Whether the broker is fenced, and was running until then.
+    pub(crate) is_down: bool,
+    /// The unfencing of a new process that has not yet shown that it goes on running.
+    pub(crate) fresh_start: Option<Unfencing>,
+    /// The offset in the metadata log that the broker had reached at its last heartbeat.
+    pub(in crate::state) reached_offset: i64,
+    /// Whether the broker has registered and has not been unfenced since.
+    is_starting: bool,
+    incarnations: SmallVec<[[u8; 16]; 1]>,
+}
+
+impl LifeCycle {
+    /// Starts the life cycle of a broker that is first seen in this PDU.
+    pub(in crate::state) fn new(at: PduRef) -> LifeCycle {
+        LifeCycle {
+            status: BrokerStatus::Unknown,
+            since: at,
+            confirmed: at,
+            is_down: false,
+            fresh_start: None,
+            reached_offset: 0,
+            is_starting: false,
+            incarnations: SmallVec::new(),
+        }
+    }
+
+    /// Applies an accepted registration. Returns `None` if the process is known.
+    pub(in crate::state) fn on_registration(&mut self, incarnation: [u8; 16], at: PduRef) -> Option<LifeCycleSteps> {
+        if self.incarnations.contains(&incarnation) {
+            return None;
+        }
+        if self.incarnations.len() == MAX_INCARNATIONS {
+            self.incarnations.remove(0);
+        }
+        self.incarnations.push(incarnation);
+        self.is_starting = true;
+        Some(LifeCycleSteps {
+            has_registered: true,
+            ..self.enter(BrokerStatus::Fenced, at)
+        })
+    }
+
+    /// Applies the status that a heartbeat or a record shows. Returns `None` if it says nothing new.
+    pub(in crate::state) fn on_status(&mut self, status: BrokerStatus, at: PduRef) -> Option<LifeCycleSteps> {
+        let previous = self.status;
+        let is_just_unfenced = self.is_just_unfenced(at);
+        match status {
+            // Both a record and a heartbeat response show the same unfencing.
+            BrokerStatus::Running if is_just_unfenced => None,
+            BrokerStatus::Running => Some(self.on_unfenced(at)),
+            BrokerStatus::ShuttingDown if is_just_unfenced => {
+                let aborted_start = self.fresh_start.take();
+                Some(LifeCycleSteps {
+                    aborted_start,
+                    ..self.enter(status, at)
+                })
+            }
+            BrokerStatus::Gone => Some(self.enter(status, at)),
+            _ if previous.is_stopping() => Some(self.enter(previous, at)),
+            BrokerStatus::ShuttingDown => Some(self.enter(status, at)),
+            _ => {
+                let steps = self.enter(BrokerStatus::Fenced, at);
+                self.is_down |= previous == BrokerStatus::Running;
+                Some(steps)
+            }
+        }
+    }
+
+    /// Applies a record that fences the broker.
+    pub(in crate::state) fn on_fencing_record(&mut self, at: PduRef) -> Option<LifeCycleSteps> {
+        match self.status {
+            BrokerStatus::ShuttingDown => return self.on_status(BrokerStatus::Gone, at),
+            // Only a running broker can be fenced by a record.
+            BrokerStatus::Unknown => self.status = BrokerStatus::Running,
+            _ => {}
+        }
+        self.on_status(BrokerStatus::Fenced, at)
+    }
+
+    /// Whether the broker has started, and was unfenced a moment before `now`.
+    pub(in crate::state) fn is_just_unfenced(&self, now: PduRef) -> bool {
+        self.fresh_start
+            .is_some_and(|start| now.time - start.at.time < FAILED_START)
+    }
+
+    fn on_unfenced(&mut self, at: PduRef) -> LifeCycleSteps {
+        let down_since = if self.is_down { Some(self.since) } else { None };
+        let unfencing = Some(Unfencing { at, down_since });
+        let mut steps = self.enter(BrokerStatus::Running, at);
+        if std::mem::take(&mut self.is_starting) {
+            self.fresh_start = unfencing;
+        } else {
+            steps.resumed = unfencing;
+        }
+        steps
+    }
+
+    /// Sets or confirms the status, which completes a fresh start.
+    fn enter(&mut self, status: BrokerStatus, at: PduRef) -> LifeCycleSteps {
+        if self.status != status {
+            self.status = status;
+            self.since = at;
+            self.is_down = false;
+        }
+        self.confirmed = at;
+        LifeCycleSteps {
+            completed_start: self.fresh_start.take(),
+            is_running: status == BrokerStatus::Running,
+            ..LifeCycleSteps::default()
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! The content of a cluster's metadata log, as far as it was captured.
+//!
+//! Several nodes fetch the same log, so a record may be captured many times. Each record is applied once, in offset
+//! order, and a node that fetches old records later changes nothing. The records of a snapshot describe the state at
+//! its end, so they all count as the last record before the end offset.
+
+use super::broker::BrokerStatus;
+use crate::facts::log::{LogEntry, LogRecord};
+use crate::facts::registration::RegistrationOrigin;
+use crate::facts::versions::MAX_FEATURES;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId};
+use crate::util::time::Timestamp;
+
+/// The maximum number of brokers that are stored per cluster.
+const MAX_BROKERS: usize = 100_000;
+
+/// The state of a broker according to the metadata log.
+#[derive(Clone, Debug)]
+pub struct BrokerRecord {
+    /// The incarnation id.
+    pub(crate) incarnation: [u8; 16],
+    /// The broker epoch.
+    pub epoch: i64,
+    /// The first listener of the broker, and the PDU with its registration record.
+    pub(crate) registered: (RegistrationOrigin, PduId),
+    /// Whether the broker is fenced.
+    pub(crate) fenced: bool,
+    /// Whether the broker is in controlled shutdown.
+    pub(crate) shutting_down: bool,
+    /// Whether the broker was unregistered.
+    pub unregistered: bool,
+    /// The offset of the last record about the broker.
+    pub(crate) offset: i64,
+    /// The PDU with the last record about the broker.
+    pub pdu: PduId,
+}
+
+impl BrokerRecord {
+    /// The status that the records add up to.
+    pub(crate) fn status(&self) -> BrokerStatus {
+        if self.unregistered {
+            BrokerStatus::Gone
+        } else if self.shutting_down {
+            BrokerStatus::ShuttingDown
+        } else if self.fenced {
+            BrokerStatus::Fenced
+        } else {
+            BrokerStatus::Running
+        }
+    }
+}
+
+/// The position up to which a metadata log has been applied. Several replicas fetch the same records.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LogProgress {
+    /// The offset after the last applied record.
+    next_offset: i64,
+    /// The connection of the last applied record, if that was part of a snapshot. All records of a snapshot count as
+    /// the same offset, so more of them may follow.
+    snapshot_connection: Option<ConnectionId>,
+}
+
+impl LogProgress {
+    /// Whether a record has not been applied yet.
+    pub(crate) fn is_new(&self, entry: &LogEntry, connection: ConnectionId) -> bool {
+        if entry.offset >= self.next_offset {
+            return true;
+        }
+        // The record may continue the snapshot that is being applied.
+        entry.in_snapshot
+            && self.snapshot_connection == Some(connection)
+            && entry.offset.checked_add(1) == Some(self.next_offset)
+    }
+
+    /// Moves past a record if it is new. Returns whether it was.
+    pub(crate) fn advance(&mut self, entry: &LogEntry, connection: ConnectionId) -> bool {
+        if !self.is_new(entry, connection) {
+            return false;
+        }
+        self.snapshot_connection = if entry.in_snapshot { Some(connection) } else { None };
+        self.next_offset = entry.offset.saturating_add(1);
+        true
+    }
+}
+
+/// The content of a cluster's metadata log.
+#[derive(Debug, Default)]
+pub struct MetadataLog {
+    /// The position up to which records have been applied.
+    pub(crate) progress: LogProgress,
+    /// The offset from which ISR changes have not been applied yet.
+    pub(crate) next_isr_offset: i64,
+    /// The first captured high watermark. The records before it are the state at that time, and not events.
+    pub(in crate::state) live_from: Option<i64>,
+    /// Whether any record was applied.
+    pub(in crate::state) has_records: bool,
+    /// Whether a broker has begun a controlled shutdown during the capture, and none was unfenced since.
+    pub(in crate::state) has_shutdown: bool,
+    /// The registered brokers, by id.
+    pub brokers: BoundedMap<i32, BrokerRecord, MAX_BROKERS>,
+    /// The finalized level of each feature, and the PDU with the record.
+    pub feature_levels: BoundedMap<Name, (i16, PduId), MAX_FEATURES>,
+    /// The PDU, and its time, with the record that says that the migration from ZooKeeper is waiting for brokers.
+    pub(crate) waits_for_migration: Option<(PduId, Timestamp)>,
+}
+
+impl MetadataLog {
+    /// Applies a record in `pdu`. A record that is not new only fills in a broker or feature that is still unknown.
+    pub(crate) fn apply(&mut self, entry: &LogEntry, connection: ConnectionId, pdu: PduId) {
+        self.has_records = true;
+        let is_new = self.progress.advance(entry, connection);
+        match entry.record {
+            LogRecord::Registered {
+                broker,
+                incarnation,
+                epoch,
+                listener,
+                fenced,
+                ..
+            } => {
+                if !is_new && self.brokers.get(&broker).is_some() {
+                    return;
+                }
+                let origin = RegistrationOrigin {
+                    listener,
+                    sender: Endpoint::UNKNOWN,
+                };
+                let logged = BrokerRecord {
+                    incarnation,
+                    epoch,
+                    registered: (origin, pdu),
+                    fenced,
+                    shutting_down: false,
+                    unregistered: false,
+                    offset: entry.offset,
+                    pdu,
+                };
+                self.brokers.insert(broker, logged);
+            }
+            LogRecord::Fenced { broker, fenced } if is_new => {
+                self.update_broker(broker, entry.offset, pdu, |logged| {
+                    logged.fenced = fenced;
+                    if !fenced {
+                        logged.shutting_down = false;
+                    }
+                });
+            }
+            LogRecord::ShuttingDown { broker } if is_new => {
+                self.update_broker(broker, entry.offset, pdu, |logged| logged.shutting_down = true);
+            }
+            LogRecord::Unregistered { broker } if is_new => {
+                self.update_broker(broker, entry.offset, pdu, |logged| logged.unregistered = true);
+            }
+            LogRecord::FeatureLevel { feature, level } if is_new || self.feature_levels.get(&feature).is_none() => {
+                self.feature_levels.insert(feature, (level, pdu));
+            }
+            _ => {}
+        }
+    }
+
+    /// Applies the record at `offset` to a broker, if its registration is known.
+    fn update_broker(&mut self, broker: i32, offset: i64, pdu: PduId, update: impl FnOnce(&mut BrokerRecord)) {
+        if let Some(logged) = self.brokers.get_mut(&broker) {
+            update(logged);
+            logged.offset = offset;
+            logged.pdu = pdu;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_that_is_fetched_late_keeps_the_timestamp_of_its_controller() {
+        let entry = |time_ms| LogEntry {
+            record: LogRecord::Fenced {
+                broker: 1,
+                fenced: true,
+            },
+            offset: 7,
+            epoch: 1,
+            time_ms,
+            in_snapshot: false,
+        };
+        let at = Timestamp::from_secs;
+        assert_eq!(entry(9_000).written_at(at(1), at(55)), at(9));
+        // A clock that runs ahead or behind, and no time at all.
+        for time_ms in [56_000, 500, -1, i64::MAX, i64::MIN] {
+            assert_eq!(entry(time_ms).written_at(at(1), at(55)), at(55));
+        }
+    }
+}

@@ -1,0 +1,399 @@
+//! Broker processes. Each start of a broker is a new process with a new incarnation id. If two running brokers have the
+//! same `node.id`, each is a process of its own.
+
+use smallvec::SmallVec;
+
+use crate::schema::error_codes;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::PduId;
+
+/// The maximum number of processes that are stored.
+pub(crate) const MAX_PROCESSES: usize = 5_000;
+/// The number of processes per broker id that a lookup considers, newest first.
+const MAX_CANDIDATES: usize = 64;
+
+/// Identifies a broker process. Ids are assigned in the order in which processes appear in the capture.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct ProcessId(u32);
+
+/// The outcome of the registration of a broker process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RegistrationStatus {
+    /// The registration was not captured.
+    NotCaptured,
+    /// The broker has sent a registration. If there was a response, it had an error after which the broker retries.
+    Requested,
+    /// The controller rejected the registration, or the fetch of the metadata log that precedes it.
+    Rejected,
+    /// The controller accepted the registration.
+    Accepted,
+}
+
+/// One run of a broker, from its start to its end.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BrokerProcess {
+    /// The cluster id, if it is known.
+    pub(crate) cluster: Option<Name>,
+    /// The broker id.
+    pub(crate) broker: i32,
+    /// The incarnation id, if the registration request or its metadata record was captured.
+    pub(crate) incarnation: Option<[u8; 16]>,
+    /// The last known broker epoch.
+    pub(crate) epoch: Option<i64>,
+    /// The first listener.
+    pub(crate) listener: Endpoint,
+    /// The outcome of the registration.
+    pub(crate) registration: RegistrationStatus,
+    /// Whether the process has sent a registration or a heartbeat. Otherwise, it is only known from metadata records,
+    /// or from its fetches of the metadata log.
+    has_sent_request: bool,
+    /// The first PDU that shows the process.
+    first_pdu: PduId,
+    /// The first response that accepted the registration, and the broker epoch in it.
+    pub(crate) accepted: Option<(PduId, i64)>,
+}
+
+impl BrokerProcess {
+    /// Whether nothing but a rejected fetch of the metadata log shows the process.
+    pub(crate) fn is_only_known_by_fetch(&self) -> bool {
+        !self.has_sent_request && self.incarnation.is_none() && self.registration == RegistrationStatus::Rejected
+    }
+}
+
+/// All broker processes.
+///
+/// The methods take the cluster as an `Option`. An unknown cluster matches any cluster.
+#[derive(Debug, Default)]
+pub(crate) struct BrokerProcesses {
+    all: BoundedMap<ProcessId, BrokerProcess, MAX_PROCESSES>,
+    /// The processes of each broker id, oldest first.
+    by_broker: BoundedMap<i32, SmallVec<[ProcessId; 2]>, MAX_PROCESSES>,
+    next_id: u32,
+    /// The first two distinct cluster ids of new processes.
+    pub(in crate::state) first_clusters: SmallVec<[Name; 2]>,
+}
+
+/// Whether an error in a registration response is final. If the controller was busy or is not the active one, the
+/// broker retries, possibly with another controller.
+pub(crate) fn is_final_error(error: i64) -> bool {
+    const RETRIABLE: [i64; 3] = [
+        error_codes::code("NONE"),
+        error_codes::code("NOT_CONTROLLER"),
+        error_codes::code("REQUEST_TIMED_OUT"),
+    ];
+    !RETRIABLE.contains(&error)
+}
+
+impl BrokerProcesses {
+    /// The process with this id, or `None` if it was evicted.
+    pub(crate) fn get(&self, id: ProcessId) -> Option<&BrokerProcess> {
+        self.all.get(&id)
+    }
+
+    /// The newest process of each broker id.
+    pub(crate) fn newest(&self) -> impl Iterator<Item = (ProcessId, &BrokerProcess)> {
+        self.by_broker.values().filter_map(|ids| {
+            let id = *ids.last()?;
+            Some((id, self.get(id)?))
+        })
+    }
+
+    /// Whether the newest process of a broker has sent a registration that was neither accepted nor rejected.
+    pub(crate) fn is_registering(&self, cluster: Name, broker: i32) -> bool {
+        let newest = self.candidates(Some(cluster), broker).next();
+        newest.is_some_and(|(_, process)| process.registration == RegistrationStatus::Requested)
+    }
+
+    /// The number of processes that were evicted.
+    pub(crate) fn evicted(&self) -> u64 {
+        self.all.evictions()
+    }
+
+    /// The process of a broker that was accepted last, or else its newest process; `None` if it has none.
+    ///
+    /// Only PDUs up to `pdu` count, so that the result is the same in every pass.
+    pub(crate) fn of_broker(&self, cluster: Option<Name>, broker: i32, pdu: PduId) -> Option<ProcessId> {
+        let acceptance = |process: &BrokerProcess| process.accepted.filter(|(response, _)| *response <= pdu);
+        let (id, _) = self
+            .candidates(cluster, broker)
+            .filter(|(_, process)| process.first_pdu <= pdu)
+            .max_by_key(|(id, process)| (acceptance(process), id.0))?;
+        Some(id)
+    }
+
+    /// The processes that may belong to a broker, newest first.
+    fn candidates(&self, cluster: Option<Name>, broker: i32) -> impl Iterator<Item = (ProcessId, &BrokerProcess)> {
+        let ids: &[ProcessId] = match self.by_broker.get(&broker) {
+            Some(ids) => ids,
+            None => &[],
+        };
+        ids.iter()
+            .rev()
+            .take(MAX_CANDIDATES)
+            .filter_map(|id| Some((*id, self.get(*id)?)))
+            .filter(move |(_, process)| process.cluster.is_none() || cluster.is_none() || process.cluster == cluster)
+    }
+
+    /// The newest process of a broker that satisfies `predicate`.
+    fn find(
+        &self,
+        cluster: Option<Name>,
+        broker: i32,
+        predicate: impl Fn(&BrokerProcess) -> bool,
+    ) -> Option<ProcessId> {
+        let (id, _) = self
+            .candidates(cluster, broker)
+            .find(|(_, process)| predicate(process))?;
+        Some(id)
+    }
+
+    fn add(&mut self, cluster: Option<Name>, broker: i32, first_pdu: PduId) -> ProcessId {
+        let id = ProcessId(self.next_id);
+        self.next_id += 1;
+
+        let process = BrokerProcess {
+            cluster,
+            broker,
+            incarnation: None,
+            epoch: None,
+            listener: Endpoint::UNKNOWN,
+            registration: RegistrationStatus::NotCaptured,
+            has_sent_request: false,
+            first_pdu,
+            accepted: None,
+        };
+        self.all.insert(id, process);
+        self.by_broker.entry(broker).push(id);
+
+        if let Some(cluster) = cluster {
+            if self.first_clusters.len() < 2 && !self.first_clusters.contains(&cluster) {
+                self.first_clusters.push(cluster);
+            }
+        }
+        id
+    }
+
+    /// Records a registration request, and returns the process that sent it.
+    ///
+    /// `incarnation` is `None` if too little of the request was captured.
+    pub(crate) fn record_registration(
+        &mut self,
+        cluster: Option<Name>,
+        broker: i32,
+        incarnation: Option<[u8; 16]>,
+        listener: Endpoint,
+        request: PduId,
+    ) -> Option<ProcessId> {
+        // A process that is only known from the metadata log or from a rejected fetch becomes the first process that
+        // registers.
+        let existing = self
+            .find(cluster, broker, |process| {
+                process.has_sent_request && process.incarnation == incarnation
+            })
+            .or_else(|| self.find(cluster, broker, |process| !process.has_sent_request));
+        let id = match existing {
+            Some(id) => id,
+            None => self.add(cluster, broker, request),
+        };
+
+        let process = self.all.get_mut(&id)?;
+        process.cluster = cluster;
+        process.incarnation = incarnation;
+        process.listener = listener;
+        if !process.has_sent_request {
+            process.has_sent_request = true;
+            process.registration = RegistrationStatus::Requested;
+        }
+        Some(id)
+    }
+
+    /// Records the response to a registration. `result` is the new broker epoch, or the error code.
+    pub(crate) fn record_registration_result(&mut self, id: ProcessId, result: Result<i64, i64>, response: PduId) {
+        let Some(process) = self.all.get_mut(&id) else { return };
+        match result {
+            Ok(epoch) => {
+                process.registration = RegistrationStatus::Accepted;
+                process.epoch = Some(epoch);
+                process.accepted.get_or_insert((response, epoch));
+            }
+            // A running process has only failed to update its registration.
+            Err(_) if process.registration == RegistrationStatus::Accepted => {}
+            Err(error) if is_final_error(error) => process.registration = RegistrationStatus::Rejected,
+            Err(_) => process.registration = RegistrationStatus::Requested,
+        }
+    }
+
+    /// Records a heartbeat with this broker epoch, and returns the process that sent it.
+    pub(crate) fn record_heartbeat(
+        &mut self,
+        cluster: Option<Name>,
+        broker: i32,
+        epoch: i64,
+        request: PduId,
+    ) -> Option<ProcessId> {
+        let existing = self
+            .find(cluster, broker, |process| process.epoch == Some(epoch))
+            .or_else(|| {
+                self.find(cluster, broker, |process| {
+                    process.registration == RegistrationStatus::Accepted
+                })
+            })
+            .or_else(|| self.find(cluster, broker, |process| !process.has_sent_request));
+        let id = match existing {
+            Some(id) => id,
+            None => self.add(cluster, broker, request),
+        };
+
+        let process = self.all.get_mut(&id)?;
+        process.cluster = process.cluster.or(cluster);
+        if !process.has_sent_request {
+            // The registration was not captured. A metadata record with another epoch was about an earlier process.
+            if process.epoch != Some(epoch) {
+                process.incarnation = None;
+            }
+            process.has_sent_request = true;
+            process.registration = RegistrationStatus::NotCaptured;
+            process.epoch = Some(epoch);
+        }
+        Some(id)
+    }
+
+    /// Records a registration record of the metadata log. It only fills in a process whose request was not captured.
+    pub(crate) fn record_logged_registration(
+        &mut self,
+        cluster: Option<Name>,
+        broker: i32,
+        incarnation: [u8; 16],
+        epoch: i64,
+        listener: Endpoint,
+        pdu: PduId,
+    ) {
+        let id = self.newest_or_add(cluster, broker, pdu);
+        let is_known = self
+            .find(cluster, broker, |process| process.incarnation == Some(incarnation))
+            .is_some();
+        let Some(process) = self.all.get_mut(&id) else { return };
+
+        let is_current = process.epoch.is_none_or(|known_epoch| known_epoch <= epoch);
+        if !is_known && is_current && process.registration == RegistrationStatus::NotCaptured {
+            process.incarnation = Some(incarnation);
+            process.epoch = Some(epoch);
+            process.listener = listener;
+        }
+    }
+
+    /// Returns the newest process of a broker that `pdu` names, and adds one if the broker has none.
+    pub(crate) fn newest_or_add(&mut self, cluster: Option<Name>, broker: i32, pdu: PduId) -> ProcessId {
+        let newest = self.candidates(cluster, broker).next().map(|(id, _)| id);
+        match newest {
+            Some(id) => id,
+            None => self.add(cluster, broker, pdu),
+        }
+    }
+
+    /// Records that a controller does not let a broker fetch the metadata log. A process that has sent a registration
+    /// or a heartbeat keeps its status.
+    pub(crate) fn record_rejected_fetch(&mut self, cluster: Option<Name>, broker: i32, response: PduId) {
+        let id = self.newest_or_add(cluster, broker, response);
+        let Some(process) = self.all.get_mut(&id) else { return };
+        if !process.has_sent_request {
+            process.registration = RegistrationStatus::Rejected;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CLUSTER: Option<Name> = Some(Name::cluster(7));
+    const ONE: [u8; 16] = [1; 16];
+    const TWO: [u8; 16] = [2; 16];
+
+    fn register(processes: &mut BrokerProcesses, incarnation: [u8; 16], request: u32) -> ProcessId {
+        let process = processes.record_registration(CLUSTER, 1, Some(incarnation), Endpoint::UNKNOWN, PduId(request));
+        process.expect("the process is not evicted")
+    }
+
+    #[test]
+    fn each_incarnation_is_a_process() {
+        let mut processes = BrokerProcesses::default();
+        let [one, two] = [(ONE, 1), (TWO, 2)].map(|(id, request)| register(&mut processes, id, request));
+        assert_ne!(one, two);
+        let states =
+            |processes: &BrokerProcesses| [one, two].map(|id| processes.get(id).expect("it is known").registration);
+        processes.record_registration_result(one, Ok(6), PduId(3));
+        processes.record_registration_result(two, Err(101), PduId(4));
+        assert_eq!(
+            states(&processes),
+            [RegistrationStatus::Accepted, RegistrationStatus::Rejected]
+        );
+        // NOT_CONTROLLER is not final, and a running process stays accepted.
+        assert_eq!(
+            [(ONE, 5), (TWO, 6)].map(|(id, request)| register(&mut processes, id, request)),
+            [one, two]
+        );
+        processes.record_registration_result(one, Err(101), PduId(7));
+        processes.record_registration_result(two, Err(41), PduId(8));
+        assert_eq!(
+            states(&processes),
+            [RegistrationStatus::Accepted, RegistrationStatus::Requested]
+        );
+    }
+
+    #[test]
+    fn a_heartbeat_belongs_to_the_process_with_its_epoch() {
+        let mut processes = BrokerProcesses::default();
+        let [one, two] = [(ONE, 1), (TWO, 2)].map(|(id, request)| register(&mut processes, id, request));
+        processes.record_registration_result(one, Ok(6), PduId(3));
+        processes.record_registration_result(two, Ok(9), PduId(4));
+        let mut heartbeat = |epoch| processes.record_heartbeat(None, 1, epoch, PduId(5));
+        assert_eq!([heartbeat(6), heartbeat(9)], [Some(one), Some(two)]);
+        assert_eq!(
+            processes.of_broker(None, 1, PduId(3)),
+            Some(one),
+            "the other one was not accepted yet"
+        );
+        assert_eq!(processes.of_broker(None, 1, PduId(4)), Some(two));
+        assert_eq!(
+            processes.of_broker(Some(Name::cluster(8)), 1, PduId(9)),
+            None,
+            "that is another cluster"
+        );
+    }
+
+    #[test]
+    fn without_registrations_each_epoch_is_a_process() {
+        let mut processes = BrokerProcesses::default();
+        let mut heartbeat = |epoch| {
+            processes
+                .record_heartbeat(None, 1, epoch, PduId(epoch as u32))
+                .map(|id| id.0)
+        };
+        assert_eq!(
+            [heartbeat(6), heartbeat(6), heartbeat(9), heartbeat(6)],
+            [Some(0), Some(0), Some(1), Some(0)]
+        );
+    }
+
+    #[test]
+    fn a_broker_that_the_log_names_becomes_the_first_process_that_registers() {
+        let mut processes = BrokerProcesses::default();
+        processes.record_logged_registration(None, 1, ONE, 7, Endpoint::UNKNOWN, PduId(1));
+        let logged = processes.of_broker(None, 1, PduId(1)).expect("it is known");
+        assert_eq!(processes.get(logged).and_then(|process| process.incarnation), Some(ONE));
+        assert_eq!(register(&mut processes, TWO, 2), logged);
+        assert_eq!(processes.get(logged).and_then(|process| process.incarnation), Some(TWO));
+        assert_ne!(register(&mut processes, ONE, 3), logged);
+    }
+
+    #[test]
+    fn processes_have_a_limit() {
+        let mut processes = BrokerProcesses::default();
+        for id in 0..MAX_PROCESSES as i32 + 5 {
+            processes.record_heartbeat(None, id, 7, PduId(0));
+        }
+        assert_eq!((processes.all.len(), processes.evicted()), (MAX_PROCESSES, 5));
+    }
+}

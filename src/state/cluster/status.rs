@@ -1,0 +1,421 @@
+//! Decides the status of each broker and quorum node at the end of the capture, for both rules and tables.
+//!
+//! The last controller response to a broker only gives its status at that time. Since then, the metadata log may have
+//! fenced the broker, its session may have expired, or there may be no controller left to respond.
+
+use foldhash::HashSet;
+
+use super::broker::{Broker, BrokerStatus};
+use super::heartbeat::SessionEnd;
+use super::process::{BrokerProcess, ProcessId, RegistrationStatus};
+use super::quorum::{NodeState, QuorumRole};
+use super::quorum_node::{QuorumNodeId, QuorumNodeStatus};
+use crate::state::State;
+use crate::thresholds::{MAX_DISCOVERY_TIME, MISSED_RESPONSE, STALE};
+use crate::util::name::Name;
+use crate::util::pdu::PduId;
+use crate::util::time::Timestamp;
+
+/// The retries that a healthy broker may need to find the active controller among five.
+const MAX_DISCOVERY_RETRIES: u8 = 4;
+
+/// The status of a broker process at the end of the capture.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ProcessStatus {
+    /// The process has sent a registration, and the controller has neither accepted nor rejected it.
+    Registering,
+    /// The controller has rejected the process.
+    Rejected,
+    /// The last reported status still holds.
+    Known(BrokerStatus),
+    /// The session has ended. Contains the last heartbeat request.
+    SessionEnded(PduId, SessionEnd),
+    /// The status cannot be known: since this last response, the quorum has had no leader or no controller was
+    /// reachable.
+    NoController(PduId),
+}
+
+impl State {
+    /// The status of a broker process at the end of the capture.
+    pub(crate) fn process_status(&self, id: ProcessId) -> ProcessStatus {
+        let Some(process) = self.processes.get(id) else {
+            return ProcessStatus::Known(BrokerStatus::Unknown);
+        };
+        match process.registration {
+            RegistrationStatus::Requested => return ProcessStatus::Registering,
+            RegistrationStatus::Rejected => return ProcessStatus::Rejected,
+            RegistrationStatus::Accepted | RegistrationStatus::NotCaptured => {}
+        }
+
+        if let Some(status) = self.status_from_requests(process) {
+            return status;
+        }
+        ProcessStatus::Known(self.status_from_log(process).unwrap_or(BrokerStatus::Unknown))
+    }
+
+    /// The status of a process according to the registrations and heartbeats of its broker id, if they show one.
+    fn status_from_requests(&self, process: &BrokerProcess) -> Option<ProcessStatus> {
+        let cluster = self.stored_cluster(process.cluster, process.broker)?;
+        let broker = self.broker(cluster, process.broker)?;
+        if is_replaced(process, broker) {
+            return Some(ProcessStatus::Known(BrokerStatus::Gone));
+        }
+        if broker.status == BrokerStatus::Unknown {
+            return None;
+        }
+        Some(self.current_status(cluster, broker))
+    }
+
+    /// The status of a process according to the metadata log, if the log has its broker id.
+    fn status_from_log(&self, process: &BrokerProcess) -> Option<BrokerStatus> {
+        let cluster = process.cluster.or_else(|| self.quorums.only_cluster())?;
+        Some(self.log(cluster)?.brokers.get(&process.broker)?.status())
+    }
+
+    /// Brings the last reported status of a broker up to date with the end of the capture.
+    fn current_status(&self, cluster: Name, broker: &Broker) -> ProcessStatus {
+        let reported = ProcessStatus::Known(broker.status);
+        let Some(heartbeat) = broker.heartbeat else {
+            return reported;
+        };
+        let is_of_previous_process = broker
+            .accepted
+            .is_some_and(|accepted| accepted.epoch > heartbeat.history.last.epoch);
+        if broker.status == BrokerStatus::Gone || is_of_previous_process {
+            return reported;
+        }
+
+        let session_end = self.session_end(cluster, &heartbeat.history);
+        if let Some(end @ SessionEnd::FencedInLog(_)) = session_end {
+            return ProcessStatus::SessionEnded(heartbeat.request, end);
+        }
+        // Without a controller, silence does not mean that the session has expired.
+        if let Some(response) = self.last_response_before_outage(cluster, broker) {
+            return ProcessStatus::NoController(response);
+        }
+        match session_end {
+            Some(end) => ProcessStatus::SessionEnded(heartbeat.request, end),
+            None => reported,
+        }
+    }
+
+    /// The last heartbeat response to a broker, if no controller could have responded since.
+    fn last_response_before_outage(&self, cluster: Name, broker: &Broker) -> Option<PduId> {
+        let (response, response_at) = broker.last_heartbeat_response?;
+        if self.now - response_at < MISSED_RESPONSE {
+            return None;
+        }
+
+        let quorum = self.quorum_of(cluster).and_then(|cluster| self.quorums.get(cluster));
+        let has_no_leader = quorum.is_some_and(|quorum| quorum.leaderless().is_some());
+        let is_cut_off = self
+            .servers
+            .cut_off_at
+            .is_some_and(|cut_off_at| cut_off_at > response_at);
+        if has_no_leader || is_cut_off {
+            Some(response)
+        } else {
+            None
+        }
+    }
+
+    /// Whether a broker with this id has announced its shutdown or was unregistered, and has not come back.
+    pub(crate) fn has_announced_shutdown(&self, id: i32) -> bool {
+        let mut in_logs = self.logs.values().filter_map(|log| log.brokers.get(&id));
+        if in_logs.any(|logged| logged.status().is_stopping()) {
+            return true;
+        }
+        self.processes.newest().filter(|(_, process)| process.broker == id).any(
+            |(process, _)| matches!(self.process_status(process), ProcessStatus::Known(status) if status.is_stopping()),
+        )
+    }
+
+    /// The time of the first attempt, if a broker has tried to register several times without a decision and is still
+    /// trying.
+    pub(crate) fn retrying_since(&self, cluster: Name, id: i32) -> Option<Timestamp> {
+        let attempt = self.broker(cluster, id)?.last_attempt?;
+        let tried_for = attempt.time - attempt.first_time;
+        let is_stuck = attempt.retries > MAX_DISCOVERY_RETRIES || tried_for >= MAX_DISCOVERY_TIME;
+        // The backoff at most doubles (`BrokerLifecycleManager`). After a longer pause, a controller that is not in the
+        // capture may have accepted the broker.
+        let is_still_trying = self.now - attempt.time <= tried_for * 2;
+
+        if is_stuck && is_still_trying && self.processes.is_registering(cluster, id) {
+            Some(attempt.first_time)
+        } else {
+            None
+        }
+    }
+
+    /// For a broker whose heartbeats do not reveal its cluster: its status on its latest connection.
+    ///
+    /// Returns `None` unless the last heartbeat on that connection had this broker epoch.
+    pub(crate) fn status_in_placeholder_cluster(&self, id: i32, epoch: i64) -> Option<BrokerStatus> {
+        let placeholder = self.placeholder_clusters.get(&id)?.newest;
+        let broker = self.broker(placeholder, id)?;
+        if broker.heartbeat?.history.last.epoch == epoch {
+            Some(broker.status)
+        } else {
+            None
+        }
+    }
+
+    /// The cluster under which a broker is stored, which is a placeholder if its heartbeats do not reveal the cluster.
+    ///
+    /// Returns `None` if the broker has sent neither a registration nor a heartbeat.
+    pub(crate) fn stored_cluster(&self, cluster: Option<Name>, id: i32) -> Option<Name> {
+        if let Some(cluster) = cluster {
+            let (stored, _) = self.broker_key_for_log(cluster, id)?;
+            return Some(stored);
+        }
+        let unknown = self.unknown_cluster();
+        if self.broker(unknown, id).is_some() {
+            return Some(unknown);
+        }
+        Some(self.placeholder_clusters.get(&id)?.newest)
+    }
+
+    /// The status of a quorum node at the end of the capture.
+    pub(crate) fn quorum_node_status(&self, id: QuorumNodeId) -> QuorumNodeStatus {
+        if let Some(progress) = self.quorum_nodes.duplicate_progress(id) {
+            return QuorumNodeStatus {
+                role: QuorumRole::Duplicate,
+                epoch: Some(progress.epoch),
+                log_end_offset: Some(progress.offset),
+                lag: progress
+                    .high_watermark
+                    .map(|end| end.saturating_sub(progress.offset).max(0)),
+            };
+        }
+        let Some(node) = self.quorum_nodes.get(id) else {
+            return QuorumNodeStatus {
+                role: QuorumRole::Replica,
+                epoch: None,
+                log_end_offset: None,
+                lag: None,
+            };
+        };
+
+        let role = self.quorums.role(node.cluster, node.node);
+        let node_state = self.quorums.node(node.cluster, node.node);
+        let lag = match role {
+            QuorumRole::Leader | QuorumRole::Resigned => None,
+            // A node that has stopped fetching does not see the records that were appended since.
+            _ => node_state
+                .filter(|state| self.now - state.last_seen_at <= STALE)
+                .and_then(NodeState::lag),
+        };
+        QuorumNodeStatus {
+            role,
+            epoch: node_state.map(|state| state.epoch).filter(|epoch| *epoch >= 0),
+            log_end_offset: node_state.and_then(|state| state.log_end_offset),
+            lag,
+        }
+    }
+}
+
+/// The kinds of nodes.
+impl State {
+    /// Whether a process belongs to a broker. One that is only known from a rejected fetch of the metadata log may be a
+    /// controller.
+    pub(crate) fn is_broker(&self, process: &BrokerProcess) -> bool {
+        let is_in_quorum = self
+            .quorums
+            .clusters()
+            .any(|(_, quorum)| quorum.is_controller(process.broker));
+        !process.is_only_known_by_fetch() || !(is_in_quorum || self.is_identified(process.broker))
+    }
+
+    /// The number of broker ids that register, send heartbeats, or are in the metadata log.
+    pub(crate) fn count_brokers(&self) -> usize {
+        self.processes
+            .newest()
+            .filter(|(_, process)| self.is_broker(process))
+            .count()
+    }
+
+    /// The number of controllers: those of each quorum, or else the hosts that have responded as controllers.
+    pub(crate) fn count_controllers(&self) -> usize {
+        let voters = self
+            .quorums
+            .clusters()
+            .map(|(_, quorum)| quorum.count_controllers())
+            .sum();
+        let hosts: HashSet<Name> = self
+            .servers
+            .all
+            .iter()
+            .filter(|(_, server)| server.is_controller)
+            .map(|(address, _)| address.host)
+            .collect();
+        if voters > 0 { voters } else { hosts.len() }
+    }
+}
+
+/// Whether a newer process has taken over the broker id of `process`.
+fn is_replaced(process: &BrokerProcess, broker: &Broker) -> bool {
+    if let Some(accepted) = broker.accepted {
+        return process.incarnation != Some(accepted.incarnation);
+    }
+    match (process.epoch, broker.heartbeat) {
+        (Some(epoch), Some(heartbeat)) => epoch < heartbeat.history.last.epoch,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{
+        broker,
+        heartbeat::{Heartbeat, HeartbeatHistory},
+    };
+    use super::*;
+    use crate::util::name::{Endpoint, NameKind};
+    use crate::util::time::TimeDelta;
+
+    fn at(second: i64) -> Timestamp {
+        Timestamp::from_secs(second)
+    }
+
+    /// The status of broker 1 at the end of the capture.
+    fn final_status(state: &mut State, cluster: Option<Name>) -> ProcessStatus {
+        let process = state
+            .processes
+            .record_heartbeat(cluster, 1, 7, PduId(0))
+            .expect("the process is not evicted");
+        state.process_status(process)
+    }
+
+    /// Adds a running broker 1 that has sent a heartbeat every two seconds, the last one at 20 s.
+    fn add_running_broker(state: &mut State, cluster: Name) {
+        let mut timeout = state.timeout_bounds(cluster);
+        let heartbeat_at = |second| Heartbeat {
+            time: at(second),
+            epoch: 7,
+            offset: 100,
+            is_leaving: false,
+        };
+        let mut history = HeartbeatHistory::new(heartbeat_at(0));
+        for second in (0..=20).step_by(2) {
+            history.record_heartbeat(heartbeat_at(second), &mut timeout);
+            history.record_response(at(second), true);
+        }
+        let broker = state.brokers.entry((cluster, 1));
+        broker.heartbeat = Some(broker::LastHeartbeat {
+            request: PduId(20),
+            history,
+        });
+        broker.status = BrokerStatus::Running;
+        broker.last_heartbeat_response = Some((PduId(21), at(20)));
+    }
+
+    #[test]
+    fn each_cluster_has_its_own_session_timeout() {
+        let mut state = State::default();
+        let clusters = [b"a", b"b"].map(|name| state.names.intern(NameKind::Cluster, name));
+        for cluster in clusters {
+            add_running_broker(&mut state, cluster);
+        }
+        state.update_timeout_bounds(clusters[0], |timeout| {
+            timeout.record_fenced_after(TimeDelta::from_secs(18));
+        });
+        state.update_timeout_bounds(clusters[1], |timeout| {
+            timeout.record_fenced_after(TimeDelta::from_secs(6));
+        });
+        state.now = at(30);
+        let statuses = clusters.map(|cluster| final_status(&mut state, Some(cluster)));
+        let over = ProcessStatus::SessionEnded(PduId(20), SessionEnd::TimedOut(TimeDelta::from_secs(6)));
+        assert_eq!(statuses, [ProcessStatus::Known(BrokerStatus::Running), over]);
+    }
+
+    #[test]
+    fn without_a_controller_nobody_knows_whether_a_broker_is_fenced() {
+        let mut state = State::default();
+        let cluster = state.names.intern(NameKind::Cluster, b"a");
+        add_running_broker(&mut state, cluster);
+        let final_status = |state: &mut State| final_status(state, Some(cluster));
+        state.servers.cut_off_at = Some(at(21));
+        state.now = at(22);
+        assert_eq!(
+            final_status(&mut state),
+            ProcessStatus::Known(BrokerStatus::Running),
+            "the broker has not missed a response yet"
+        );
+        state.now = at(60);
+        assert_eq!(final_status(&mut state), ProcessStatus::NoController(PduId(21)));
+        state.servers.cut_off_at = Some(at(10));
+        assert!(
+            matches!(final_status(&mut state), ProcessStatus::SessionEnded(..)),
+            "that was before its last heartbeat"
+        );
+    }
+
+    #[test]
+    fn a_broker_without_a_cluster_stays_the_same_on_its_next_connection() {
+        let mut state = State::default();
+        for _ in 0..2 {
+            let connection = state.add_connection(None);
+            let cluster = state.cluster_of_heartbeats(connection);
+            state.placeholder_clusters.insert(
+                1,
+                broker::PlaceholderClusters {
+                    newest: cluster,
+                    is_only: connection.0 == 0,
+                },
+            );
+            assert_eq!(
+                state.status_in_placeholder_cluster(1, 7),
+                None,
+                "no heartbeat on this connection yet"
+            );
+            add_running_broker(&mut state, cluster);
+            state.now = at(21);
+            assert_eq!(
+                final_status(&mut state, None),
+                ProcessStatus::Known(BrokerStatus::Running)
+            );
+            assert_eq!(
+                [7, 8].map(|epoch| state.status_in_placeholder_cluster(1, epoch)),
+                [Some(BrokerStatus::Running), None]
+            );
+        }
+    }
+
+    #[test]
+    fn a_process_that_was_replaced_is_gone() {
+        let mut state = State::default();
+        let cluster = state.names.intern(NameKind::Cluster, b"a");
+        add_running_broker(&mut state, cluster);
+        state.now = at(21);
+        let mut heartbeat = |epoch| {
+            state
+                .processes
+                .record_heartbeat(Some(cluster), 1, epoch, PduId(0))
+                .expect("the process is not evicted")
+        };
+        let [before, now] = [heartbeat(5), heartbeat(7)];
+        let statuses = [before, now].map(|process| state.process_status(process));
+        assert_eq!(
+            statuses,
+            [
+                ProcessStatus::Known(BrokerStatus::Gone),
+                ProcessStatus::Known(BrokerStatus::Running)
+            ]
+        );
+    }
+
+    #[test]
+    fn a_rejected_process_does_not_inherit_the_status_of_the_registered_one() {
+        let mut state = State::default();
+        let cluster = state.names.intern(NameKind::Cluster, b"a");
+        add_running_broker(&mut state, cluster);
+        let process =
+            state
+                .processes
+                .record_registration(Some(cluster), 1, Some([2; 16]), Endpoint::UNKNOWN, PduId(30));
+        let process = process.expect("the process is not evicted");
+        assert_eq!(state.process_status(process), ProcessStatus::Registering);
+        state.processes.record_registration_result(process, Err(101), PduId(31));
+        assert_eq!(state.process_status(process), ProcessStatus::Rejected);
+    }
+}

@@ -1,0 +1,201 @@
+//! Updates the state from the records of the metadata log.
+
+use super::broker::BrokerStatus;
+use crate::facts::log::{LogEntry, LogRecord};
+use crate::facts::message::Facts;
+use crate::facts::replicas::IsrUpdate;
+use crate::schema::messages::FETCH_RESPONSE;
+use crate::state::changes::{BrokerChange, Change};
+use crate::state::partition::replicas::IsrSource;
+use crate::state::{State, Transition};
+use crate::util::name::Name;
+
+/// Applies the part of the metadata log that a message contains, if any.
+pub(in crate::state) fn on_message(facts: &Facts, state: &mut State) {
+    let (message, cluster) = match facts.quorum_message {
+        Some(response) if facts.kind.id == FETCH_RESPONSE.id => response,
+        _ => return apply_records(facts, i64::MAX, state),
+    };
+    let Some(partition) = facts.partitions.first() else {
+        return;
+    };
+    let log = state.logs.entry(cluster);
+    if message.error == 0 && partition.offset >= 0 {
+        log.live_from.get_or_insert(partition.offset);
+    }
+    let live_from = log.live_from.unwrap_or(i64::MAX);
+    apply_records(facts, live_from, state);
+    apply_partition_changes(facts, partition.batches(), cluster, state);
+}
+
+/// Applies the metadata records in a response. Those from the offset `live_from` on were written during the capture.
+fn apply_records(facts: &Facts, live_from: i64, state: &mut State) {
+    if facts.log.is_empty() {
+        return;
+    }
+    let cluster = state.cluster_of_log(facts.connection);
+    for entry in facts.log {
+        update_cluster(facts, entry, cluster, state);
+
+        let is_new = state
+            .log(cluster)
+            .is_none_or(|log| log.progress.is_new(entry, facts.connection));
+        if is_new {
+            infer_session_timeout(facts, entry, cluster, state);
+            update_broker_status(facts, entry, cluster, live_from, state);
+        }
+
+        update_process(facts, entry, cluster, state);
+        state.logs.entry(cluster).apply(entry, facts.connection, facts.id);
+    }
+}
+
+/// Applies a record about topics, log directories or the migration from ZooKeeper.
+fn update_cluster(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut State) {
+    match &entry.record {
+        LogRecord::Topic { name, id } => state.names.record_topic_name(*id, *name, facts.id),
+        LogRecord::TopicRemoved { id } => {
+            state.replicas.deleted.insert(*id, ());
+        }
+        LogRecord::Migration { waits } => {
+            let log = state.logs.entry(cluster);
+            if *waits {
+                log.waits_for_migration.get_or_insert((facts.id, facts.now));
+            } else {
+                log.waits_for_migration = None;
+            }
+        }
+        LogRecord::Registered {
+            broker, directories, ..
+        } => {
+            let owners = &mut state.clusters.entry(cluster).directories;
+            for id in directories {
+                owners.get_or_insert_with(u128::from_be_bytes(*id), || (*broker, facts.id));
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Applies a new record to the status of the broker that it names.
+fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, live_from: i64, state: &mut State) {
+    let offset = entry.offset;
+    let (id, change) = match entry.record {
+        LogRecord::Registered { broker, .. } => (broker, BrokerChange::RegisteredInLog { offset }),
+        LogRecord::Fenced {
+            broker,
+            fenced: is_fenced,
+        } => (broker, BrokerChange::FencingInLog { offset, is_fenced }),
+        LogRecord::ShuttingDown { broker } => (broker, BrokerChange::ShutdownInLog { offset }),
+        LogRecord::Unregistered { broker } => (broker, BrokerChange::UnregisteredInLog { offset }),
+        _ => return,
+    };
+    let status = match entry.record {
+        LogRecord::Registered { fenced: true, .. } | LogRecord::Fenced { fenced: true, .. } => BrokerStatus::Fenced,
+        LogRecord::ShuttingDown { .. } => BrokerStatus::ShuttingDown,
+        LogRecord::Unregistered { .. } => BrokerStatus::Gone,
+        _ => BrokerStatus::Running,
+    };
+
+    if offset >= live_from {
+        let at = facts.pdu_ref();
+        state.update_life_cycle(cluster, id, at, |life| match entry.record {
+            // A node may fetch a record late, when heartbeats have already shown a later status.
+            _ if offset <= life.reached_offset => None,
+            LogRecord::Registered { incarnation, .. } => life.on_registration(incarnation, at),
+            LogRecord::Fenced { fenced: true, .. } => life.on_fencing_record(at),
+            _ => life.on_status(status, at),
+        });
+        if matches!(status, BrokerStatus::ShuttingDown | BrokerStatus::Running) {
+            state.logs.entry(cluster).has_shutdown = status == BrokerStatus::ShuttingDown;
+        }
+    }
+
+    let broker = state
+        .broker_key_for_log(cluster, id)
+        .and_then(|key| state.brokers.get_mut(&key));
+    let has_changed = match broker {
+        Some(broker) => broker.set_status_from_log(status, offset),
+        None => true,
+    };
+    if has_changed || matches!(change, BrokerChange::RegisteredInLog { .. }) {
+        state.changes.record(facts.id, Change::Broker(id, change));
+    } else if matches!(status, BrokerStatus::Fenced | BrokerStatus::Gone) {
+        state
+            .changes
+            .record(facts.id, Change::Broker(id, BrokerChange::UnchangedInLog));
+    }
+}
+
+/// Makes sure that the broker in a record has a process, and applies a registration record to that process.
+fn update_process(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut State) {
+    let cluster = state.known_cluster_id(cluster);
+    match entry.record {
+        LogRecord::Registered {
+            broker,
+            incarnation,
+            epoch,
+            listener,
+            ..
+        } => {
+            state
+                .processes
+                .record_logged_registration(cluster, broker, incarnation, epoch, listener, facts.id);
+        }
+        LogRecord::Fenced { broker, .. } | LogRecord::ShuttingDown { broker } | LogRecord::Unregistered { broker } => {
+            state.processes.newest_or_add(cluster, broker, facts.id);
+        }
+        _ => {}
+    }
+}
+
+/// If a new record fences a broker after its last heartbeat, the time in between reveals the session timeout.
+fn infer_session_timeout(facts: &Facts, entry: &LogEntry, cluster: Name, state: &mut State) {
+    let LogRecord::Fenced {
+        broker: id,
+        fenced: true,
+    } = entry.record
+    else {
+        return;
+    };
+    if entry.in_snapshot {
+        return;
+    }
+    let Some(key) = state.broker_key_for_log(cluster, id) else {
+        return;
+    };
+    let (stored_cluster, _) = key;
+
+    let mut bounds = state.timeout_bounds(stored_cluster);
+    let Some(broker) = state.brokers.get_mut(&key) else {
+        return;
+    };
+    let Some(heartbeat) = &mut broker.heartbeat else { return };
+    let fenced_at = entry.written_at(heartbeat.history.last.time, facts.now);
+    heartbeat.history.record_fencing(entry.offset, fenced_at, &mut bounds);
+    *state.timeouts.entry(stored_cluster) = bounds;
+}
+
+/// Applies the changes of leaders and ISRs in `batches` of the metadata log.
+fn apply_partition_changes(facts: &Facts, batches: &[u8], cluster: Name, state: &mut State) {
+    if batches.is_empty() {
+        return;
+    }
+    let at = facts.pdu_ref();
+    let log = state.logs.entry(cluster);
+    let mut from = log.next_isr_offset;
+    if !state.replicas.knows_replicas {
+        // Older changes could only show which replicas are out of sync.
+        let Some(live_from) = log.live_from else { return };
+        from = from.max(live_from);
+    }
+    log.next_isr_offset = IsrUpdate::for_each_in_log(batches, from, |update, batch_end| {
+        if log.live_from.is_none_or(|live_from| batch_end <= live_from) {
+            state.replicas.apply(&update, IsrSource::Log, at, |_| false);
+            return;
+        }
+        let mut change = state.replicas.apply_change(update, IsrSource::Log, at, &state.names);
+        change.is_during_shutdown = log.has_shutdown;
+        state.transitions.push(Transition::Partition(change));
+    });
+}

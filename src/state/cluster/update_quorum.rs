@@ -1,0 +1,639 @@
+//! Updates the state from the messages of the KRaft quorum.
+
+use super::broker::LogReader;
+use super::quorum::{ControllerRegistrations, Leader, NodeState, Quorum, Resignation, SnapshotFetch};
+use super::quorum_node::{DuplicateProgress, QuorumNode, QuorumNodeId};
+use super::raft::{follows_another_leader, is_duplicate_node, log_fetch, named_leader, resigned_leader};
+use crate::facts::log::LogRecord;
+use crate::facts::message::{Facts, RequestInfo};
+use crate::facts::quorum::{
+    self, PendingQuorumRequest, QuorumContent, QuorumMessage, UNKNOWN_SERVER_ERROR, VoterChange,
+};
+use crate::schema::Direction;
+use crate::schema::error_codes::code;
+use crate::schema::messages::FETCH_RESPONSE;
+use crate::state::State;
+use crate::state::changes::Change;
+use crate::state::connection::{Requester, Session};
+use crate::util::name::Name;
+
+/// The error codes that prove that a server has accepted the cluster id of a request, because it checks that first.
+const CLUSTER_ID_ACCEPTED: [i64; 4] = [
+    code("NONE"),
+    code("NOT_LEADER_OR_FOLLOWER"),
+    code("FENCED_LEADER_EPOCH"),
+    code("UNKNOWN_LEADER_EPOCH"),
+];
+
+/// Applies a quorum message of `cluster`. For a request, returns the data to keep until its response.
+pub(crate) fn on_message(facts: &Facts, message: &QuorumMessage, cluster: Name, state: &mut State) -> RequestInfo {
+    let mut updater = QuorumUpdater {
+        facts,
+        message,
+        cluster,
+        state,
+    };
+    let info = match facts.direction {
+        Direction::Request => RequestInfo::Quorum(updater.identify_from_request()),
+        Direction::Response => {
+            updater.identify_from_response();
+            RequestInfo::Other
+        }
+    };
+    updater.apply();
+    info
+}
+
+/// One quorum message, and the state that it is applied to.
+struct QuorumUpdater<'a> {
+    facts: &'a Facts<'a>,
+    message: &'a QuorumMessage<'a>,
+    cluster: Name,
+    state: &'a mut State,
+}
+
+impl QuorumUpdater<'_> {
+    /// Records which nodes a request shows to be controllers. Returns the data to keep until the response.
+    fn identify_from_request(&mut self) -> PendingQuorumRequest {
+        use QuorumContent::{BeginEpoch, EndEpoch, RegistrationRequest, VoteRequest};
+        let request = self.message.to_pending(&self.state.names);
+        // Only controllers send these requests, and only to each other.
+        if !matches!(
+            self.message.content,
+            VoteRequest(_) | BeginEpoch { .. } | EndEpoch | RegistrationRequest { .. }
+        ) {
+            return request;
+        }
+
+        if let Some(sender) = request.node {
+            self.mark_as_controller(sender);
+        }
+        if let Some((voter, _)) = request.voter {
+            let server = self.state.servers.all.entry(self.facts.server);
+            let [lowest, highest] = server.voters.unwrap_or([voter; 2]);
+            server.voters = Some([lowest.min(voter), highest.max(voter)]);
+            self.mark_as_controller(voter);
+        }
+        request
+    }
+
+    /// Records which cluster id the server accepts, that the leader is a controller, and which node may fetch the log.
+    fn identify_from_response(&mut self) {
+        use QuorumContent::{RegistrationRequest, VoterChangeRequest};
+        let facts = self.facts;
+        let Some(request) = facts.request_info.quorum_request() else {
+            return;
+        };
+        if matches!(
+            request.content,
+            Some(VoterChangeRequest(..) | RegistrationRequest { .. })
+        ) {
+            return;
+        }
+        self.state.last_quorum_response_at = Some(facts.now);
+
+        if let Some(cluster) = request.cluster {
+            if CLUSTER_ID_ACCEPTED.contains(&self.message.error) {
+                self.state.servers.all.entry(facts.server).cluster = Some((cluster, facts.id));
+            }
+        }
+        if let Some(leader) = self.message.leader_id() {
+            self.mark_as_controller(leader);
+        }
+
+        let Some(node) = request.node else { return };
+        if self.message.error != 0 {
+            return;
+        }
+        // A node that was running before the capture began has registered back then.
+        let node_state = self.state.quorums.node(self.cluster, node);
+        let reader = if node_state.is_some_and(|state| state.fetches.started_before_capture()) {
+            None
+        } else {
+            Some(LogReader {
+                first: facts.id,
+                began: facts.now,
+            })
+        };
+        self.state.log_readers.get_or_insert_with(node, || reader);
+    }
+
+    /// Records that a node is a controller, and so is not expected to register as a broker.
+    fn mark_as_controller(&mut self, node: i32) {
+        *self.state.log_readers.entry(node) = None;
+    }
+
+    /// Applies the message to the quorum, its nodes and the connection.
+    fn apply(&mut self) {
+        if self.message.cluster.is_some() {
+            let placeholder = self.state.unknown_cluster();
+            let is_first_cluster_id = self.state.quorums.assign_cluster_id(placeholder, self.cluster);
+            if is_first_cluster_id {
+                self.state.quorum_nodes.set_cluster(self.cluster);
+            }
+        }
+
+        if let Some((id, requester)) = self.identify_requester() {
+            if matches!(self.message.content, QuorumContent::FetchRequest { .. }) {
+                if let Some(fetch) = log_fetch(self.facts) {
+                    self.state.quorum_nodes.record_fetch(id, fetch);
+                }
+            }
+            // A duplicate is rejected, so its messages say nothing about the quorum.
+            if requester.is_duplicate {
+                self.apply_to_duplicate(id);
+                return;
+            }
+            self.record_if_rejected(requester.node);
+        }
+
+        self.update_connection();
+        self.update_leader();
+        self.apply_content();
+        self.apply_control_records();
+    }
+
+    /// Returns the node that has sent the request of this exchange, and records it on the connection. For a request of
+    /// an admin client, this is the voter that is added or removed.
+    fn identify_requester(&mut self) -> Option<(QuorumNodeId, QuorumNode)> {
+        let facts = self.facts;
+        let named = match self.message.content {
+            QuorumContent::VoterChangeRequest(_, voter) => Some(voter),
+            content => content.sender(self.message.leader),
+        };
+        let Some(node) = named else {
+            // A response does not name the requester, but the connection has it from the request.
+            let requester = self.state.connection(facts.connection).requesters.at(facts.request?)?;
+            let Requester::Node(id) = requester else { return None };
+            return Some((id, self.state.quorum_nodes.get(id)?));
+        };
+
+        let is_duplicate = is_duplicate_node(facts, self.message, self.cluster, node, self.state);
+        let requester = QuorumNode {
+            cluster: self.cluster,
+            node,
+            is_duplicate,
+        };
+        let id = self.state.quorum_nodes.get_or_insert(requester);
+        self.state
+            .connection_mut(facts.connection)
+            .requesters
+            .set(facts.id, Requester::Node(id));
+        Some((id, requester))
+    }
+
+    /// Applies a Fetch request of a second process with the same `node.id`.
+    fn apply_to_duplicate(&mut self, id: QuorumNodeId) {
+        let QuorumContent::FetchRequest {
+            replica: Some(node),
+            offset,
+            epoch,
+        } = self.message.content
+        else {
+            return;
+        };
+        let high_watermark = self.state.quorums.get(self.cluster).and_then(Quorum::high_watermark);
+        self.state.quorum_nodes.record_duplicate_fetch(
+            id,
+            DuplicateProgress {
+                epoch,
+                offset,
+                high_watermark,
+            },
+        );
+        self.record_change(Change::DuplicateFetchStarted { node });
+        if let Some(fetch) = log_fetch(self.facts) {
+            self.state.quorums.record_fetch_connection(self.cluster, node, fetch);
+        }
+    }
+
+    /// Marks a broker process as rejected if a Fetch response does not let it read the metadata log.
+    fn record_if_rejected(&mut self, node: i32) {
+        let is_rejection = self.facts.kind.id == FETCH_RESPONSE.id && self.message.rejects_node();
+        // A controller has no broker process.
+        if is_rejection && !self.state.is_identified(node) {
+            let cluster = self.state.known_cluster_id(self.cluster);
+            self.state.processes.record_rejected_fetch(cluster, node, self.facts.id);
+        }
+    }
+
+    /// Records the cluster of the connection, and the nodes at its two ends.
+    fn update_connection(&mut self) {
+        let facts = self.facts;
+        let content = self.message.content;
+        let server_node = match content {
+            QuorumContent::VoteRequest(vote) => vote.voter,
+            QuorumContent::BeginEpoch { voter } => voter,
+            // Only the leader responds without an error.
+            _ if content.is_log_response() && self.message.error == 0 => self.message.leader_id(),
+            _ => None,
+        };
+        if let Some(node) = server_node {
+            let id = self
+                .state
+                .quorum_nodes
+                .get_or_insert(QuorumNode::original(self.cluster, node));
+            let connection = self.state.connection_mut(facts.connection);
+            connection.nodes.set(facts.id, id);
+            connection.session.node = Some(node);
+            if content.is_log_response() {
+                self.state.servers.all.entry(facts.server).node = Some(id);
+            }
+        }
+
+        let session = &mut self.state.connection_mut(facts.connection).session;
+        if self.message.cluster.is_some() {
+            session.cluster.get_or_insert(self.cluster);
+        }
+        if let QuorumContent::FetchRequest {
+            replica: Some(replica), ..
+        } = content
+        {
+            session.replica = Some(replica);
+        }
+    }
+
+    /// Records the leader that the message names, or that there is none.
+    fn update_leader(&mut self) {
+        let facts = self.facts;
+        let error = self.message.error;
+        let quorum = self.quorum();
+        if error == UNKNOWN_SERVER_ERROR && quorum.leader().is_none() {
+            quorum.first_server_error.get_or_insert(facts.id);
+        }
+
+        let Some(named) = self.message.leader else { return };
+        let Some(leader) = named_leader(named, facts) else {
+            self.quorum().record_no_leader(named.epoch, facts.id, facts.now);
+            return;
+        };
+        if let Some(change) = self.state.quorums.record_leader(self.cluster, leader) {
+            self.state
+                .quorum_nodes
+                .get_or_insert(QuorumNode::original(self.cluster, leader.node));
+            self.record_change(change);
+        }
+
+        match self.message.content {
+            QuorumContent::EndEpoch => {
+                self.record_resignation(Resignation {
+                    node: leader.node,
+                    epoch: leader.epoch,
+                    is_announced: true,
+                });
+            }
+            QuorumContent::BeginEpoch { voter } => {
+                self.record_sender(leader.node);
+                if let Some(voter) = voter {
+                    self.quorum().record_elector(voter);
+                }
+            }
+            _ => {}
+        }
+        if let Some(resignation) = resigned_leader(facts, self.message, self.state) {
+            self.record_resignation(resignation);
+        }
+        if self.proves_leader_is_running() {
+            self.quorum().end_leaderless(leader.epoch);
+        }
+    }
+
+    /// Whether the message comes from the leader, or from a voter that follows it. An error response only names the
+    /// last known leader.
+    fn proves_leader_is_running(&self) -> bool {
+        match self.message.content {
+            QuorumContent::FetchResponse { .. }
+            | QuorumContent::SnapshotResponse { .. }
+            | QuorumContent::DescribeResponse { .. }
+            | QuorumContent::VoteResponse { .. } => self.message.error == 0,
+            QuorumContent::BeginEpoch { .. } => true,
+            _ => false,
+        }
+    }
+
+    fn record_resignation(&mut self, resignation: Resignation) {
+        let change = self
+            .state
+            .quorums
+            .record_resignation(self.cluster, resignation, self.facts.id, self.facts.now);
+        if let Some(change) = change {
+            self.record_change(change);
+        }
+    }
+
+    /// Applies the part of the message that depends on its type.
+    fn apply_content(&mut self) {
+        match self.message.content {
+            QuorumContent::VoteRequest(vote) => {
+                let change = self
+                    .state
+                    .quorums
+                    .record_vote_request(self.cluster, vote, self.facts.id, self.facts.now);
+                self.record_change(change);
+            }
+            QuorumContent::VoteResponse { granted } => self.on_vote_response(granted),
+            QuorumContent::FetchRequest {
+                replica: Some(replica),
+                offset,
+                epoch,
+            } => {
+                self.on_fetch_request(replica, offset, epoch);
+            }
+            QuorumContent::FetchResponse { end } => self.on_fetch_response(end),
+            QuorumContent::SnapshotRequest {
+                replica: Some(replica),
+                end,
+                position,
+            } => {
+                self.on_snapshot_request(replica, end, position);
+            }
+            QuorumContent::SnapshotResponse { read, size } => self.on_snapshot_response(read >= size),
+            QuorumContent::DescribeResponse { end } => self.on_describe_response(end),
+            QuorumContent::VoterChangeRequest(change, node) => {
+                // Each voter updates its own entry when it starts, which usually changes nothing.
+                if change != VoterChange::Update {
+                    self.record_change(Change::VoterChangeRequested { node, change });
+                }
+            }
+            QuorumContent::VoterChangeResponse(_) => self.on_voter_change_response(),
+            QuorumContent::RegistrationRequest { controller } => self.on_registration_request(controller),
+            QuorumContent::RegistrationResponse => self.on_registration_response(),
+            QuorumContent::FetchRequest { replica: None, .. }
+            | QuorumContent::SnapshotRequest { replica: None, .. }
+            | QuorumContent::BeginEpoch { .. }
+            | QuorumContent::EndEpoch
+            | QuorumContent::EpochResponse
+            | QuorumContent::Rejected => {}
+        }
+    }
+
+    fn on_vote_response(&mut self, granted: bool) {
+        let Some(QuorumContent::VoteRequest(vote)) = self.request_content() else {
+            return;
+        };
+        self.record_change(Change::VoteCast {
+            vote: vote.into(),
+            voter: vote.voter,
+            granted,
+        });
+        if let Some(voter) = vote.voter.or(self.session().node) {
+            self.record_sender(voter);
+        }
+
+        if granted {
+            self.state.quorums.record_vote_granted(self.cluster, vote);
+        } else if let (0, Some(request)) = (self.message.error, self.facts.request) {
+            let follows_other = follows_another_leader(self.message, vote);
+            self.state
+                .quorums
+                .record_vote_rejected(self.cluster, vote, request, self.facts.now, follows_other);
+        }
+    }
+
+    fn on_fetch_request(&mut self, replica: i32, offset: i64, epoch: i32) {
+        let facts = self.facts;
+        self.check_redirect(replica);
+
+        let change = self
+            .state
+            .quorums
+            .record_fetch_request(self.cluster, replica, offset, epoch, facts.id, facts.now);
+        if let Some(change) = change {
+            self.record_change(change);
+        }
+        self.state
+            .update_timeout_bounds(self.cluster, |bounds| bounds.record_fetch_offset(offset));
+        if let Some(fetch) = log_fetch(facts) {
+            self.state.quorums.record_fetch_connection(self.cluster, replica, fetch);
+        }
+    }
+
+    /// Checks whether a fetching node has followed its last redirect. A node fetches from the new leader at once, so if
+    /// it restarts instead, the redirect was the last thing that its previous process saw.
+    fn check_redirect(&mut self, replica: i32) {
+        let server_id = self.state.servers.get(self.facts.server).node;
+        let server = server_id
+            .and_then(|id| self.state.quorum_nodes.get(id))
+            .map(|server| server.node);
+        let fetch = log_fetch(self.facts);
+
+        let node = self.node(replica);
+        if node.redirected_to.is_some() && node.redirected_to == server {
+            node.redirected_to = None;
+            node.stopped_after_redirect_to = None;
+        } else if fetch.is_some_and(|fetch| node.fetches.is_restart(fetch)) {
+            node.stopped_after_redirect_to = node.redirected_to.take();
+        }
+    }
+
+    fn on_fetch_response(&mut self, high_watermark: i64) {
+        let facts = self.facts;
+        self.record_server_as_sender();
+        let replica = self.session().replica;
+        let leader = self.message.leader_id();
+
+        if let Some(replica) = replica {
+            self.node(replica).has_fetch_error = self.message.error != 0;
+        }
+        if self.message.error != 0 {
+            let Some(replica) = replica else { return };
+            let node = self.node(replica);
+            if leader.is_some() {
+                node.redirected_to = leader;
+            }
+            return;
+        }
+
+        if let Some(replica) = replica {
+            self.state
+                .quorums
+                .record_fetch_response(self.cluster, replica, facts.now);
+        }
+        self.record_high_watermark(high_watermark);
+        if let Some(leader) = leader {
+            let node = self.node(leader);
+            if high_watermark >= 0 {
+                node.log_end_offset = node.log_end_offset.max(Some(high_watermark));
+            }
+        }
+        // The records of a response that was not captured completely are unknown.
+        if facts.is_complete {
+            self.state
+                .update_timeout_bounds(self.cluster, |bounds| bounds.record_log_end(high_watermark, facts.now));
+        }
+    }
+
+    fn record_high_watermark(&mut self, high_watermark: i64) {
+        let epoch = self.message.leader.map(|leader| leader.epoch);
+        self.quorum().record_high_watermark(high_watermark, epoch);
+    }
+
+    fn on_snapshot_request(&mut self, replica: i32, end_offset: i64, position: i64) {
+        let facts = self.facts;
+        self.state.connection_mut(facts.connection).session.replica = Some(replica);
+
+        let node = self.record_sender(replica);
+        let is_new_snapshot = node.snapshot.is_none_or(|snapshot| snapshot.end_offset != end_offset);
+        if is_new_snapshot {
+            node.snapshot = Some(SnapshotFetch {
+                end_offset,
+                first_request: facts.id,
+                began: facts.now,
+            });
+            node.snapshot_starts = 0;
+        }
+        if position == 0 {
+            node.snapshot_starts += 1;
+        }
+
+        if is_new_snapshot {
+            self.record_change(Change::SnapshotRequested {
+                node: replica,
+                end: end_offset,
+            });
+        }
+    }
+
+    fn on_snapshot_response(&mut self, is_last_chunk: bool) {
+        self.record_server_as_sender();
+        let Some(replica) = self.session().replica else { return };
+        if is_last_chunk && self.message.error == 0 {
+            self.node(replica).snapshot = None;
+        }
+    }
+
+    fn on_describe_response(&mut self, high_watermark: i64) {
+        let facts = self.facts;
+        let replicas = quorum::replicas(&facts.message);
+        let voters = replicas.iter().filter(|replica| replica.is_voter).map(|voter| voter.id);
+        self.record_high_watermark(high_watermark);
+        self.quorum().set_voters(voters, facts.id);
+
+        for replica in replicas {
+            let node = self.node(replica.id);
+            if replica.log_end_offset >= 0 {
+                node.log_end_offset = Some(replica.log_end_offset);
+            }
+        }
+    }
+
+    fn on_voter_change_response(&mut self) {
+        let Some(request) = self.facts.request else { return };
+        let Some(QuorumContent::VoterChangeRequest(change, node)) = self.request_content() else {
+            return;
+        };
+        let error = self.message.error;
+        if error != 0 {
+            self.record_change(Change::VoterChangeRejected { node, change, error });
+            return;
+        }
+
+        if change != VoterChange::Update {
+            self.record_change(Change::VotersChanged { node, change });
+        }
+        self.quorum().apply_voter_change(node, change);
+
+        let now = self.facts.now;
+        let voter = self.node(node);
+        match change {
+            VoterChange::Add => voter.removed = None,
+            VoterChange::Remove => voter.removed = Some((request, now)),
+            VoterChange::Update => {}
+        }
+    }
+
+    fn on_registration_request(&mut self, controller: i32) {
+        let none_yet = ControllerRegistrations {
+            first: self.facts.id,
+            attempts: 0,
+            last_error: None,
+        };
+        let registrations = self.record_sender(controller).registering.get_or_insert(none_yet);
+        registrations.attempts = registrations.attempts.saturating_add(1);
+    }
+
+    fn on_registration_response(&mut self) {
+        let Some(QuorumContent::RegistrationRequest { controller }) = self.request_content() else {
+            return;
+        };
+        let error = self.message.error;
+        let node = self.node(controller);
+        if error == 0 {
+            node.registering = None;
+        } else if let Some(registrations) = &mut node.registering {
+            registrations.last_error = Some(error);
+        }
+    }
+
+    /// Applies the control records about elections and voters. A replica may fetch them much later, so they name past
+    /// leaders, and not necessarily the current one.
+    fn apply_control_records(&mut self) {
+        let facts = self.facts;
+        if facts.log.is_empty() {
+            return;
+        }
+        let progress = self.state.log(self.cluster).map(|log| log.progress).unwrap_or_default();
+        let quorum = self.quorum();
+
+        for entry in facts.log {
+            let voters = match &entry.record {
+                LogRecord::LeaderChange { leader, voters } => {
+                    if let Ok(epoch) = entry.epoch.try_into() {
+                        quorum.record_past_leader(Leader {
+                            epoch,
+                            node: *leader,
+                            pdu: facts.id,
+                            began: facts.now,
+                        });
+                    }
+                    voters
+                }
+                LogRecord::Voters { voters } => voters,
+                _ => continue,
+            };
+            let (known_voters, _) = quorum.voters();
+            if known_voters.is_empty() || progress.is_new(entry, facts.connection) {
+                quorum.set_voters(voters.iter().copied(), facts.id);
+            }
+        }
+    }
+
+    /// The content of the request that this message responds to.
+    fn request_content(&self) -> Option<QuorumContent> {
+        self.facts.request_info.quorum_request()?.content
+    }
+
+    fn session(&self) -> &Session {
+        &self.state.connection(self.facts.connection).session
+    }
+
+    /// The quorum of the message's cluster, which is added if it is new.
+    fn quorum(&mut self) -> &mut Quorum {
+        self.state.quorums.get_or_insert(self.cluster)
+    }
+
+    /// A node of the message's cluster, which is added if it is new.
+    fn node(&mut self, id: i32) -> &mut NodeState {
+        self.state
+            .quorums
+            .node_mut(self.cluster, id, self.facts.id, self.facts.now)
+    }
+
+    /// Records that the node `id` has sent this message, and returns the node.
+    fn record_sender(&mut self, id: i32) -> &mut NodeState {
+        self.state
+            .quorums
+            .record_message(self.cluster, id, self.facts.id, self.facts.now)
+    }
+
+    /// Records that the server of the connection has sent this message, if its `node.id` is known.
+    fn record_server_as_sender(&mut self) {
+        if let Some(server) = self.session().node {
+            self.record_sender(server);
+        }
+    }
+
+    fn record_change(&mut self, change: Change) {
+        self.state.changes.record(self.facts.id, change);
+    }
+}

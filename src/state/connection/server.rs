@@ -1,0 +1,270 @@
+//! The state of the addresses at which Kafka listens, or at which clients look for it.
+
+use crate::net::ports::{is_common_broker_port, is_common_controller_port, may_be_typo_of};
+use crate::state::cluster::quorum_node::QuorumNodeId;
+use crate::thresholds::{BRIEF, MAX_ACTIVE_CONTROLLER_SILENCE};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name, NameTable};
+use crate::util::pdu::{FrameRef, PduId};
+use crate::util::time::Timestamp;
+
+/// The maximum number of servers that are stored.
+const MAX_SERVERS: usize = 100_000;
+
+/// The state of one server address. A "controller response" is a response to an API that only controllers support.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Server {
+    /// Whether the server has responded to a request that its ApiVersions response rules out.
+    pub(crate) accepts_unlisted: bool,
+    /// Whether the server has accepted a connection.
+    pub(crate) is_up: bool,
+    /// The number of TCP handshakes that the server has accepted since it is known.
+    pub(crate) accepted: u32,
+    /// The last frame in which the server accepted a connection.
+    pub(crate) accepted_frame: u32,
+    /// The last frame in which a connection was refused, or a SYN had to be retransmitted.
+    pub(crate) unreachable_frame: u32,
+    /// The first frame of the latest series of such failures.
+    pub(crate) down_since: Option<FrameRef>,
+    /// Whether this IPv6 address has refused connections for a while, during which nobody has tried its port over IPv4.
+    is_only_address_tried: bool,
+    /// The time at which the server last closed a connection that was not idle, while a request was outstanding.
+    pub(crate) closed_busy_connection_at: Option<Timestamp>,
+    /// The time of the first failed connection since the last controller response.
+    failing_since: Option<Timestamp>,
+    /// Whether the server has responded to a Kafka request.
+    pub(crate) is_kafka: bool,
+    /// Whether the server has sent a controller response.
+    pub(crate) is_controller: bool,
+    /// Whether the last ApiVersions response of the server lacked the versions that Kafka 4 has removed.
+    pub(crate) is_kafka_4: bool,
+    /// Whether the server has responded without TLS.
+    pub(crate) is_plaintext: bool,
+    /// Whether the server has responded on a connection that began with a PROXY protocol header.
+    pub(crate) accepts_proxy_header: bool,
+    /// The last cluster id that the server accepted in a quorum request, and the response.
+    pub(crate) cluster: Option<(Name, PduId)>,
+    /// The cluster id in the server's last Metadata response.
+    pub(crate) metadata_cluster: Option<Name>,
+    /// The quorum node that last responded from this address.
+    pub(crate) node: Option<QuorumNodeId>,
+    /// The lowest and the highest voter id that requests to this address were meant for.
+    pub(crate) voters: Option<[i32; 2]>,
+}
+
+impl Server {
+    /// Whether the server stopped accepting connections right after `event`, which its end then explains.
+    pub(crate) fn went_down_after(&self, event: FrameRef) -> bool {
+        self.down_since
+            .is_some_and(|down| down.frame > event.frame && down.time - event.time <= BRIEF)
+    }
+}
+
+/// The evidence that a server may be a controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ServerKind {
+    /// The server has sent a controller response.
+    Controller,
+    /// The user has configured the port as a controller port.
+    ConfiguredPort,
+    /// A controller on the same host listens on this other port.
+    NearControllerPort(u16),
+    /// A client authenticates with SASL, as it does with Kafka servers.
+    Sasl,
+    /// The server has responded to requests, or a Kafka client has sent it ApiVersions. It may be a broker.
+    Kafka,
+    /// The port is [common](is_common_controller_port) for controllers. There is no other evidence.
+    UsualPort,
+}
+
+/// A port, either of localhost or of other hosts. The IPv4 and the IPv6 address of one host name have this in common.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct DualStackPort {
+    port: u16,
+    is_loopback: bool,
+}
+
+impl DualStackPort {
+    fn of(address: Endpoint, names: &NameTable) -> DualStackPort {
+        let host = names.bytes(address.host);
+        DualStackPort {
+            port: address.port,
+            is_loopback: host.starts_with(b"127.") || names.equals(address.host, b"::1"),
+        }
+    }
+}
+
+/// The latest connection attempts over IPv4 to one [`DualStackPort`].
+#[derive(Clone, Copy, Debug, Default)]
+struct Ipv4Attempts {
+    accepted_at: Option<Timestamp>,
+    failed_at: Option<Timestamp>,
+}
+
+fn is_ipv6(address: Endpoint, names: &NameTable) -> bool {
+    names.bytes(address.host).contains(&b':')
+}
+
+/// The state of all servers.
+#[derive(Debug, Default)]
+pub struct Servers {
+    /// The servers, by address.
+    pub(crate) all: BoundedMap<Endpoint, Server, MAX_SERVERS>,
+    /// For each host, the first port that has sent a controller response.
+    controller_ports: BoundedMap<Name, u16, MAX_SERVERS>,
+    /// For each host that fetches as a follower, its broker id; `None` if it has used several.
+    followers: BoundedMap<Name, Option<i32>, MAX_SERVERS>,
+    /// For each port, the latest connection attempts over IPv4.
+    over_ipv4: BoundedMap<DualStackPort, Ipv4Attempts, { 1 << 16 }>,
+    /// The time of the first controller response.
+    pub(crate) controllers_since: Option<Timestamp>,
+    /// The last two servers that sent a controller response, newest first, each with the time. Two are enough to know
+    /// when any server other than a given one has last responded.
+    recent_controllers: [Option<(Endpoint, Timestamp)>; 2],
+    /// Whether any server has responded to a Kafka request.
+    pub(crate) is_any_served: bool,
+    /// The last time that a connection to a controller failed while no other controller responded.
+    pub(crate) cut_off_at: Option<Timestamp>,
+}
+
+impl Servers {
+    /// The state of a server. An unknown server has the default state.
+    pub(crate) fn get(&self, server: Endpoint) -> Server {
+        self.all.get(&server).copied().unwrap_or_default()
+    }
+
+    /// Records the first response to a request on a connection.
+    pub fn record_first_response(&mut self, address: Endpoint, is_plaintext: bool) {
+        let server = self.all.entry(address);
+        server.is_kafka = true;
+        server.is_plaintext |= is_plaintext;
+        server.is_up = true;
+        self.is_any_served = true;
+    }
+
+    /// Records a response to an API that only controllers support.
+    pub fn record_controller_response(&mut self, address: Endpoint, now: Timestamp) {
+        let server = self.all.entry(address);
+        server.failing_since = None;
+        if !server.is_controller {
+            server.is_controller = true;
+            self.controller_ports.get_or_insert_with(address.host, || address.port);
+        }
+
+        self.controllers_since.get_or_insert(now);
+        if self.recent_controllers[0].is_some_and(|(newest, _)| newest != address) {
+            self.recent_controllers[1] = self.recent_controllers[0];
+        }
+        self.recent_controllers[0] = Some((address, now));
+    }
+
+    /// Records that `host` has sent a Fetch request with this replica id.
+    pub(crate) fn record_follower(&mut self, host: Name, id: i32) {
+        let known = self.followers.get_or_insert_with(host, || Some(id));
+        if *known != Some(id) {
+            *known = None;
+        }
+    }
+
+    /// The id with which `host` fetches as a follower. Returns `None` unless it has used exactly one.
+    pub(crate) fn only_follower_on(&self, host: Name) -> Option<i32> {
+        *self.followers.get(&host)?
+    }
+
+    /// Records that a server has accepted a TCP connection.
+    pub(crate) fn record_accept(&mut self, address: Endpoint, at: FrameRef, names: &NameTable) {
+        if !is_ipv6(address, names) {
+            self.over_ipv4.entry(DualStackPort::of(address, names)).accepted_at = Some(at.time);
+        }
+        let server = self.all.entry(address);
+        server.is_up = true;
+        server.accepted_frame = at.frame;
+        server.accepted = server.accepted.saturating_add(1);
+    }
+
+    /// Records that a server has refused a connection, or else has not responded to a SYN.
+    pub(crate) fn record_unreachable(&mut self, address: Endpoint, is_refused: bool, at: FrameRef, names: &NameTable) {
+        if !is_ipv6(address, names) {
+            self.over_ipv4.entry(DualStackPort::of(address, names)).failed_at = Some(at.time);
+        }
+        let ipv4 = self.ipv4_attempts(address, names);
+        let server = self.all.entry(address);
+        if server.unreachable_frame <= server.accepted_frame {
+            server.down_since = None;
+        }
+        let down_since = server.down_since.get_or_insert(at).time;
+        server.unreachable_frame = at.frame;
+
+        // A client only goes on to the next address when it gives up, so a SYN without a response shows nothing.
+        let has_tried_ipv4 = ipv4.accepted_at.max(ipv4.failed_at) >= Some(down_since);
+        server.is_only_address_tried = is_refused && !has_tried_ipv4 && at.time - down_since >= BRIEF;
+        self.record_failure(address, at.time);
+    }
+
+    fn ipv4_attempts(&self, address: Endpoint, names: &NameTable) -> Ipv4Attempts {
+        let attempts = self.over_ipv4.get(&DualStackPort::of(address, names));
+        attempts.copied().unwrap_or_default()
+    }
+
+    /// Whether a connection to the port of `address` has failed over IPv4.
+    pub(crate) fn has_failed_over_ipv4(&self, address: Endpoint, names: &NameTable) -> bool {
+        self.ipv4_attempts(address, names).failed_at.is_some()
+    }
+
+    /// Whether `address` is an IPv6 address whose port has accepted a connection over IPv4 at or after `since`. Clients
+    /// try all addresses of a host name in turn. If they were seen not to, that connection is somebody else's.
+    pub(crate) fn works_over_ipv4(&self, address: Endpoint, since: Timestamp, names: &NameTable) -> bool {
+        is_ipv6(address, names)
+            && self.ipv4_attempts(address, names).accepted_at >= Some(since)
+            && !self.get(address).is_only_address_tried
+    }
+
+    /// Records that a connection to a server has failed. This only matters for controllers.
+    pub(crate) fn record_failure(&mut self, address: Endpoint, now: Timestamp) {
+        let Some(server) = self.all.get_mut(&address) else {
+            return;
+        };
+        if !server.is_controller {
+            return;
+        }
+        let failing_since = *server.failing_since.get_or_insert(now);
+        if !self.has_other_controller_responded(address, failing_since, now) {
+            self.cut_off_at = Some(now);
+        }
+    }
+
+    /// Whether a server other than `address` has sent a controller response after `since`, and recently.
+    pub(crate) fn has_other_controller_responded(&self, address: Endpoint, since: Timestamp, now: Timestamp) -> bool {
+        self.recent_controllers
+            .iter()
+            .flatten()
+            .any(|&(other, time)| other != address && time > since && now - time < MAX_ACTIVE_CONTROLLER_SILENCE)
+    }
+
+    /// Whether any server has sent a controller response.
+    pub(crate) const fn has_controllers(&self) -> bool {
+        self.controllers_since.is_some()
+    }
+
+    /// The evidence that a server may be a controller, or `None` if there is none.
+    ///
+    /// `host` is `None` if the host has not appeared before. A configured controller port is ignored if it is 9092 or
+    /// another port that brokers commonly use.
+    pub(crate) fn kind(&self, host: Option<Name>, port: u16, is_configured_port: bool) -> Option<ServerKind> {
+        if host.is_some_and(|host| self.get(Endpoint { host, port }).is_controller) {
+            return Some(ServerKind::Controller);
+        }
+        if is_configured_port && !is_common_broker_port(port) {
+            return Some(ServerKind::ConfiguredPort);
+        }
+        if let Some(&controller_port) = host.and_then(|host| self.controller_ports.get(&host)) {
+            if is_common_controller_port(port) || may_be_typo_of(port, controller_port) {
+                return Some(ServerKind::NearControllerPort(controller_port));
+            }
+        }
+        if is_common_controller_port(port) {
+            return Some(ServerKind::UsualPort);
+        }
+        None
+    }
+}

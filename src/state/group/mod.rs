@@ -1,0 +1,733 @@
+//! The state of consumer groups: their members, their rebalances, and their consumer lag.
+
+pub(crate) mod rebalance;
+pub(super) mod update_group;
+pub(super) mod update_rebalance;
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use foldhash::HashSet;
+
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::facts::fetch::FetchedPartition;
+use crate::facts::group::{MemberId, MemberTimeouts};
+use crate::facts::partitions::PartitionKey;
+use crate::state::occurrences::{Occurrences, RepeatedOffset};
+use crate::thresholds::{ADDED_LAG, LARGE_LAG, REPEATED, SHORTEST_BREAKDOWN, STALE};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId, PduRef};
+use crate::util::series::{Mergeable, StateSummary, TimeSeries};
+use crate::util::time::{TimeDelta, Timestamp};
+
+/// The maximum number of groups that are stored.
+const MAX_GROUPS: usize = 100_000;
+/// The maximum number of members that are stored per group.
+const MAX_MEMBERS: usize = 20_000;
+/// The maximum number of partitions that are stored per group.
+const MAX_PARTITIONS: usize = 100_000;
+/// The number of groups for which a [`GroupHistory`] is kept.
+const MAX_HISTORIES: usize = 1_000;
+
+/// All groups, by name.
+pub(crate) type Groups = BoundedMap<Name, ConsumerGroup, MAX_GROUPS>;
+
+/// A member of a consumer group.
+#[derive(Clone, Debug)]
+pub(crate) struct GroupMember {
+    /// The client.
+    pub(crate) client: ClientKey,
+    /// The `group.instance.id` of a static member (KIP-345).
+    pub(crate) instance_id: Option<Name>,
+    /// The session timeout and the maximum poll interval.
+    pub(crate) timeouts: MemberTimeouts,
+    /// The request with which the member joined, or else its first captured request.
+    pub(crate) first_request: PduId,
+    /// The time of `first_request`.
+    pub(crate) began: Timestamp,
+    /// The member's last request.
+    pub(crate) last_request: PduRef,
+    /// The connection of `last_request`.
+    pub(crate) connection: ConnectionId,
+    /// The number of assigned partitions, and the response with the assignment. `None` in a share group.
+    pub(crate) assigned: Option<(u32, PduRef)>,
+    /// The partitions of the member's latest assignment, sorted; `None` if that was not captured. A topic may be the
+    /// placeholder of an id, whose name `InferredTopics::latest_name` finds.
+    pub(crate) partitions: Option<Rc<[TopicPartition]>>,
+    /// The topics that the member subscribes to; `None` if they were not captured.
+    pub(crate) subscription: Option<Rc<[Name]>>,
+    /// The response to the member's first commit, or to its last commit of a higher offset.
+    pub(crate) last_advance: Option<PduRef>,
+}
+
+impl GroupMember {
+    /// Whether the member has been silent for its session timeout, so that the coordinator removes it.
+    pub(crate) fn is_session_expired(&self, now: Timestamp) -> bool {
+        now >= self.session_end()
+    }
+
+    /// The time at which the session expires, unless the member sends another request.
+    fn session_end(&self) -> Timestamp {
+        self.last_request.time + self.timeouts.session()
+    }
+
+    /// Whether the member has been in the group for at least `max.poll.interval.ms`.
+    pub(crate) fn has_outlasted_poll_interval(&self, now: Timestamp) -> bool {
+        now - self.began >= self.timeouts.max_poll_interval()
+    }
+}
+
+/// The members of a group, by member id.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupMembers {
+    by_id: BoundedMap<MemberId, GroupMember, MAX_MEMBERS>,
+    /// The end of each member's session. The state of the group is needed after each message, and must not take a
+    /// search among members that have fallen silent.
+    session_ends: BTreeSet<(Timestamp, MemberId)>,
+}
+
+impl GroupMembers {
+    /// All members, from the least to the most recently active.
+    pub(crate) fn all(&self) -> &BoundedMap<MemberId, GroupMember, MAX_MEMBERS> {
+        &self.by_id
+    }
+
+    /// Adds a member, or updates the last request and the subscription of a known one. Returns whether the member is new.
+    pub(crate) fn record(&mut self, id: MemberId, member: GroupMember) -> bool {
+        if let Some(known) = self.by_id.get_mut(&id) {
+            self.session_ends.remove(&(known.session_end(), id));
+            known.last_request = member.last_request;
+            known.connection = member.connection;
+            if member.subscription.is_some() {
+                known.subscription = member.subscription;
+            }
+            self.session_ends.insert((known.session_end(), id));
+            return false;
+        }
+
+        self.session_ends.insert((member.session_end(), id));
+        if let Some((evicted_id, evicted)) = self.by_id.insert(id, member) {
+            self.session_ends.remove(&(evicted.session_end(), evicted_id));
+        }
+        true
+    }
+
+    /// Records an assignment, if the member is known. `response` is `None` if the partitions are shared with others.
+    pub(crate) fn record_assignment(
+        &mut self,
+        id: MemberId,
+        partitions: Option<Rc<[TopicPartition]>>,
+        response: Option<PduRef>,
+    ) {
+        if let Some(member) = self.by_id.get_mut(&id) {
+            member.assigned = partitions
+                .as_ref()
+                .map(|partitions| partitions.len() as u32)
+                .zip(response);
+            member.partitions = partitions;
+        }
+    }
+
+    /// Records the response to a commit that advances an offset, if the member is known.
+    pub(crate) fn record_advance(&mut self, id: MemberId, response: PduRef) {
+        if let Some(member) = self.by_id.get_mut(&id) {
+            member.last_advance = Some(response);
+        }
+    }
+
+    /// Removes a member and returns it.
+    pub(crate) fn remove(&mut self, id: MemberId) -> Option<GroupMember> {
+        let member = self.by_id.remove(&id)?;
+        self.session_ends.remove(&(member.session_end(), id));
+        Some(member)
+    }
+
+    /// Whether the session of any member has not expired.
+    fn is_any_live(&self, now: Timestamp) -> bool {
+        self.session_ends.last().is_some_and(|(end, _)| now < *end)
+    }
+
+    /// Whether the session of any member other than `id` has not expired.
+    pub(crate) fn is_any_live_except(&self, id: Option<MemberId>, now: Timestamp) -> bool {
+        let latest = self.session_ends.iter().rfind(|(_, other)| Some(*other) != id);
+        latest.is_some_and(|(end, _)| now < *end)
+    }
+}
+
+/// The position and lag of a consumer in a partition at one time.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LagSample {
+    /// The time of the sample.
+    pub(crate) time: Timestamp,
+    /// The next offset to consume.
+    pub(crate) offset: i64,
+    /// The number of records from `offset` to the end of the partition.
+    pub(crate) lag: i64,
+}
+
+impl LagSample {
+    /// The position of a consumer after it has received `fetched`.
+    pub(crate) fn of(fetched: &FetchedPartition, time: Timestamp) -> LagSample {
+        LagSample {
+            time,
+            offset: fetched.next_offset,
+            lag: fetched.lag(),
+        }
+    }
+}
+
+/// The development of consumer lag since it was last at its lowest.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LagTrend {
+    /// The latest sample with the lowest lag so far.
+    pub(crate) best: LagSample,
+    /// The latest sample.
+    pub(crate) last: LagSample,
+    /// The highest lag from `best` to `last`.
+    peak: i64,
+}
+
+impl LagTrend {
+    /// Starts a trend with one sample.
+    pub(super) fn new(sample: LagSample) -> LagTrend {
+        LagTrend {
+            best: sample,
+            last: sample,
+            peak: sample.lag,
+        }
+    }
+
+    /// Returns `previous` with one more sample. The trend starts again unless the lag is above its lowest.
+    pub(super) fn after(previous: Option<LagTrend>, sample: LagSample) -> LagTrend {
+        match previous {
+            Some(trend) if trend.best.lag < sample.lag => LagTrend {
+                best: trend.best,
+                last: sample,
+                peak: trend.peak.max(sample.lag),
+            },
+            _ => LagTrend::new(sample),
+        }
+    }
+
+    /// Whether the lag is still growing, and either has grown for 10 s or is [large](LagTrend::is_behind).
+    pub(crate) fn is_growing(&self) -> bool {
+        // After a burst of records, the lag shrinks again.
+        let is_near_peak = self.last.lag >= self.peak - self.peak / 10;
+        let has_lasted = self.last.time - self.best.time >= STALE;
+        let has_grown = self.takes_at_least(self.last.lag - self.best.lag, ADDED_LAG, self.last);
+        is_near_peak && ((has_lasted && has_grown) || self.is_behind(self.last))
+    }
+
+    /// Whether the lag in `sample` has been above its lowest for 2 s, and would take 10 s to consume.
+    pub(crate) fn is_behind(&self, sample: LagSample) -> bool {
+        sample.lag > self.best.lag
+            && sample.time - self.best.time >= SHORTEST_BREAKDOWN
+            && self.takes_at_least(sample.lag, LARGE_LAG, sample)
+    }
+
+    /// Whether consuming `records` takes at least `duration`, at the rate measured from `self.best` to `sample`.
+    fn takes_at_least(&self, records: i64, duration: TimeDelta, sample: LagSample) -> bool {
+        let elapsed = sample.time - self.best.time;
+        let consumed = sample.offset.saturating_sub(self.best.offset).max(1);
+        // This is `records / (consumed / elapsed) >= duration` without a division.
+        i128::from(records) * i128::from(elapsed.0) >= i128::from(consumed) * i128::from(duration.0)
+    }
+}
+
+/// The last offset that a group has committed in a partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CommittedOffset {
+    /// The offset.
+    pub(crate) offset: i64,
+    /// The committing client and its coordinator; `None` if the commit predates the capture or is transactional.
+    pub(crate) by: Option<(ClientKey, Endpoint)>,
+}
+
+impl CommittedOffset {
+    /// Whether both commits are known to have gone to one coordinator. Groups in two clusters may share a name.
+    fn has_same_coordinator(&self, other: &CommittedOffset) -> bool {
+        match (self.by, other.by) {
+            (Some((_, coordinator)), Some((_, other_coordinator))) => coordinator == other_coordinator,
+            _ => false,
+        }
+    }
+}
+
+/// A series of messages of a group, and the client of the latest one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClientOccurrences {
+    /// The messages.
+    pub(crate) occurrences: Occurrences<PduRef>,
+    /// The client of the latest message.
+    pub(crate) client: ClientKey,
+}
+
+impl ClientOccurrences {
+    /// Returns `previous` with one more message, or starts a series if `previous` is `None`.
+    pub(super) fn after(previous: Option<ClientOccurrences>, client: ClientKey, pdu: PduRef) -> ClientOccurrences {
+        let earlier = previous.map(|previous| previous.occurrences);
+        ClientOccurrences {
+            occurrences: Occurrences::after(earlier, pdu),
+            client,
+        }
+    }
+}
+
+/// The development of consumer lag, measured at the commits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CommitTrend {
+    /// The lag behind the committed offset.
+    pub(crate) trend: LagTrend,
+    /// The commits since the lag was at its lowest.
+    pub(crate) commits: Occurrences<PduRef>,
+}
+
+/// Consumers that have started at the same offset and received records, without committing beyond it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Restarts {
+    /// The offset, and the first Fetch response of each start.
+    pub(crate) starts: RepeatedOffset,
+    /// The consumer that started last.
+    pub(crate) client: ClientKey,
+}
+
+/// The last Fetch response with a partition to a member of a group. A later group may use the same client id, so the
+/// state of the client does not tell this.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GroupFetch {
+    /// The consumer.
+    pub(crate) client: ClientKey,
+    /// The connection of the response.
+    pub(crate) connection: ConnectionId,
+    /// The key of the partition on that connection.
+    pub(crate) key: PartitionKey,
+    /// The high watermark, which includes the records of open transactions.
+    pub(crate) high_watermark: i64,
+}
+
+/// The progress of a group in one partition.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupProgress {
+    /// The lag behind the fetch position.
+    pub(crate) fetch_trend: Option<LagTrend>,
+    /// The response that has given `fetch_trend` its last sample.
+    pub(crate) last_fetch: Option<GroupFetch>,
+    /// The time of the first commit, or of the last one that advanced the offset.
+    pub(crate) advanced_at: Option<Timestamp>,
+    /// The last committed offset.
+    pub(crate) committed: Option<CommittedOffset>,
+    /// The commits of that same offset while records were waiting.
+    pub(crate) stalled_commits: Option<Box<Occurrences<PduRef>>>,
+    /// The Fetch responses since a consumer received records beyond the committed offset.
+    pub(crate) uncommitted_backlog: Option<Box<ClientOccurrences>>,
+    /// The number of commits that advanced the offset.
+    pub(crate) advance_count: u32,
+    /// The longest time that fetched records have waited for such a commit.
+    pub(crate) longest_commit_delay: TimeDelta,
+    /// The lag behind the committed offset.
+    pub(crate) commit_trend: Option<Box<CommitTrend>>,
+    /// The latest run of commits that moved the offset backward, without long pauses.
+    pub(crate) backward_commits: Option<Box<Occurrences<PduRef>>>,
+    /// The consumers that have started at an offset beyond which nothing was committed yet.
+    pub(crate) restarts: Option<Box<Restarts>>,
+    /// Whether the committed offset was that of the last delivered record, instead of the next one.
+    pub(super) is_commit_short: bool,
+    /// The number of offsets that were committed like that.
+    short_commits: u8,
+    /// Whether any commit has covered all records that had been delivered.
+    has_caught_up: bool,
+}
+
+/// The number of records from a `committed` offset to `log_end`. Returns `None` without a commit, unless the partition
+/// has never had records.
+pub(crate) fn consumer_lag(log_end: i64, committed: Option<i64>) -> Option<i64> {
+    match committed {
+        Some(offset) => Some(log_end.saturating_sub(offset).max(0)),
+        None if log_end == 0 => Some(0),
+        None => None,
+    }
+}
+
+impl GroupProgress {
+    /// Compares the `offset` that was just committed with that of the last record that the consumer has received.
+    pub(super) fn compare_commit(&mut self, offset: i64, last_record: i64) {
+        self.has_caught_up |= offset > last_record;
+        if offset == last_record && !self.is_commit_short {
+            self.is_commit_short = true;
+            self.short_commits = self.short_commits.saturating_add(1);
+        }
+    }
+
+    /// Whether the group has several times committed the offset of the last delivered record, and never one beyond it.
+    pub(crate) fn commits_one_short(&self) -> bool {
+        !self.has_caught_up && u32::from(self.short_commits) >= REPEATED
+    }
+
+    /// The committed offset, if it is one short and the group [always commits so](GroupProgress::commits_one_short).
+    pub(crate) fn habitual_short_commit(&self) -> Option<i64> {
+        if !self.is_commit_short || !self.commits_one_short() {
+            return None;
+        }
+        Some(self.committed?.offset)
+    }
+
+    /// Records how far the group has fetched.
+    pub(crate) fn record_fetch_position(&mut self, sample: LagSample) {
+        self.fetch_trend = Some(LagTrend::after(self.fetch_trend, sample));
+    }
+
+    /// Records a successful commit. `has_backlog` is true if there are records from the committed offset on.
+    ///
+    /// Returns whether the commit is the first one or advances the offset.
+    pub(crate) fn record_commit(&mut self, commit: CommittedOffset, has_backlog: bool, response: PduRef) -> bool {
+        let previous = self.committed.replace(commit);
+
+        if previous.is_none_or(|previous| previous.offset != commit.offset) {
+            self.is_commit_short = false;
+            self.stalled_commits = None;
+        }
+        if has_backlog && commit.by.is_some() {
+            let earlier = self.stalled_commits.as_deref().copied();
+            self.stalled_commits = Some(Box::new(Occurrences::after(earlier, response)));
+        } else {
+            self.stalled_commits = None;
+        }
+
+        self.restarts.take_if(|restarts| restarts.starts.offset < commit.offset);
+
+        if previous.is_some_and(|previous| previous.has_same_coordinator(&commit) && previous.offset > commit.offset) {
+            self.record_backward_commit(response);
+        }
+
+        let has_advanced = previous.is_none_or(|previous| previous.offset < commit.offset);
+        if has_advanced {
+            self.record_advance(has_backlog, response);
+            self.update_commit_trend(commit.offset, response);
+        }
+        has_advanced
+    }
+
+    fn record_backward_commit(&mut self, response: PduRef) {
+        const MAX_GAP: TimeDelta = TimeDelta::from_secs(60);
+        match self.backward_commits.as_deref_mut() {
+            Some(commits) if response.time - commits.last.time <= MAX_GAP => commits.record(response),
+            _ => self.backward_commits = Some(Box::new(Occurrences::once(response))),
+        }
+    }
+
+    /// Counts a commit that advances the offset, and restarts the wait of the records that are still uncommitted.
+    fn record_advance(&mut self, has_backlog: bool, response: PduRef) {
+        self.advance_count = self.advance_count.saturating_add(1);
+        self.advanced_at = Some(response.time);
+
+        let Some(mut backlog) = self.uncommitted_backlog.take() else {
+            return;
+        };
+        let delay = response.time - backlog.occurrences.first.time;
+        self.longest_commit_delay = self.longest_commit_delay.max(delay);
+        if has_backlog {
+            backlog.occurrences = Occurrences::once(response);
+            self.uncommitted_backlog = Some(backlog);
+        }
+    }
+
+    fn update_commit_trend(&mut self, offset: i64, response: PduRef) {
+        let Some(lag) = self.lag() else { return };
+        let previous = self.commit_trend.as_deref();
+        let sample = LagSample {
+            time: response.time,
+            offset,
+            lag,
+        };
+        let trend = LagTrend::after(previous.map(|previous| previous.trend), sample);
+
+        let commits_since_best = match previous {
+            Some(previous) if trend.best.time < response.time => Some(previous.commits),
+            _ => None,
+        };
+        let commits = Occurrences::after(commits_since_best, response);
+        self.commit_trend = Some(Box::new(CommitTrend { trend, commits }));
+    }
+
+    /// Records a Fetch response that contains the partition. `data_end` is the offset after its records, if it has any.
+    pub(crate) fn record_fetch_response(&mut self, data_end: Option<i64>, fetch: GroupFetch, response: PduRef) {
+        let client = fetch.client;
+        self.last_fetch = Some(fetch);
+        if let Some(backlog) = &mut self.uncommitted_backlog {
+            backlog.occurrences.record(response);
+            backlog.client = client;
+        } else if self
+            .committed
+            .is_some_and(|committed| data_end > Some(committed.offset))
+        {
+            self.uncommitted_backlog = Some(Box::new(ClientOccurrences::after(None, client, response)));
+        }
+    }
+
+    /// The offset up to which the group may read, according to its last Fetch response. `None` if none was captured.
+    fn log_end(&self) -> Option<i64> {
+        let fetched = self.fetch_trend?.last;
+        Some(fetched.offset.saturating_add(fetched.lag))
+    }
+
+    /// The consumer lag in records as of the last Fetch response: from the committed offset to the end of the partition.
+    ///
+    /// Returns `None` if no Fetch response was captured, or no commit although the partition has had records. A consumer
+    /// may fetch far ahead of its application, so its position does not show the lag.
+    pub(crate) fn lag(&self) -> Option<i64> {
+        consumer_lag(self.log_end()?, self.committed.map(|committed| committed.offset))
+    }
+}
+
+/// The progress of a group in each partition that it consumes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupPartitions {
+    by_partition: BoundedMap<TopicPartition, GroupProgress, MAX_PARTITIONS>,
+    /// The sum of the lags that are known. It is needed after each fetch or commit, so it is kept up to date.
+    total_lag: i128,
+    /// The number of partitions whose lag is known.
+    known_lags: usize,
+}
+
+impl GroupPartitions {
+    /// All partitions, from the least to the most recently active.
+    pub(crate) fn all(&self) -> &BoundedMap<TopicPartition, GroupProgress, MAX_PARTITIONS> {
+        &self.by_partition
+    }
+
+    /// Changes the progress in a partition, which is added if it is new. Returns the result of `change`.
+    pub(crate) fn update<T>(&mut self, target: TopicPartition, change: impl FnOnce(&mut GroupProgress) -> T) -> T {
+        if let Some((_, evicted)) = self.by_partition.evict_if_full(&target) {
+            self.replace_lag(evicted.lag(), None);
+        }
+        let progress = self.by_partition.entry(target);
+        let old_lag = progress.lag();
+        let result = change(progress);
+        let new_lag = progress.lag();
+        self.replace_lag(old_lag, new_lag);
+        result
+    }
+
+    /// Removes a partition.
+    pub(crate) fn remove(&mut self, target: TopicPartition) {
+        if let Some(removed) = self.by_partition.remove(&target) {
+            self.replace_lag(removed.lag(), None);
+        }
+    }
+
+    fn replace_lag(&mut self, old: Option<i64>, new: Option<i64>) {
+        if let Some(lag) = old {
+            self.total_lag -= i128::from(lag);
+            self.known_lags -= 1;
+        }
+        if let Some(lag) = new {
+            self.total_lag += i128::from(lag);
+            self.known_lags += 1;
+        }
+    }
+}
+
+/// The partitions that the leader of a group has assigned to the members.
+#[derive(Clone, Debug)]
+pub(crate) struct Assignment {
+    /// The group leader, and its SyncGroup request.
+    pub(crate) by: (ClientKey, PduRef),
+    /// The partitions of all members together.
+    pub(crate) partitions: HashSet<TopicPartition>,
+}
+
+/// The state of a group. The variants are ordered from the most usual to the least usual.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum GroupState {
+    /// The group has no members.
+    Empty,
+    /// The members have their partitions.
+    Stable,
+    /// The group is rebalancing.
+    Rebalancing,
+    /// The group is a streams application whose source topics are missing.
+    WaitingForTopics,
+}
+
+impl GroupState {
+    /// The name of the state in tables.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            GroupState::Empty => "empty",
+            GroupState::Stable => "stable",
+            GroupState::Rebalancing => "rebalancing",
+            GroupState::WaitingForTopics => "waiting for topics",
+        }
+    }
+}
+
+/// The lag of a group in a time series, in records. Of two values in one interval, the later one is kept.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LagValue(pub(crate) i64);
+
+impl Mergeable for LagValue {
+    fn merge(self, later: LagValue) -> LagValue {
+        later
+    }
+}
+
+/// The state and lag of a group over time. The first pass records them, because later passes only see the final state.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupHistory {
+    /// The state after each message of a member.
+    pub(crate) states: TimeSeries<StateSummary<GroupState>>,
+    /// The lag after the first fetch or commit of each interval.
+    pub(crate) lags: TimeSeries<LagValue>,
+    /// The time of the last fetch or commit.
+    pub(crate) last_consumed_at: Option<Timestamp>,
+}
+
+/// The state of one consumer group.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ConsumerGroup {
+    /// The group protocol: `classic`, `consumer`, `share` or `streams`; `None` if only commits were captured.
+    pub(crate) protocol: Option<&'static str>,
+    /// The assignor; `None` if it was not captured, or if the coordinator uses its default, which no message names.
+    pub(crate) assignor: Option<Name>,
+    /// The client that joined last.
+    pub(crate) last_joined: Option<ClientKey>,
+    /// The messages since a client has begun to wait for an assignment; `None` if none waits. Unlike the history of
+    /// rebalances, this includes rejected joins, and lasts until a SyncGroup response.
+    pub(crate) rebalance: Option<ClientOccurrences>,
+    /// The last client whose JoinGroup request was rejected, and the error code, until that client is accepted.
+    pub(crate) rejected_join: Option<(ClientKey, i64)>,
+    /// The last assignment of the group leader, if it was captured.
+    pub(crate) assignment: Option<Box<Assignment>>,
+    /// The topics that members have subscribed to since the last rebalance began.
+    pub(crate) subscribed: BoundedMap<Name, (), MAX_PARTITIONS>,
+    /// The time of the last commit that advanced an offset.
+    pub(crate) advanced_at: Option<Timestamp>,
+    /// Whether the group has sent a commit, whether or not it has succeeded.
+    pub(crate) has_tried_commit: bool,
+    /// Whether the group is a streams application whose source topics are missing.
+    pub(crate) lacks_topics: bool,
+    /// The members.
+    pub(crate) members: GroupMembers,
+    /// The progress in each partition that the group consumes.
+    pub(crate) partitions: GroupPartitions,
+    /// The state and lag over time; `None` if there were already too many groups when this one appeared.
+    pub(crate) history: Option<Box<GroupHistory>>,
+}
+
+impl ConsumerGroup {
+    /// Records the protocol that a response proves. An assignor belongs to one protocol.
+    pub(crate) fn record_protocol(&mut self, protocol: &'static str) {
+        if self.protocol.replace(protocol) != Some(protocol) {
+            self.assignor = None;
+        }
+    }
+
+    /// Records a message that shows that the group is rebalancing.
+    pub(crate) fn record_rebalancing(&mut self, client: ClientKey, pdu: PduRef) {
+        self.rebalance = Some(ClientOccurrences::after(self.rebalance, client, pdu));
+    }
+
+    /// The members that are missing from the coordinator's member list. An empty `listed` means that it sent no list.
+    pub(crate) fn unlisted_members(&self, listed: HashSet<MemberId>) -> impl Iterator<Item = (MemberId, &GroupMember)> {
+        let members = if listed.is_empty() {
+            None
+        } else {
+            Some(self.members.all().iter())
+        };
+        members
+            .into_iter()
+            .flatten()
+            .filter(move |(id, _)| !listed.contains(id))
+    }
+
+    /// The members whose session has not expired.
+    pub(crate) fn live_members(&self, now: Timestamp) -> impl Iterator<Item = &GroupMember> {
+        self.members
+            .all()
+            .values()
+            .filter(move |member| !member.is_session_expired(now))
+    }
+
+    /// The member with the latest request, even if its session has expired since. `None` if all members have left.
+    pub(crate) fn last_active_member(&self) -> Option<&GroupMember> {
+        self.members.all().values().max_by_key(|member| member.last_request.pdu)
+    }
+
+    /// The state of the group at `now`.
+    pub(crate) fn state(&self, now: Timestamp) -> GroupState {
+        if !self.members.is_any_live(now) {
+            GroupState::Empty
+        } else if self.lacks_topics {
+            GroupState::WaitingForTopics
+        } else if self.rebalance.is_some() {
+            GroupState::Rebalancing
+        } else {
+            GroupState::Stable
+        }
+    }
+
+    /// Whether the group has fetched, and has left no record waiting that it is known not to have processed.
+    pub(crate) fn is_caught_up(&self) -> bool {
+        let partitions = self.partitions.all().values();
+        let mut lags = partitions
+            .filter_map(|progress| progress.lag().or(Some(progress.fetch_trend?.last.lag)))
+            .peekable();
+        lags.peek().is_some() && lags.all(|lag| lag == 0)
+    }
+
+    /// The sum of the [lags](GroupProgress::lag) that are known, in records; `None` if none is.
+    pub(crate) fn lag(&self) -> Option<i64> {
+        if self.partitions.known_lags == 0 {
+            return None;
+        }
+        Some(self.partitions.total_lag.try_into().unwrap_or(i64::MAX))
+    }
+}
+
+/// Adds the state of a group to its history, after a message of a member.
+pub(crate) fn record_state(groups: &mut Groups, name: Name, now: Timestamp) {
+    let Some(group) = group_with_history(groups, name) else {
+        return;
+    };
+    let mut state = group.state(now);
+    // A client that asks to join an empty group is not a member yet, but has started a rebalance.
+    if group
+        .rebalance
+        .is_some_and(|rebalance| rebalance.occurrences.last.time == now)
+    {
+        state = state.max(GroupState::Rebalancing);
+    }
+    if let Some(history) = &mut group.history {
+        history.states.add(now, StateSummary::new(state));
+    }
+}
+
+/// Adds the lag of a group to its history, after a fetch or a commit.
+pub(crate) fn record_lag(groups: &mut Groups, name: Name, now: Timestamp) {
+    let Some(group) = group_with_history(groups, name) else {
+        return;
+    };
+    let lag = group.lag();
+    let Some(history) = &mut group.history else { return };
+    if let Some(lag) = lag {
+        if !history.lags.has_value_at(now) {
+            history.lags.add(now, LagValue(lag));
+        }
+    }
+    history.last_consumed_at = Some(now);
+}
+
+/// Returns a group after making sure that it has a history, or `None` if it is unknown or there are too many groups.
+fn group_with_history(groups: &mut Groups, name: Name) -> Option<&mut ConsumerGroup> {
+    let may_add_history = groups.len() <= MAX_HISTORIES;
+    let group = groups.get_mut(&name)?;
+    if group.history.is_none() {
+        if !may_add_history {
+            return None;
+        }
+        group.history = Some(Box::default());
+    }
+    Some(group)
+}

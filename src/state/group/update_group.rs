@@ -1,0 +1,305 @@
+//! Updates the state from the messages between a group coordinator and the members.
+
+use super::update_rebalance;
+use super::{Assignment, GroupMember, record_state};
+use crate::facts::group::{
+    CLASSIC_PROTOCOL, DUPLICATE_INSTANCE_ERRORS, GroupRequest, GroupResponse, MemberAction, MemberId,
+    PendingGroupRequest, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
+};
+use crate::facts::message::Facts;
+use crate::schema::error_codes::code;
+use crate::schema::messages::{
+    JOIN_GROUP_REQUEST, JOIN_GROUP_RESPONSE, SHARE_GROUP_HEARTBEAT_RESPONSE, SYNC_GROUP_RESPONSE,
+};
+use crate::state::State;
+use crate::state::changes::{Change, GroupChange};
+use crate::state::client::Membership;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Name, NameKind};
+
+/// The codes in a JoinGroup response of a coordinator that goes on with the rebalance.
+const REBALANCE_CODES: [i64; 4] = [
+    code("NONE"),
+    code("MEMBER_ID_REQUIRED"),
+    code("REBALANCE_IN_PROGRESS"),
+    code("UNKNOWN_MEMBER_ID"),
+];
+
+/// Applies a request of a member. Returns the data to keep for its response.
+pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {
+    let pending = to_pending(facts, request, state);
+    update_rebalance::on_request(facts, request, &pending, state);
+
+    let client = state.clients.all.entry(facts.client);
+    let mut membership = Membership::after_request(client.membership, pending.group);
+    if request.action == MemberAction::Join {
+        membership.on_join_request(facts.connection);
+    }
+    client.membership = Some(membership);
+
+    match request.action {
+        MemberAction::Join => on_join_request(facts, request, pending.group, state),
+        MemberAction::Stay => on_member_request(facts, request, &pending, state),
+        MemberAction::Leave => on_leave_request(facts, request, pending.group, state),
+    }
+    if let Some(group) = state.groups.get_mut(&pending.group) {
+        group.protocol = group.protocol.or(protocol_of(facts.kind));
+    }
+    record_state(&mut state.groups, pending.group, facts.now);
+    pending
+}
+
+/// Collects what the response to a request will need, before the request changes the state.
+fn to_pending(facts: &Facts, request: &GroupRequest, state: &State) -> PendingGroupRequest {
+    let group = state.names.intern(NameKind::Group, request.group);
+    let member_id = MemberId::of(request.member_id);
+    let member = state.member(group, member_id);
+
+    let instance_id = match request.instance_id {
+        Some(id) => Some(state.names.intern(NameKind::Id, id)),
+        None => member.and_then(|member| member.instance_id),
+    };
+    let assignors = if facts.kind.id == JOIN_GROUP_REQUEST.id {
+        Some(state.names.intern(NameKind::Keyword, &request.assignors()))
+    } else {
+        request
+            .server_assignor()
+            .map(|name| state.names.intern(NameKind::Keyword, name))
+    };
+    let subscription = if facts.is_complete {
+        request.subscribed_topics(&state.names)
+    } else {
+        None
+    };
+    PendingGroupRequest {
+        subscription,
+        generation: request.generation.filter(|generation| *generation > 0),
+        group,
+        member: member_id,
+        instance_id,
+        assignors,
+        timeouts: request.timeouts,
+        is_join: request.action == MemberAction::Join,
+        had_session_expired: member.is_some_and(|member| member.is_session_expired(facts.now)),
+        time: facts.now,
+    }
+}
+
+/// Adds the group if it is new. In the classic protocol, a JoinGroup request also starts or continues a rebalance.
+fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mut State) {
+    state.connection_mut(facts.connection).left_group = None;
+    let group = state.groups.entry(name);
+    if facts.kind.id != JOIN_GROUP_REQUEST.id {
+        return;
+    }
+
+    if group.rebalance.is_none() {
+        group.subscribed = BoundedMap::default();
+        group.assignment = None;
+    }
+    group.record_rebalancing(facts.client, facts.pdu_ref());
+    let Some(topics) = request.subscription() else { return };
+    for topic in topics {
+        group.subscribed.insert(state.names.intern(NameKind::Topic, topic), ());
+    }
+}
+
+/// Applies a request that neither joins nor leaves: a heartbeat, a commit or a SyncGroup request.
+fn on_member_request(facts: &Facts, request: &GroupRequest, pending: &PendingGroupRequest, state: &mut State) {
+    let group = state.groups.entry(pending.group);
+    // The member may have joined before the capture began. A consumer without a member id only commits offsets.
+    if let Some(id) = pending.member {
+        group.members.record(id, new_member(pending, facts));
+    }
+
+    let Some(partitions) = request.assigned_partitions(&state.names) else {
+        return;
+    };
+    if facts.is_complete {
+        group.assignment = Some(Box::new(Assignment {
+            by: (facts.client, facts.pdu_ref()),
+            partitions,
+        }));
+    }
+}
+
+fn new_member(request: &PendingGroupRequest, facts: &Facts) -> GroupMember {
+    GroupMember {
+        client: facts.client,
+        instance_id: request.instance_id,
+        timeouts: request.timeouts,
+        first_request: facts.request.unwrap_or(facts.id),
+        began: request.time,
+        last_request: facts.pdu_ref(),
+        connection: facts.connection,
+        assigned: None,
+        partitions: None,
+        subscription: request.subscription.clone(),
+        last_advance: None,
+    }
+}
+
+fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mut State) {
+    state.connection_mut(facts.connection).left_group = Some(name);
+    for leaving in request.leaving_members() {
+        let member = match (state.groups.get_mut(&name), MemberId::of(leaving.member_id)) {
+            (Some(group), Some(id)) => group.members.remove(id),
+            _ => None,
+        };
+        let client = member.as_ref().map_or(facts.client, |member| member.client);
+
+        // The connection only matters for a long-standing member that does not say why it leaves.
+        let is_long_standing = member.is_some_and(|member| member.has_outlasted_poll_interval(facts.now));
+        let unexplained_leave = if is_long_standing && leaving.reason.is_none() {
+            Some(facts.connection)
+        } else {
+            None
+        };
+        let is_poll_timeout = leaving.poll_timeout_reason().is_some();
+        if let Some(membership) = state.clients.membership_mut(client) {
+            membership.on_leave(unexplained_leave, is_poll_timeout, facts.now);
+            membership.left_as = MemberId::of(leaving.member_id);
+        }
+        if !is_poll_timeout {
+            state
+                .changes
+                .record(facts.id, Change::Group(name, GroupChange::Left(client)));
+        }
+    }
+}
+
+/// Applies the coordinator's response to a member.
+pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut State) {
+    let Some(request) = facts.request_info.group_request() else {
+        return;
+    };
+    let (error, _) = response.error;
+    if facts.kind.id == JOIN_GROUP_RESPONSE.id {
+        let rejected = &mut state.groups.entry(request.group).rejected_join;
+        if REBALANCE_CODES.contains(&error) {
+            rejected.take_if(|(client, _)| *client == facts.client);
+        } else {
+            *rejected = Some((facts.client, error));
+        }
+    }
+    if error == 0 {
+        let assigned = response.assigned_partitions(facts.kind, &state.names);
+        let has_assignment = assigned.is_some();
+        // A part of an assignment must not pass for all of it.
+        let assigned = if facts.is_complete { assigned } else { None };
+        update_rebalance::on_success(facts, request, response, assigned.as_ref(), state);
+        on_success(facts, request, response, state);
+        record_protocol(facts, request, response, state);
+        if has_assignment {
+            if let Some(id) = request.member.or_else(|| MemberId::of(response.member_id)) {
+                let is_shared = facts.kind.id == SHARE_GROUP_HEARTBEAT_RESPONSE.id;
+                let at = if is_shared { None } else { Some(facts.pdu_ref()) };
+                let group = state.groups.entry(request.group);
+                group.members.record_assignment(id, assigned, at);
+            }
+        }
+    } else {
+        update_rebalance::on_error(facts, request, response, state);
+        on_error(facts, request, error, state);
+    }
+    record_state(&mut state.groups, request.group, facts.now);
+}
+
+/// Records the protocol and the assignor that a successful response shows.
+fn record_protocol(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
+    let Some(protocol) = protocol_of(facts.kind) else {
+        return;
+    };
+    let group = state.groups.entry(request.group);
+    if protocol != CLASSIC_PROTOCOL {
+        group.record_protocol(protocol);
+        group.assignor = request.assignors.or(group.assignor);
+        return;
+    }
+
+    // A group of the consumer protocol accepts classic members, too, but makes none of them its leader.
+    if !response.listed_members(facts.kind).is_empty() {
+        group.record_protocol(protocol);
+    }
+    if group.protocol == Some(protocol) {
+        if let Some(assignor) = response.assignor(facts.kind) {
+            group.assignor = Some(state.names.intern(NameKind::Keyword, assignor));
+        }
+    }
+}
+
+fn on_error(facts: &Facts, request: &PendingGroupRequest, error: i64, state: &mut State) {
+    let group = state.groups.entry(request.group);
+    if error == REBALANCE_IN_PROGRESS {
+        group.record_rebalancing(facts.client, facts.pdu_ref());
+    } else if UNKNOWN_MEMBER_ERRORS.contains(&error) || DUPLICATE_INSTANCE_ERRORS.contains(&error) {
+        if let Some(id) = request.member {
+            group.members.remove(id);
+        }
+    }
+}
+
+/// Whether a member has left while it waited for this JoinGroup response. Its LeaveGroup request is handled afterwards.
+fn has_left_since(facts: &Facts, request: &PendingGroupRequest, state: &State) -> bool {
+    let left_as = state
+        .clients
+        .get(facts.client)
+        .and_then(|client| client.membership?.left_as);
+    facts.kind.id == JOIN_GROUP_RESPONSE.id && left_as.is_some() && left_as == request.member
+}
+
+fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResponse, state: &mut State) {
+    let completes_join = request.is_join && response.generation.is_some() && !has_left_since(facts, request, state);
+    let group = state.groups.entry(request.group);
+
+    let joined_id = if completes_join {
+        MemberId::of(response.member_id)
+    } else {
+        None
+    };
+    let is_new_member = match joined_id {
+        Some(id) => group.members.record(id, new_member(request, facts)),
+        None => false,
+    };
+
+    let unlisted: Vec<_> = group
+        .unlisted_members(response.listed_members(facts.kind))
+        .map(|(id, member)| (id, member.client))
+        .collect();
+    for (id, client) in unlisted {
+        group.members.remove(id);
+        if let Some(membership) = state.clients.membership_mut(client) {
+            membership.on_removed();
+        }
+    }
+
+    if is_new_member {
+        group.last_joined = Some(facts.client);
+        state.changes.record(
+            facts.id,
+            Change::Group(request.group, GroupChange::Joined(facts.client)),
+        );
+    }
+    if response.generation.is_some() {
+        group.lacks_topics = response.missing_topics(facts.kind).is_some();
+    }
+    if let Some(membership) = state.clients.membership_mut(facts.client) {
+        if is_new_member {
+            membership.on_joined(request.timeouts, facts.now);
+        }
+        if response.generation.is_some() {
+            membership.set_waiting(group.lacks_topics, facts.now);
+        }
+    }
+
+    if facts.kind.id == SYNC_GROUP_RESPONSE.id {
+        group.rebalance = None;
+    }
+
+    let series = state.rebalances.series(request.group);
+    if series.is_some_and(|series| series.all.last.pdu == facts.id) {
+        state
+            .changes
+            .record(facts.id, Change::Group(request.group, GroupChange::Rebalanced));
+    }
+}

@@ -1,0 +1,396 @@
+//! The progress of each consumer and producer in each partition.
+
+pub(crate) mod appends;
+pub(crate) mod lags;
+pub(crate) mod producer_account;
+pub(crate) mod reader_account;
+pub(crate) mod replicas;
+pub(crate) mod topic;
+pub(crate) mod update_accounts;
+pub(crate) mod update_progress;
+
+use crate::decode::compression::Codec;
+use crate::decode::{records, schema_registry};
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::facts::fetch::FetchedPartition;
+use crate::facts::partitions::PartitionKey;
+use crate::state::group::{LagSample, LagTrend};
+use crate::state::occurrences::RepeatedOffset;
+use crate::thresholds::LONG;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduId, PduRef};
+use crate::util::time::{TimeDelta, Timestamp};
+
+/// The maximum number of pairs of a client and a partition that are stored, for consumers and for producers each.
+const MAX_PAIRS: usize = 200_000;
+
+/// The partitions that each client consumes.
+pub(crate) type ConsumedPartitions = BoundedMap<(ClientKey, TopicPartition), ConsumedPartition, MAX_PAIRS>;
+/// The partitions that each client produces to.
+pub(crate) type ProducedPartitions = BoundedMap<(ClientKey, TopicPartition), ProducedPartition, MAX_PAIRS>;
+/// The partitions whose log was truncated.
+pub(crate) type Truncations = BoundedMap<TopicPartition, Truncation, MAX_PAIRS>;
+
+/// Evidence that a partition ends before offsets that a client had already consumed or produced.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Truncation {
+    /// The client.
+    pub(crate) client: ClientKey,
+    /// The offset that the log had reached at least, before the truncation.
+    pub(crate) from: i64,
+    /// The offset at which the log ended afterwards.
+    pub(crate) to: i64,
+    /// The response that shows the truncation.
+    pub(crate) response: PduRef,
+    /// The servers that have reported `from` and `to`. They may be in two clusters that have a topic with the same name.
+    /// `None` if it is one server, or if a topic id identifies the partition.
+    pub(crate) servers: Option<[Endpoint; 2]>,
+    /// Whether the first of the `servers` has gone on with its own offsets, so that nothing was truncated.
+    pub(crate) has_two_logs: bool,
+}
+
+impl Truncation {
+    /// Records a later append. A former leader cannot have dropped its records, caught up and led again so soon.
+    pub(crate) fn record_append(&mut self, append: LastAppend) {
+        let is_at_former_leader = self.servers.is_some_and(|[former, _]| former == append.server);
+        if is_at_former_leader && append.offset >= self.from && append.time - self.response.time < LONG {
+            self.has_two_logs = true;
+        }
+    }
+}
+
+/// A successful append to a partition, according to a Produce response.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LastAppend {
+    /// The base offset of the appended records.
+    pub(crate) offset: i64,
+    /// The broker that appended them.
+    pub(crate) server: Endpoint,
+    /// The time of the response.
+    pub(crate) time: Timestamp,
+}
+
+/// The start of a producer's transaction in a partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TransactionStart {
+    /// The `transactional.id`.
+    pub(crate) transactional_id: Name,
+    /// The offset of the first record of the transaction.
+    pub(crate) first_offset: i64,
+    /// The Produce response with that offset.
+    pub(crate) response: PduId,
+}
+
+/// The progress of one producer in one partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ProducedPartition {
+    /// The offset of the producer's first record in the capture.
+    pub(crate) first_offset: i64,
+    /// The Produce response with `first_offset`.
+    pub(crate) first_response: PduRef,
+    /// The timestamp of the first records, if it is so old that retention will delete them soon.
+    pub(crate) expired_timestamp: Option<Timestamp>,
+    /// The producer's last append.
+    pub(crate) last: LastAppend,
+    /// The log start offset in the last response.
+    pub(crate) log_start_offset: Option<i64>,
+    /// The producer's last transaction in the partition.
+    pub(crate) transaction: Option<TransactionStart>,
+}
+
+impl ProducedPartition {
+    /// Makes an append the `start` of a transaction, unless one has begun since the producer's `last_end` of one.
+    pub(crate) fn record_transactional_append(&mut self, start: TransactionStart, last_end: PduId) {
+        let is_open = self
+            .transaction
+            .is_some_and(|known| known.transactional_id == start.transactional_id && known.response > last_end);
+        if !is_open {
+            self.transaction = Some(start);
+        }
+    }
+
+    /// Whether `append` shows that a new leader assigns an offset for the second time.
+    pub(crate) fn is_truncated_by(&self, append: LastAppend) -> bool {
+        /// Several producers may count as one client, and their responses may overtake each other by less than this.
+        const MAX_REORDERING: TimeDelta = TimeDelta::from_secs(2);
+        (1..=self.last.offset).contains(&append.offset)
+            && append.server != self.last.server
+            && append.time - self.last.time >= MAX_REORDERING
+    }
+}
+
+/// A consumer has fetched its group's committed offset for a partition, and has not fetched records since.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PendingResume {
+    /// The group.
+    pub(crate) group: Name,
+    /// The committed offset; `None` if the group has none.
+    pub(crate) committed: Option<i64>,
+    /// Whether the consumer has since asked for the latest offset with ListOffsets.
+    pub(crate) has_sought_end: bool,
+}
+
+/// The last Fetch response that contained a partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LastFetch {
+    /// The connection of the response.
+    pub(crate) connection: ConnectionId,
+    /// The key of the partition on that connection.
+    pub(crate) key: PartitionKey,
+    /// The response.
+    pub(crate) response: PduRef,
+    /// The offset that the consumer fetched from.
+    fetch_offset: i64,
+    /// The offset after the records in the response.
+    pub(crate) next_offset: i64,
+    /// The offset up to which the consumer may read.
+    pub(crate) end_offset: i64,
+}
+
+impl LastFetch {
+    /// Whether the consumer has moved back because the same partition now ends before records that it has consumed.
+    ///
+    /// A new leader may report a lower high watermark for a moment, but the consumer then stays where it is.
+    pub(crate) fn is_truncated_by(&self, fetched: &FetchedPartition) -> bool {
+        fetched.key == self.key
+            && fetched.open_transaction_offset.is_none()
+            && self.next_offset <= self.end_offset
+            && (fetched.fetch_offset.max(1)..self.next_offset).contains(&fetched.end_offset)
+    }
+
+    /// Whether a fetch from `fetch_offset` on `connection` goes back to records that this response has delivered.
+    fn is_rewound_by(&self, fetch_offset: i64, connection: ConnectionId) -> bool {
+        // A tool that reads the same records on every run uses a new connection each time, and gets beyond the first
+        // response.
+        fetch_offset < self.next_offset && (self.connection == connection || self.fetch_offset == fetch_offset)
+    }
+}
+
+/// A property of a record that may make a consumer fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RecordDefect {
+    /// The value lacks the Schema Registry prefix, although other values have it.
+    NoSchema,
+    /// The batch uses a compression codec that not every client library supports.
+    Compressed(Codec),
+}
+
+/// The backlog that a consumer has found at each fetch, since it last kept up.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BacklogTrend {
+    /// The development of the backlog.
+    pub(crate) trend: LagTrend,
+    /// The number of fetches since the consumer last kept up.
+    pub(crate) fetches: u32,
+}
+
+/// The progress of one consumer in one partition.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ConsumedPartition {
+    /// The group whose committed offset the consumer last fetched.
+    pub(crate) group: Option<Name>,
+    /// Set if the consumer is about to start.
+    pub(crate) resuming: Option<PendingResume>,
+    /// The log start offset and the first response, if the consumer started there because its group had no committed
+    /// offset (`auto.offset.reset=earliest`).
+    pub(crate) reset_to_earliest: Option<(i64, PduRef)>,
+    /// The last response.
+    pub(crate) last: Option<LastFetch>,
+    /// The fetch offset of the first response.
+    first_fetch_offset: i64,
+    /// The offset up to which the consumer could read at its first response.
+    pub(crate) first_end_offset: i64,
+    /// The backlog at each fetch; `None` if there has never been one.
+    pub(crate) backlog_trend: Option<Box<BacklogTrend>>,
+    /// The offset after the last record that was delivered for the application.
+    data_end: i64,
+    /// The offset that the consumer last moved back to, and the responses that delivered that record again.
+    pub(crate) rewinds: Option<Box<RepeatedOffset>>,
+    /// The first offset of an open transaction (the last stable offset), and the responses that report it.
+    pub(crate) open_transaction: Option<Box<RepeatedOffset>>,
+    /// The longest time for which an earlier transaction was open.
+    pub(crate) longest_transaction: TimeDelta,
+    /// The offset and defect of a batch that was delivered when the consumer last started or moved back.
+    defective_batch: Option<(i64, RecordDefect)>,
+    /// Whether any value has had the Schema Registry prefix.
+    has_schemas: bool,
+    /// The offset of the first value without that prefix since the consumer started, or committed beyond the last one.
+    first_without_schema: Option<i64>,
+}
+
+impl ConsumedPartition {
+    /// Records a Fetch response that contains the partition, with or without records.
+    pub(crate) fn record_fetch(&mut self, fetched: &FetchedPartition, connection: ConnectionId, response: PduRef) {
+        let fetch_offset = fetched.fetch_offset;
+        let is_first = self.last.is_none();
+        if is_first {
+            self.first_fetch_offset = fetch_offset;
+            self.first_end_offset = fetched.end_offset;
+        }
+
+        let resuming = self.resuming.take();
+        if let Some(resuming) = resuming {
+            self.group = Some(resuming.group);
+            let has_no_offset = resuming.committed.is_none() && !resuming.has_sought_end;
+            if is_first && has_no_offset && fetched.log_start_offset == Some(fetch_offset) {
+                self.reset_to_earliest = Some((fetch_offset, response));
+            }
+        }
+
+        if let Some(data_end) = fetched.data_end {
+            let is_rewind = resuming.is_none()
+                && self
+                    .last
+                    .is_some_and(|last| last.is_rewound_by(fetch_offset, connection));
+            if is_rewind {
+                let earlier = self.rewinds.as_deref().copied();
+                self.rewinds = Some(Box::new(RepeatedOffset::after(earlier, fetch_offset, response)));
+            }
+
+            let is_start = is_first || resuming.is_some() || is_rewind;
+            self.check_schema_prefixes(fetched, is_start);
+            if is_start {
+                self.defective_batch = find_defective_batch(fetched);
+            }
+            self.data_end = data_end;
+        }
+
+        self.update_open_transaction(fetched.open_transaction_offset, response);
+        self.last = Some(LastFetch {
+            connection,
+            key: fetched.key,
+            response,
+            fetch_offset,
+            next_offset: fetched.next_offset,
+            end_offset: fetched.end_offset,
+        });
+    }
+
+    /// Follows the oldest open transaction. `first_offset` is its first offset, or `None` if no transaction is open.
+    fn update_open_transaction(&mut self, first_offset: Option<i64>, response: PduRef) {
+        if let Some(open) = &mut self.open_transaction {
+            if Some(open.offset) == first_offset {
+                open.occurrences.record(response);
+                return;
+            }
+            let was_open_for = response.time - open.occurrences.first.time;
+            self.longest_transaction = self.longest_transaction.max(was_open_for);
+        }
+        self.open_transaction = first_offset.map(|offset| Box::new(RepeatedOffset::after(None, offset, response)));
+    }
+
+    /// Records the backlog that was waiting for a fetch. `has_paused` is true if the consumer paused before the fetch.
+    ///
+    /// With the default fetch limits, a slow consumer leaves nothing behind for a long time: it just gets more with
+    /// each fetch, and pauses for longer.
+    pub(crate) fn update_backlog_trend(&mut self, fetched: &FetchedPartition, time: Timestamp, has_paused: bool) {
+        let waiting = fetched.end_offset.saturating_sub(fetched.fetch_offset).max(0);
+        let sample = LagSample {
+            time,
+            offset: fetched.fetch_offset,
+            lag: waiting,
+        };
+        let leaves_records = fetched.lag() > 0;
+        let restarted = BacklogTrend {
+            trend: LagTrend::new(sample),
+            fetches: 1,
+        };
+
+        let Some(backlog) = self.backlog_trend.as_deref_mut() else {
+            if leaves_records || (has_paused && waiting > 0) {
+                self.backlog_trend = Some(Box::new(restarted));
+            }
+            return;
+        };
+
+        let gets_more_than_before = has_paused && waiting - waiting / 6 > backlog.trend.last.lag;
+        if leaves_records || gets_more_than_before {
+            backlog.trend = LagTrend::after(Some(backlog.trend), sample);
+            backlog.fetches = backlog.fetches.saturating_add(1);
+        } else {
+            *backlog = restarted;
+        }
+    }
+
+    /// Looks for values with and without the Schema Registry prefix.
+    ///
+    /// Most topics have no schemas, so their records are only inspected when the consumer starts. Batches are also only
+    /// decompressed then.
+    fn check_schema_prefixes(&mut self, fetched: &FetchedPartition, is_start: bool) {
+        const MAX_DECOMPRESSED_BATCHES: usize = 16;
+        let is_searching = self.has_schemas && self.first_without_schema.is_none();
+        if !is_start && !is_searching {
+            return;
+        }
+
+        let mut buffer = Vec::new();
+        let mut first_without_schema = None;
+        for (index, batch) in records::batch_headers(fetched.batches).enumerate() {
+            let may_decompress = is_start && index < MAX_DECOMPRESSED_BATCHES;
+            let decompression_buffer = if may_decompress { Some(&mut buffer) } else { None };
+            batch.visit_values(decompression_buffer, |offset, value| {
+                if !self.has_schemas {
+                    self.has_schemas = schema_registry::schema_id(value).is_some();
+                }
+                if offset >= fetched.fetch_offset && schema_registry::split_prefix(value).is_none() {
+                    first_without_schema.get_or_insert(offset);
+                }
+                // Continue until values of both kinds have been seen.
+                !self.has_schemas || first_without_schema.is_none()
+            });
+        }
+        self.first_without_schema = first_without_schema;
+    }
+
+    /// Records that the consumer has committed `offset`. Defects before that offset evidently did not stop it.
+    pub(crate) fn record_commit(&mut self, offset: i64) {
+        self.first_without_schema
+            .take_if(|defect_offset| *defect_offset < offset);
+        self.defective_batch
+            .take_if(|(defect_offset, _)| *defect_offset < offset);
+    }
+
+    /// The offset of a record on which the consumer may fail, and its most serious defect; `None` if there is none.
+    pub(crate) fn defect(&self) -> Option<(i64, RecordDefect)> {
+        match self.first_without_schema {
+            Some(offset) if self.has_schemas => Some((offset, RecordDefect::NoSchema)),
+            _ => self.defective_batch,
+        }
+    }
+
+    /// Whether the consumer has fetched the records before `offset`, so that it may commit it. Returns `None` if no
+    /// response was captured.
+    pub(crate) fn has_fetched(&self, offset: i64) -> Option<bool> {
+        Some((self.first_fetch_offset..=self.last?.next_offset).contains(&offset))
+    }
+
+    /// The offset of the last record that was delivered for the application. Returns `None` if none was.
+    pub(crate) fn last_record(&self) -> Option<i64> {
+        if self.data_end > 0 {
+            Some(self.data_end - 1)
+        } else {
+            None
+        }
+    }
+
+    /// Whether there are records for the application from `offset` on. Transaction markers do not count.
+    pub(crate) fn has_records_from(&self, offset: i64) -> bool {
+        self.data_end > offset
+            || self
+                .last
+                .is_some_and(|last| last.end_offset > last.next_offset.max(offset))
+    }
+}
+
+/// Returns the fetch offset and the codec of the first batch, if not every client library can decompress it.
+fn find_defective_batch(fetched: &FetchedPartition) -> Option<(i64, RecordDefect)> {
+    let fetch_offset = fetched.fetch_offset;
+    let first = records::batch_headers(fetched.batches).find(|batch| batch.next_offset > fetch_offset)?;
+    let codec = first.codec()?;
+    if codec == Codec::Gzip {
+        return None;
+    }
+    Some((fetch_offset, RecordDefect::Compressed(codec)))
+}

@@ -1,0 +1,210 @@
+//! Counts what becomes of the records that each producer sends to each partition, for reports.
+//!
+//! Records are not stored. A batch that is sent again is recognized by the timestamp of its first record, which lies in
+//! the range of a batch that was not acknowledged. That also holds if the producer has split the batch.
+
+use std::collections::VecDeque;
+use std::ops::RangeInclusive;
+
+use crate::decode::records::BatchHeader;
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::facts::message::Facts;
+use crate::facts::partitions::PartitionEntry;
+use crate::facts::produce::expects_response;
+use crate::state::connection::Connections;
+use crate::thresholds::{LATE_RESPONSE, SAME_EVENT, WINDOW};
+use crate::util::bounded::BoundedMap;
+use crate::util::pdu::{ConnectionId, PduId, PduRef};
+
+/// The maximum number of pairs of a producer and a partition that have an account.
+const MAX_ACCOUNTS: usize = 10_000;
+/// The maximum number of unacknowledged batches in one account. Most producers have up to five in flight.
+const MAX_OPEN_BATCHES: usize = 256;
+
+/// The records of one request for one partition, until they are acknowledged or sent again.
+#[derive(Clone, Debug)]
+pub(crate) struct OpenBatch {
+    request: PduRef,
+    connection: ConnectionId,
+    /// The number of records that were not sent again.
+    pub(crate) records: u32,
+    /// The timestamps of the records in milliseconds. `None` in message formats 0 and 1.
+    pub(crate) timestamps: Option<RangeInclusive<i64>>,
+    /// The error code and the response, if the broker has rejected the records.
+    pub(crate) rejection: Option<(i64, PduRef)>,
+    /// Whether the broker has acknowledged the records, but so late that the producer may have given up.
+    is_acknowledged: bool,
+}
+
+/// The numbers of records that a producer has sent to one partition.
+#[derive(Clone, Debug)]
+pub(crate) struct ProducerAccount {
+    /// The records in all requests. Each attempt counts.
+    pub(crate) sent: u64,
+    /// The records in successful responses. `None` if responses could not be matched with their records.
+    pub(crate) acknowledged: Option<u64>,
+    /// The records in responses with an error. `None` like `acknowledged`.
+    pub(crate) failed: Option<u64>,
+    /// The records that had been sent before. `None` if earlier attempts had to be forgotten.
+    pub(crate) sent_again: Option<u64>,
+    /// The request of the last acknowledged records.
+    pub(crate) last_acknowledged: Option<PduId>,
+    /// The records that may be in the log twice.
+    duplicated: u64,
+    /// The batches that may be sent again, oldest first.
+    pub(crate) open: VecDeque<OpenBatch>,
+}
+
+/// The accounts of all producers. After an eviction, an account may lack its beginning.
+pub(crate) type ProducerAccounts = BoundedMap<(ClientKey, TopicPartition), ProducerAccount, MAX_ACCOUNTS>;
+
+/// A request has repeated records that the broker may already have appended.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Duplicates {
+    /// The partition.
+    pub(crate) target: TopicPartition,
+    /// The number of all such records of the producer in the partition.
+    pub(crate) records: u64,
+    /// The earlier request with the records.
+    pub(crate) since: PduRef,
+}
+
+impl ProducerAccount {
+    /// Creates an account without records.
+    pub(in crate::state) fn new() -> ProducerAccount {
+        ProducerAccount {
+            sent: 0,
+            acknowledged: Some(0),
+            failed: Some(0),
+            sent_again: Some(0),
+            last_acknowledged: None,
+            duplicated: 0,
+            open: VecDeque::new(),
+        }
+    }
+
+    /// Adds the records of a request. Returns the duplicates if they may now be in the log twice.
+    pub(in crate::state) fn add_batch(
+        &mut self,
+        target: TopicPartition,
+        sent: &PartitionEntry,
+        request: &Facts,
+        connections: &Connections,
+    ) -> Option<Duplicates> {
+        let records = sent.record_count();
+        self.sent += u64::from(records);
+        if !expects_response(&request.message) {
+            self.acknowledged = None;
+            self.failed = None;
+            return None;
+        }
+
+        let batch = OpenBatch {
+            request: request.pdu_ref(),
+            connection: request.connection,
+            records,
+            timestamps: sent.first_batch().as_ref().and_then(timestamp_range),
+            rejection: None,
+            is_acknowledged: false,
+        };
+        let earlier = self.take_repeated(&batch, connections);
+        if self.open.len() == MAX_OPEN_BATCHES {
+            self.open.pop_front();
+            self.sent_again = None;
+        }
+        self.open.reserve_exact(1);
+        self.open.push_back(batch);
+
+        let earlier = earlier?;
+        self.sent_again = self.sent_again.map(|count| count + u64::from(earlier.records));
+        let has_producer_id = sent.first_batch().and_then(|header| header.producer_id()).is_some();
+        let connection = connections.get(earlier.connection);
+        let has_arrived = connection.is_closed() && connection.retransmitted_at.is_none() && connection.is_complete();
+        if earlier.rejection.is_some() || has_producer_id || !(earlier.is_acknowledged || has_arrived) {
+            return None;
+        }
+        self.duplicated += u64::from(earlier.records);
+        Some(Duplicates {
+            target,
+            records: self.duplicated,
+            since: earlier.request,
+        })
+    }
+
+    /// Removes the records that `batch` repeats from the open batches. Returns the first of those batches, with the
+    /// number of all repeated records.
+    fn take_repeated(&mut self, batch: &OpenBatch, connections: &Connections) -> Option<OpenBatch> {
+        let timestamps = batch.timestamps.as_ref()?;
+        let first = self
+            .open
+            .iter()
+            .position(|earlier| earlier.starts(batch, connections))?;
+        let mut repeated = OpenBatch {
+            records: 0,
+            ..self.open[first].clone()
+        };
+
+        // A producer may join several batches when it sends them again.
+        for (index, earlier) in self.open.iter_mut().enumerate().skip(first) {
+            let is_included = earlier
+                .timestamps
+                .as_ref()
+                .is_some_and(|range| timestamps.contains(range.start()));
+            let is_alike = earlier.connection == repeated.connection
+                && earlier.rejection.is_some() == repeated.rejection.is_some();
+            if index == first || (is_included && is_alike) {
+                let records = earlier.records.min(batch.records - repeated.records);
+                earlier.records -= records;
+                repeated.records += records;
+            }
+        }
+        self.open.retain(|earlier| earlier.records > 0);
+        Some(repeated)
+    }
+
+    /// Counts the result for a request. `is_closed` says whether its connection was closed before the response.
+    pub(in crate::state) fn add_result(&mut self, request: PduId, error: i64, response: PduRef, is_closed: bool) {
+        let Some(index) = self.open.iter().position(|batch| batch.request.pdu == request) else {
+            self.acknowledged = None;
+            self.failed = None;
+            return;
+        };
+        let records = u64::from(self.open[index].records);
+        if error == 0 {
+            self.acknowledged = self.acknowledged.map(|count| count + records);
+            self.last_acknowledged = Some(request);
+            self.open[index].is_acknowledged = true;
+            if !is_closed && response.time - self.open[index].request.time < LATE_RESPONSE {
+                self.open.remove(index);
+            }
+            self.open
+                .retain(|batch| batch.rejection.is_some() || response.time - batch.request.time < WINDOW);
+        } else {
+            self.failed = self.failed.map(|count| count + records);
+            self.open[index].rejection = Some((error, response));
+        }
+    }
+}
+
+impl OpenBatch {
+    /// Whether the first record of a `later` batch is one of this batch.
+    fn starts(&self, later: &OpenBatch, connections: &Connections) -> bool {
+        let (Some(own), Some(other)) = (&self.timestamps, &later.timestamps) else {
+            return false;
+        };
+        if self.rejection.is_some() {
+            return own.contains(other.start());
+        }
+        // Two producers with the same client id may create records in the same millisecond.
+        let is_given_up =
+            connections.get(self.connection).is_closed() || later.request.time - self.request.time >= SAME_EVENT;
+        own.start() == other.start() && self.connection != later.connection && is_given_up
+    }
+}
+
+/// The timestamps of the records in a batch. Returns `None` in the formats that have none in the header.
+fn timestamp_range(header: &BatchHeader) -> Option<RangeInclusive<i64>> {
+    let first = header.base_timestamp().filter(|millis| *millis > 0)?;
+    Some(first..=header.max_timestamp()?.max(first))
+}

@@ -1,0 +1,240 @@
+//! Counts the records that each consumer, follower and share group gets from each partition, for reports.
+
+use smallvec::SmallVec;
+
+use super::ConsumedPartition;
+use crate::decode::records::batch_headers;
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::facts::fetch::{AcquiredRecords, FetchedPartition};
+use crate::facts::partitions::PartitionKey;
+use crate::state::occurrences::Occurrences;
+use crate::thresholds::MANY_DELIVERIES;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name};
+use crate::util::pdu::{ConnectionId, PduRef};
+use crate::util::ranges::OffsetRanges;
+
+/// The maximum number of pairs of a reader and a partition that have an account.
+const MAX_ACCOUNTS: usize = 10_000;
+/// The maximum number of open transactions whose records are counted in one account.
+const MAX_TRANSACTIONS: usize = 16;
+
+/// The party that reads a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum ReaderId {
+    /// A consumer.
+    Consumer(ClientKey),
+    /// A follower, or a node that reads the metadata log, by its `node.id`.
+    Replica(i32),
+    /// A share group.
+    ShareGroup(Name),
+}
+
+/// A reader, and the partition that it reads.
+pub(crate) type ReaderKey = (ReaderId, TopicPartition);
+/// The accounts of all readers. After an eviction, an account may lack its beginning.
+pub(crate) type ReaderAccounts = BoundedMap<ReaderKey, ReaderAccount, MAX_ACCOUNTS>;
+
+/// Something that a response has changed in an account. The counts are totals since the account began.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ReaderChange {
+    /// The account has moved from this key to a better name of its reader or partition.
+    Renamed,
+    /// A share consumer has acquired records.
+    Acquired,
+    /// The reader has moved on, or is at the end.
+    Advanced,
+    /// The reader stays at `offset`, although it may read up to `end`.
+    Stalled { offset: Option<i64>, end: i64 },
+    /// The consumer has jumped over offsets.
+    Skipped(u64),
+    /// The transaction of delivered records was aborted.
+    Aborted(u64),
+    /// `offset` was delivered [`MANY_DELIVERIES`] times. A share consumer gets it again without `rewinds`.
+    Redelivered {
+        offset: i64,
+        count: u64,
+        rewinds: Option<Occurrences<PduRef>>,
+    },
+}
+
+/// The last response for a partition. Unlike [`ConsumedPartition::last`], it may have an error or no known fetch offset.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Cursor {
+    /// The connection.
+    pub(crate) connection: ConnectionId,
+    /// The server.
+    pub(crate) server: Endpoint,
+    /// The key of the partition on that connection.
+    pub(crate) key: PartitionKey,
+    /// The fetch offset, or `None` if it was sent before the capture began.
+    pub(crate) position: Option<i64>,
+    /// The offset after the delivered records, or `None` if it is unknown.
+    pub(crate) next_offset: Option<i64>,
+    /// The high watermark. `None` if the partition had an error, after which the reader may go on at a broker outside the
+    /// capture.
+    pub(crate) end_offset: Option<i64>,
+}
+
+impl Cursor {
+    /// Whether the partition had an error.
+    pub(crate) const fn has_error(&self) -> bool {
+        self.end_offset.is_none()
+    }
+}
+
+/// The numbers of records that a reader has fetched from one partition.
+#[derive(Clone, Debug)]
+pub(crate) struct ReaderAccount {
+    /// The records in all responses. Each delivery counts. `None` if the capture lacks a part of the responses.
+    pub(crate) delivered: Option<u64>,
+    /// The records that had been delivered before. `None` if earlier deliveries had to be forgotten.
+    pub(crate) delivered_again: Option<u64>,
+    /// The offsets that the reader has jumped over.
+    pub(crate) skipped: u64,
+    /// The delivered records whose transaction was then aborted. `None` if too many transactions were open.
+    pub(crate) aborted: Option<u64>,
+    /// The last response.
+    pub(crate) last_response: PduRef,
+    /// The number of offsets that were delivered [`MANY_DELIVERIES`] times, and the last one of them.
+    redelivered: Option<(u64, i64)>,
+    offsets: OffsetRanges,
+    /// The producer id of each open transaction, and the number of its records that were delivered.
+    transactions: SmallVec<[(i64, u64); 1]>,
+    /// The last response, unless the capture lacks a part of it.
+    pub(crate) cursor: Option<Cursor>,
+}
+
+/// The sum of two counts, which is unknown if either is.
+fn sum(one: Option<u64>, other: Option<u64>) -> Option<u64> {
+    Some(one?.saturating_add(other?))
+}
+
+impl ReaderAccount {
+    /// Creates an account without records.
+    pub(in crate::state) fn new(first_response: PduRef) -> ReaderAccount {
+        ReaderAccount {
+            delivered: Some(0),
+            delivered_again: Some(0),
+            skipped: 0,
+            aborted: Some(0),
+            last_response: first_response,
+            redelivered: None,
+            offsets: OffsetRanges::default(),
+            transactions: SmallVec::new(),
+            cursor: None,
+        }
+    }
+
+    /// Adds the numbers of another account.
+    pub(in crate::state) fn add(&mut self, other: &ReaderAccount) {
+        self.delivered = sum(self.delivered, other.delivered);
+        self.delivered_again = sum(self.delivered_again, other.delivered_again);
+        self.aborted = sum(self.aborted, other.aborted);
+        self.skipped = self.skipped.saturating_add(other.skipped);
+    }
+
+    /// Counts records that a share group has acquired. Their first delivery may lie outside the capture.
+    pub(in crate::state) fn count_acquired(&mut self, acquired: &AcquiredRecords) -> Option<ReaderChange> {
+        self.delivered = sum(self.delivered, Some(acquired.count));
+        if acquired.delivery_count > 1 {
+            self.delivered_again = sum(self.delivered_again, Some(acquired.count));
+        }
+        if acquired.delivery_count != i64::from(MANY_DELIVERIES) {
+            return None;
+        }
+        Some(self.count_redelivered(acquired.first_offset, acquired.count, None))
+    }
+
+    /// Records that the capture lacks a part of the responses.
+    pub(in crate::state) fn record_gap(&mut self) {
+        self.cursor = None;
+        self.delivered = None;
+        self.delivered_again = None;
+        self.aborted = None;
+    }
+
+    /// Counts the offsets between the previous response and this one, unless another member may have read them.
+    pub(in crate::state) fn count_skipped(
+        &mut self,
+        fetched: &FetchedPartition,
+        consumed: &ConsumedPartition,
+    ) -> Option<ReaderChange> {
+        let reached = self.offsets.end().filter(|reached| *reached < fetched.fetch_offset)?;
+        if consumed.resuming.is_some() || consumed.last?.next_offset != reached {
+            return None;
+        }
+        self.skipped = self.skipped.saturating_add(fetched.fetch_offset.abs_diff(reached));
+        self.offsets.insert(reached..fetched.fetch_offset);
+        Some(ReaderChange::Skipped(self.skipped))
+    }
+
+    /// Counts the batches of a response. Returns a change if one of them aborts a transaction whose records were delivered.
+    pub(in crate::state) fn count_delivered(&mut self, fetched: &FetchedPartition) -> Option<ReaderChange> {
+        let aborted_before = self.aborted;
+        for batch in batch_headers(fetched.batches).filter(|batch| batch.next_offset > fetched.fetch_offset) {
+            let offsets = batch.base_offset.max(fetched.fetch_offset)..batch.next_offset;
+            // Compaction leaves gaps within a batch. Its header does not say how many records lie after an offset.
+            let has_gaps = batch.next_offset.abs_diff(batch.base_offset) > batch.record_count().into();
+            if has_gaps && batch.base_offset < fetched.fetch_offset {
+                self.delivered = None;
+            }
+            let records = offsets.end.abs_diff(offsets.start).min(batch.record_count().into());
+            let again = self.offsets.overlap(&offsets).map(|count| count.min(records));
+            if !batch.is_control {
+                self.delivered = sum(self.delivered, Some(records));
+                self.delivered_again = sum(self.delivered_again, again);
+            }
+            if !batch.is_transactional || again != Some(0) {
+                continue;
+            }
+            match batch.producer_id() {
+                Some(producer) if batch.is_control => self.end_transaction(producer, batch.is_abort_marker()),
+                Some(producer) => self.add_to_transaction(producer, records),
+                None => {}
+            }
+        }
+        self.offsets.insert(fetched.fetch_offset..fetched.next_offset);
+
+        let records = self.aborted.filter(|records| Some(*records) > aborted_before)?;
+        Some(ReaderChange::Aborted(records))
+    }
+
+    fn add_to_transaction(&mut self, producer: i64, records: u64) {
+        if let Some((_, count)) = self.transactions.iter_mut().find(|(id, _)| *id == producer) {
+            *count = count.saturating_add(records);
+        } else if self.transactions.len() < MAX_TRANSACTIONS {
+            self.transactions.push((producer, records));
+        } else {
+            self.aborted = None;
+        }
+    }
+
+    fn end_transaction(&mut self, producer: i64, is_aborted: bool) {
+        let Some(index) = self.transactions.iter().position(|(id, _)| *id == producer) else {
+            return;
+        };
+        let (_, records) = self.transactions.swap_remove(index);
+        if is_aborted {
+            self.aborted = self.aborted.map(|count| count.saturating_add(records));
+        }
+    }
+
+    /// Returns a change if a consumer has now gone back to the same offset so often that it has had it
+    /// [`MANY_DELIVERIES`] times.
+    pub(in crate::state) fn count_retries(&mut self, consumed: &ConsumedPartition) -> Option<ReaderChange> {
+        let rewinds = consumed.rewinds.as_deref()?;
+        let is_counted = self.redelivered.is_some_and(|(_, offset)| offset == rewinds.offset);
+        if is_counted || rewinds.occurrences.count.saturating_add(1) < MANY_DELIVERIES {
+            return None;
+        }
+        Some(self.count_redelivered(rewinds.offset, 1, Some(rewinds.occurrences)))
+    }
+
+    fn count_redelivered(&mut self, offset: i64, offsets: u64, rewinds: Option<Occurrences<PduRef>>) -> ReaderChange {
+        let count = self.redelivered.map_or(0, |(count, _)| count).saturating_add(offsets);
+        self.redelivered = Some((count, offset));
+        ReaderChange::Redelivered { offset, count, rewinds }
+    }
+}

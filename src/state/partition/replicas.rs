@@ -1,0 +1,277 @@
+//! The in-sync replicas (ISR) of each partition, since when the other replicas have been out of sync, and unclean elections.
+
+use std::ops::Range;
+
+use crate::facts::errors::TopicPartition;
+use crate::facts::replicas::{BrokerIds, IsrUpdate, NO_LEADER};
+use crate::state::occurrences::Occurrences;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Name, NameTable};
+use crate::util::pdu::PduRef;
+use crate::util::time::TimeDelta;
+
+/// The maximum number of replicated partitions that are stored, and of deleted topics.
+const MAX_PARTITIONS: usize = 200_000;
+/// The maximum number of partitions whose last unclean election is stored.
+const MAX_ELECTIONS: usize = 20_000;
+/// The maximum number of out-of-sync replicas that are tracked per partition.
+const MAX_OUT_OF_SYNC: usize = 4;
+
+/// The kind of message that reports an ISR.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum IsrSource {
+    /// A Metadata response to a client, which may not ask again for minutes.
+    Metadata,
+    /// The metadata log, which has every change.
+    Log,
+    /// An AlterPartition response, in which the controller confirms a change that the partition leader has requested.
+    /// A leader only removes a follower that has not caught up for `replica.lag.time.max.ms`.
+    AlterPartition,
+}
+
+/// A replica that is not in the ISR.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OutOfSyncReplica {
+    /// The id of the broker that hosts the replica.
+    pub(crate) broker: i32,
+    /// The messages that report the replica as out of sync.
+    pub(crate) occurrences: Occurrences<PduRef>,
+    /// The kind of those messages. `AlterPartition` means that the leader has removed the replica.
+    pub(crate) source: IsrSource,
+    /// Whether the replica was in sync before, or its broker is down. Otherwise, it may be a new replica that is still
+    /// catching up.
+    pub(crate) is_lost: bool,
+}
+
+impl OutOfSyncReplica {
+    /// Returns `previous` after another message has reported the replica as out of sync.
+    fn after(
+        previous: Option<&OutOfSyncReplica>,
+        broker: i32,
+        is_lost: bool,
+        source: IsrSource,
+        pdu: PduRef,
+    ) -> OutOfSyncReplica {
+        /// The metadata log may have a change this much earlier than the AlterPartition response.
+        const MAX_LOG_LEAD: TimeDelta = TimeDelta::from_secs(2);
+        let is_recent = previous.is_none_or(|previous| pdu.time - previous.occurrences.first.time < MAX_LOG_LEAD);
+        let has_just_dropped_out = is_recent && is_lost;
+
+        let source = if previous.is_some_and(|previous| previous.source == IsrSource::AlterPartition) {
+            IsrSource::AlterPartition
+        } else if source == IsrSource::AlterPartition && !has_just_dropped_out {
+            // The leader has changed the ISR, but not by removing this replica.
+            IsrSource::Log
+        } else {
+            source
+        };
+        let occurrences = Occurrences::after(previous.map(|previous| previous.occurrences), pdu);
+        OutOfSyncReplica {
+            broker,
+            occurrences,
+            source,
+            is_lost,
+        }
+    }
+}
+
+/// The replicas of one partition.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PartitionReplicas {
+    /// The name of the topic, or the placeholder of its id if the partition has changed before the name was known.
+    pub(crate) topic: Option<Name>,
+    replicas: BrokerIds,
+    isr: BrokerIds,
+    /// Whether the capture has the ISR changes themselves. A Metadata response may then be older than this state.
+    has_change_feed: bool,
+    /// Whether a change during the capture has listed the ISR. An earlier ISR may be out of date.
+    has_isr_changed: bool,
+    /// The replicas that are not in the ISR.
+    pub(crate) out_of_sync: Vec<OutOfSyncReplica>,
+}
+
+impl PartitionReplicas {
+    fn apply(&mut self, update: &IsrUpdate, source: IsrSource, pdu: PduRef, is_down: impl Fn(i32) -> bool) {
+        self.has_change_feed = source != IsrSource::Metadata;
+        let replaced_isr = match &update.isr {
+            Some(isr) => std::mem::replace(&mut self.isr, isr.clone()),
+            None => BrokerIds::new(),
+        };
+        if let Some(replicas) = &update.replicas {
+            self.replicas.clone_from(replicas);
+        } else if self.replicas.is_empty() {
+            self.replicas.clone_from(&self.isr);
+        }
+
+        let were_out_of_sync = std::mem::take(&mut self.out_of_sync);
+        if self.isr.is_empty() {
+            return;
+        }
+        let missing = self.replicas.iter().filter(|broker| !self.isr.contains(broker));
+        for &broker in missing.take(MAX_OUT_OF_SYNC) {
+            let previous = were_out_of_sync.iter().find(|replica| replica.broker == broker);
+            let is_lost =
+                replaced_isr.contains(&broker) || previous.is_some_and(|previous| previous.is_lost) || is_down(broker);
+            self.out_of_sync
+                .push(OutOfSyncReplica::after(previous, broker, is_lost, source, pdu));
+        }
+    }
+}
+
+/// The election of a leader from outside the ISR.
+#[derive(Clone, Debug)]
+pub(crate) struct UncleanElection {
+    /// The id of the elected broker.
+    pub(crate) leader: i32,
+    /// The ISR before the election. Empty if the capture does not show it.
+    pub(crate) previous_isr: BrokerIds,
+    /// The frames from the election until another broker became the leader.
+    frames: Range<u32>,
+}
+
+/// A change of a partition during the capture.
+#[derive(Debug)]
+pub(crate) struct PartitionChange {
+    /// The partition.
+    pub(crate) target: TopicPartition,
+    /// The new leader and ISR.
+    pub(crate) update: IsrUpdate,
+    /// Whether a broker is in controlled shutdown, or has not returned from it.
+    pub(crate) is_during_shutdown: bool,
+    /// The brokers by which the ISR has grown.
+    pub(crate) returned: BrokerIds,
+}
+
+/// The replicas of all partitions that have more than one.
+#[derive(Debug, Default)]
+pub(crate) struct ReplicaSets {
+    /// The partitions, by topic id and partition index.
+    all: BoundedMap<([u8; 16], i32), PartitionReplicas, MAX_PARTITIONS>,
+    /// Whether there is a source other than the metadata log, whose changes do not say which replicas there should be.
+    pub(in crate::state) knows_replicas: bool,
+    /// The last unclean election of each partition.
+    pub(crate) elections: BoundedMap<TopicPartition, UncleanElection, MAX_ELECTIONS>,
+    /// The ids of the topics that were deleted.
+    pub(crate) deleted: BoundedMap<[u8; 16], (), MAX_PARTITIONS>,
+}
+
+impl ReplicaSets {
+    /// Applies an update of one partition. `is_down` tells whether a broker is known to be down.
+    ///
+    /// Returns the partition, or `None` if it has a single replica or if the update may be stale.
+    pub(crate) fn apply(
+        &mut self,
+        update: &IsrUpdate,
+        source: IsrSource,
+        pdu: PduRef,
+        is_down: impl Fn(i32) -> bool,
+    ) -> Option<&mut PartitionReplicas> {
+        let key = (update.topic, update.partition);
+        if update.replicas.as_ref().is_some_and(|replicas| replicas.len() < 2) {
+            self.all.remove(&key);
+            return None;
+        }
+
+        let partition = self.all.entry(key);
+        if source == IsrSource::Metadata && partition.has_change_feed {
+            return None;
+        }
+        self.knows_replicas |= source != IsrSource::Log;
+        if self.knows_replicas {
+            partition.apply(update, source, pdu, is_down);
+        } else if let Some(isr) = &update.isr {
+            partition.isr.clone_from(isr);
+        }
+        Some(partition)
+    }
+
+    /// Applies an update that the controller has made during the capture, and returns what it changes.
+    pub(in crate::state) fn apply_change(
+        &mut self,
+        update: IsrUpdate,
+        source: IsrSource,
+        at: PduRef,
+        names: &NameTable,
+    ) -> PartitionChange {
+        let partition = self.all.entry((update.topic, update.partition));
+        let target = TopicPartition {
+            topic: *partition
+                .topic
+                .get_or_insert_with(|| names.topic_name_or_id(update.topic)),
+            partition: Some(update.partition),
+        };
+        let previous_isr = if partition.has_isr_changed {
+            partition.isr.clone()
+        } else {
+            BrokerIds::new()
+        };
+        partition.has_isr_changed |= update.isr.is_some();
+        self.apply(&update, source, at, |_| false);
+
+        let isr = update.isr.as_deref().unwrap_or_default();
+        let mut returned = BrokerIds::new();
+        if !previous_isr.is_empty() && isr.len() > previous_isr.len() {
+            returned.extend(isr.iter().copied().filter(|broker| !previous_isr.contains(broker)));
+        }
+
+        if let Some(leader) = update.leader.filter(|leader| *leader != NO_LEADER) {
+            let key = self.election_key(target, names);
+            if update.is_unclean {
+                let frames = at.frame..u32::MAX;
+                self.elections.insert(
+                    key,
+                    UncleanElection {
+                        leader,
+                        previous_isr,
+                        frames,
+                    },
+                );
+            } else if let Some(election) = self
+                .elections
+                .get_mut(&key)
+                .filter(|election| election.leader != leader)
+            {
+                election.frames.end = election.frames.end.min(at.frame);
+            }
+        }
+        PartitionChange {
+            target,
+            update,
+            is_during_shutdown: false,
+            returned,
+        }
+    }
+
+    /// The key of a partition in `elections`. Its topic may have had no name at the time of the election.
+    fn election_key(&self, target: TopicPartition, names: &NameTable) -> TopicPartition {
+        let alias = names
+            .topic_alias(target.topic)
+            .map(|topic| TopicPartition { topic, ..target });
+        alias
+            .filter(|alias| self.elections.get(alias).is_some())
+            .unwrap_or(target)
+    }
+
+    /// The unclean election whose winner was the leader of a partition in this frame.
+    pub(crate) fn unclean_election_before(
+        &self,
+        target: TopicPartition,
+        frame: u32,
+        names: &NameTable,
+    ) -> Option<&UncleanElection> {
+        let election = self.elections.get(&self.election_key(target, names));
+        election.filter(|election| election.frames.contains(&frame))
+    }
+
+    /// The under-replicated partitions of topics that still exist, each with its topic id and partition index.
+    pub(crate) fn under_replicated(&self) -> impl Iterator<Item = (([u8; 16], i32), &PartitionReplicas)> {
+        self.all
+            .iter()
+            .filter(|((topic, _), partition)| !partition.out_of_sync.is_empty() && self.deleted.get(topic).is_none())
+    }
+
+    /// The number of partitions that were evicted.
+    pub(crate) fn evicted(&self) -> u64 {
+        self.all.evictions()
+    }
+}

@@ -1,0 +1,176 @@
+//! Updates the accounts of producers and readers, one partition at a time. Only a report needs them.
+
+use super::producer_account::{Duplicates, ProducerAccount};
+use super::reader_account::{Cursor, ReaderAccount, ReaderChange, ReaderId, ReaderKey};
+use crate::facts::errors::TopicPartition;
+use crate::facts::message::Facts;
+use crate::facts::partitions::PartitionEntry;
+use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE};
+use crate::state::{State, Transition};
+use crate::thresholds::LATE_RESPONSE;
+use crate::util::pdu::PduId;
+
+/// Counts the partitions of a message, before the other updates.
+pub(crate) fn apply(facts: &Facts, state: &mut State) {
+    if facts.request_info.is_controller_request() {
+        return;
+    }
+    for partition in facts.partitions {
+        match facts.request {
+            None if facts.kind.id == PRODUCE_REQUEST.id => {
+                let duplicates = on_sent(partition, facts, state);
+                state.transitions.extend(duplicates.map(Transition::Duplicates));
+            }
+            None => return,
+            Some(request) if facts.kind.id == PRODUCE_RESPONSE.id => on_result(partition, facts, request, state),
+            Some(_) if facts.kind.id == FETCH_RESPONSE.id => on_fetched(partition, facts, state),
+            Some(_) => on_acquired(partition, facts, state),
+        }
+    }
+}
+
+/// Counts the records in a Produce request. Returns the duplicates if they may now be in the log twice.
+fn on_sent(partition: &PartitionEntry, request: &Facts, state: &mut State) -> Option<Duplicates> {
+    let target = produced_target(partition, request, state)?;
+    let account = state
+        .producer_accounts
+        .get_or_insert_with((request.client, target), ProducerAccount::new);
+    account.add_batch(target, partition, request, &state.connections)
+}
+
+/// Counts a result in the response to the Produce `request`.
+fn on_result(partition: &PartitionEntry, response: &Facts, request: PduId, state: &mut State) {
+    let Some(target) = produced_target(partition, response, state) else {
+        return;
+    };
+    let is_closed = state.connection(response.connection).is_closed();
+    if let Some(account) = state.producer_accounts.get_mut(&(response.client, target)) {
+        account.add_result(request, partition.error.into(), response.pdu_ref(), is_closed);
+    }
+}
+
+/// Resolves a partition, and moves its producer's account from the topic id to the name if that has become known.
+fn produced_target(partition: &PartitionEntry, message: &Facts, state: &mut State) -> Option<TopicPartition> {
+    let target = partition.target(&state.names)?;
+    let accounts = &mut state.producer_accounts;
+    if let Some(former) = target.before_it_was_named(&state.names) {
+        if accounts.get(&(message.client, target)).is_none() {
+            if let Some(account) = accounts.remove(&(message.client, former)) {
+                accounts.insert((message.client, target), account);
+            }
+        }
+    }
+    Some(target)
+}
+
+/// Counts a partition in a Fetch response. The consumer's progress must still be that before the response.
+fn on_fetched(partition: &PartitionEntry, response: &Facts, state: &mut State) {
+    let Some(by_id) = partition.target(&state.names) else {
+        return;
+    };
+    let connection = state.connection(response.connection);
+    let reader = match connection.fetch_config.replica_id {
+        Some(id) => ReaderId::Replica(id),
+        None if connection.is_follower(&state.names) => return,
+        None => ReaderId::Consumer(response.client),
+    };
+    let target = state.inferred_topics.resolve(by_id);
+    let key = (reader, target);
+    let former = target.before_it_was_named(&state.names).unwrap_or(by_id);
+    move_account((reader, former), key, state);
+    count_fetched(key, partition, response, state);
+}
+
+fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, state: &mut State) {
+    let mut on_change = |change| state.transitions.push(Transition::Reader(key, change));
+    let connection = state.connections.get(response.connection);
+    let config = connection.fetch_config;
+    let requested = connection.fetch_offsets.get(&partition.key()).copied();
+    let position = requested.or_else(|| Some(partition.first_batch()?.base_offset));
+    let fetched = partition.to_fetched(position.unwrap_or(-1), config.is_read_committed, &state.names);
+
+    let accounts = &mut state.reader_accounts;
+    let account = accounts.get_or_insert_with(key, || ReaderAccount::new(response.pdu_ref()));
+    let previous_response = std::mem::replace(&mut account.last_response, response.pdu_ref());
+    let previous = account.cursor.replace(Cursor {
+        connection: response.connection,
+        server: response.server,
+        key: partition.key(),
+        position,
+        next_offset: position.and(fetched).map(|fetched| fetched.next_offset),
+        end_offset: fetched.map(|fetched| fetched.high_watermark),
+    });
+    let Some(fetched) = fetched else { return };
+    if !response.is_complete || !connection.is_complete() {
+        return account.record_gap();
+    }
+
+    let previous = previous.filter(|cursor| cursor.connection == response.connection && !cursor.has_error());
+    // A follower that gets records without moving on cannot append them. For a consumer, that is a refetch loop.
+    let has_progress = config.replica_id.is_none() && fetched.next_offset > fetched.fetch_offset;
+    let is_standing = previous.is_some_and(|cursor| cursor.position == position) && !has_progress;
+    let end = fetched.end_offset;
+    if is_standing && end > fetched.fetch_offset.max(0) {
+        on_change(ReaderChange::Stalled { offset: position, end });
+    } else if position.is_some() {
+        on_change(ReaderChange::Advanced);
+    }
+
+    let (ReaderId::Consumer(client), target) = key else {
+        return;
+    };
+    let consumed = state.consumed.get(&(client, target));
+    let is_continuous = previous.is_some() && response.now - previous_response.time <= LATE_RESPONSE;
+    let skipped = match consumed {
+        Some(consumed) if is_continuous => account.count_skipped(&fetched, consumed),
+        _ => None,
+    };
+    let aborted = account.count_delivered(&fetched);
+    let redelivered = consumed.and_then(|consumed| account.count_retries(consumed));
+    for change in [skipped, aborted, redelivered].into_iter().flatten() {
+        on_change(change);
+    }
+}
+
+/// Counts a partition in a ShareFetch response. The broker counts the deliveries itself (KIP-932).
+fn on_acquired(partition: &PartitionEntry, response: &Facts, state: &mut State) {
+    let (Some(target), Some(_)) = (partition.target(&state.names), partition.acquired_records().next()) else {
+        return;
+    };
+    let consumer = ReaderId::Consumer(response.client);
+    let group = state.clients.get(response.client).and_then(|client| client.group());
+    let reader = group.map_or(consumer, ReaderId::ShareGroup);
+    let key = (reader, target);
+    state.transitions.push(Transition::Reader(key, ReaderChange::Acquired));
+
+    // The group and the name of the topic may have become known since the last response.
+    let former = target.before_it_was_named(&state.names).unwrap_or(target);
+    for former_key in [(consumer, former), (consumer, target), (reader, former)] {
+        move_account(former_key, key, state);
+    }
+    let account = state
+        .reader_accounts
+        .get_or_insert_with(key, || ReaderAccount::new(response.pdu_ref()));
+    account.last_response = response.pdu_ref();
+    for acquired in partition.acquired_records() {
+        state.transitions.extend(
+            account
+                .count_acquired(&acquired)
+                .map(|change| Transition::Reader(key, change)),
+        );
+    }
+}
+
+/// Moves an account to the better name of its reader or partition. An account that is already there adds it up.
+fn move_account(from: ReaderKey, to: ReaderKey, state: &mut State) {
+    if from == to {
+        return;
+    }
+    let accounts = &mut state.reader_accounts;
+    let Some(moved) = accounts.remove(&from) else { return };
+    state.transitions.push(Transition::Reader(from, ReaderChange::Renamed));
+    match accounts.get_mut(&to) {
+        Some(account) => account.add(&moved),
+        None => _ = accounts.insert(to, moved),
+    }
+}

@@ -1,0 +1,373 @@
+//! Updates the state from the offsets that consumers fetch and commit, and that producers are assigned.
+
+use foldhash::HashSet;
+use smallvec::SmallVec;
+
+use super::{LastAppend, LastFetch, PendingResume, ProducedPartition, TransactionStart, Truncation};
+use crate::facts::client::ClientKey;
+use crate::facts::errors::{ResponseError, TopicPartition};
+use crate::facts::fetch::FetchedPartition;
+use crate::facts::message::{Facts, PendingCommit, RequestInfo};
+use crate::facts::offsets;
+use crate::facts::partitions::PartitionEntry;
+use crate::facts::produce::ProduceInfo;
+use crate::state::State;
+use crate::state::client::FetchHistory;
+use crate::state::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample, Restarts, record_lag};
+use crate::state::latency::patterns::CommitProgress;
+use crate::state::latency::tracker::FetchStats;
+use crate::state::occurrences::RepeatedOffset;
+use crate::thresholds::NOTICEABLE_DELAY;
+use crate::util::name::{Endpoint, Name, NameKind};
+use crate::util::pdu::PduRef;
+use crate::util::time::TimeDelta;
+
+/// Applies a Fetch response to a consumer.
+pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
+    let response = facts.pdu_ref();
+    let client = state.clients.all.entry(facts.client);
+    let longest_pause = match client.fetches {
+        Some(previous) => previous.longest_pause.max(response.time - previous.last.time),
+        None => TimeDelta::ZERO,
+    };
+    let connection = if facts.errors.errors.is_empty() {
+        Some(facts.connection)
+    } else {
+        None
+    };
+    client.fetches = Some(FetchHistory {
+        last: response,
+        connection,
+        longest_pause,
+    });
+    // Without a client id, the membership may be that of another program on the same host.
+    let client_group = if facts.client.id.is_some() {
+        client.group()
+    } else {
+        None
+    };
+
+    let tracker = &mut state.connection_mut(facts.connection).latency;
+    tracker.outcome.fetch = if facts.is_complete {
+        Some(FetchStats::of(partitions))
+    } else {
+        None
+    };
+    let has_paused = tracker
+        .accounted_until
+        .is_some_and(|previous_response| tracker.last_request_at - previous_response >= NOTICEABLE_DELAY);
+
+    let mut last_group = None;
+    for fetched in partitions {
+        track_topic_name(facts.client, client_group, fetched, state);
+        let consumed = state.consumed.entry((facts.client, fetched.target));
+        let previous = consumed.last;
+        let resuming = consumed.resuming;
+        consumed.record_fetch(fetched, facts.connection, response);
+        consumed.update_backlog_trend(fetched, facts.now, has_paused);
+
+        let group = consumed.group.or(client_group);
+
+        match previous {
+            Some(last) if last.is_truncated_by(fetched) => record_truncation(facts, last, fetched, state),
+            Some(_) => {}
+            None => _ = state.consumed_topics.insert(fetched.target.topic, ()),
+        }
+        if let Some(group) = group {
+            record_group_fetch(facts, fetched, group, resuming, state);
+            last_group = Some(group);
+        }
+    }
+    if let Some(group) = last_group {
+        record_lag(&mut state.groups, group, facts.now);
+    }
+}
+
+/// Records that a partition ends before the records that the `last` response has delivered.
+fn record_truncation(facts: &Facts, last: LastFetch, fetched: &FetchedPartition, state: &mut State) {
+    /// The first version of Fetch with topic ids (KIP-516).
+    const WITH_TOPIC_IDS: i16 = 13;
+
+    if last.response.time <= state.topic_deleted_at {
+        return;
+    }
+    let former = state.connection(last.connection).server().unwrap_or(Endpoint::UNKNOWN);
+    let is_one_log = former == facts.server || facts.version >= WITH_TOPIC_IDS;
+    let truncation = Truncation {
+        client: facts.client,
+        from: last.next_offset,
+        to: fetched.end_offset,
+        response: facts.pdu_ref(),
+        servers: if is_one_log { None } else { Some([former, facts.server]) },
+        has_two_logs: false,
+    };
+    state.truncations.get_or_insert_with(fetched.target, || truncation);
+}
+
+/// Records that the name of a fetched topic is unknown, or applies the name that was inferred.
+fn track_topic_name(client: ClientKey, group: Option<Name>, fetched: &FetchedPartition, state: &mut State) {
+    if let Some(unnamed) = fetched.unnamed_target {
+        rename_partition(client, group, unnamed, fetched.target, state);
+    } else if fetched.target.topic.kind() == NameKind::Id {
+        state.inferred_topics.record_unnamed(client, fetched.target.topic);
+    }
+}
+
+/// Moves the progress of a consumer in a partition from the topic id to the name that was inferred for it.
+fn rename_partition(
+    client: ClientKey,
+    group: Option<Name>,
+    old: TopicPartition,
+    new: TopicPartition,
+    state: &mut State,
+) {
+    let Some(consumed) = state.consumed.remove(&(client, old)) else {
+        return;
+    };
+    if let Some(group) = consumed.group.or(group).and_then(|group| state.groups.get_mut(&group)) {
+        let trend = group
+            .partitions
+            .all()
+            .get(&old)
+            .and_then(|progress| progress.fetch_trend);
+        group.partitions.remove(old);
+        group
+            .partitions
+            .update(new, |progress| progress.fetch_trend = trend.or(progress.fetch_trend));
+    }
+    state.consumed.insert((client, new), consumed);
+}
+
+/// Applies one fetched partition to the progress of its group. `resuming` is set for the consumer's first fetch since
+/// it has requested the committed offset.
+fn record_group_fetch(
+    facts: &Facts,
+    fetched: &FetchedPartition,
+    group: Name,
+    resuming: Option<PendingResume>,
+    state: &mut State,
+) {
+    let earlier_starts = if resuming.is_some() {
+        earlier_starts(facts.client, group, fetched.target, state)
+    } else {
+        None
+    };
+
+    let fetch = GroupFetch {
+        client: facts.client,
+        connection: facts.connection,
+        key: fetched.key,
+        high_watermark: fetched.high_watermark,
+    };
+    let partitions = &mut state.groups.entry(group).partitions;
+    partitions.update(fetched.target, |progress| {
+        progress.record_fetch_position(LagSample::of(fetched, facts.now));
+        if let Some(resuming) = resuming {
+            record_start(facts, fetched, resuming, earlier_starts, progress);
+        }
+        progress.record_fetch_response(fetched.data_end, fetch, facts.pdu_ref());
+    });
+}
+
+/// The earlier starts of a group in a partition, if a start of `client` counts as a restart of those.
+fn earlier_starts(client: ClientKey, group: Name, target: TopicPartition, state: &State) -> Option<RepeatedOffset> {
+    let progress = state.groups.get(&group)?.partitions.all().get(&target)?;
+    let restarts = progress.restarts.as_deref()?;
+    // Another instance that is still connected runs in parallel, and has not failed.
+    if restarts.client != client
+        && state
+            .connections_of(restarts.client)
+            .any(|connection| !connection.is_closed())
+    {
+        return None;
+    }
+    Some(restarts.starts)
+}
+
+/// Records the first fetch of a consumer since it has requested the committed offset.
+fn record_start(
+    facts: &Facts,
+    fetched: &FetchedPartition,
+    resuming: PendingResume,
+    earlier_starts: Option<RepeatedOffset>,
+    progress: &mut GroupProgress,
+) {
+    if let Some(offset) = resuming.committed {
+        if progress.committed.is_none_or(|known| known.offset != offset) {
+            progress.committed = Some(CommittedOffset { offset, by: None });
+            progress.is_commit_short = false;
+            progress.stalled_commits = None;
+        }
+    }
+    progress.uncommitted_backlog = None;
+
+    // An application may store its offsets elsewhere, and then starts at another offset than the committed one.
+    let starts_at_committed = resuming.committed.is_none_or(|offset| offset == fetched.fetch_offset);
+    if starts_at_committed && fetched.data_end.is_some() {
+        let starts = RepeatedOffset::after(earlier_starts, fetched.fetch_offset, facts.pdu_ref());
+        progress.restarts = Some(Box::new(Restarts {
+            starts,
+            client: facts.client,
+        }));
+    } else {
+        progress.restarts = None;
+    }
+}
+
+/// Applies an OffsetFetch response, which tells a consumer where to start.
+pub(in crate::state) fn on_offset_fetch_response(facts: &Facts, state: &mut State) {
+    let RequestInfo::Lookup(group) = *facts.request_info else {
+        return;
+    };
+    if !facts.errors.errors.is_empty() {
+        return;
+    }
+    for (target, offset) in offsets::committed_offsets(&facts.message, &state.names) {
+        let committed = if offset >= 0 { Some(offset) } else { None };
+        let resuming = PendingResume {
+            group,
+            committed,
+            has_sought_end: false,
+        };
+        state.consumed.entry((facts.client, target)).resuming = Some(resuming);
+    }
+}
+
+/// Applies a ListOffsets request. If the consumer moves back after it, it does so on purpose.
+pub(in crate::state) fn on_list_offsets_request(facts: &Facts, state: &mut State) {
+    for (target, timestamp) in offsets::list_offsets_partitions(&facts.message, &state.names) {
+        let Some(consumed) = state.consumed.get_mut(&(facts.client, target)) else {
+            continue;
+        };
+        consumed.rewinds = None;
+        if let Some(resuming) = &mut consumed.resuming {
+            resuming.has_sought_end = timestamp == offsets::LATEST_TIMESTAMP;
+        }
+    }
+}
+
+/// Applies an OffsetCommit or TxnOffsetCommit response.
+pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommit, state: &mut State) {
+    let commit = &pending.commit;
+    let response = facts.pdu_ref();
+    let failed: HashSet<TopicPartition> = facts.errors.errors.iter().filter_map(ResponseError::target).collect();
+    let by = if commit.is_transactional {
+        None
+    } else {
+        Some((facts.client, facts.server))
+    };
+
+    let group = state.groups.entry(commit.group);
+    group.has_tried_commit = true;
+    let mut advanced = SmallVec::<[(TopicPartition, i64); 8]>::new();
+    let mut total = CommitProgress::default();
+    for &(target, offset) in &commit.offsets {
+        if offset < 0 || failed.contains(&target) {
+            continue;
+        }
+
+        let mut has_backlog = false;
+        let mut last_record = None;
+        if let Some(consumed) = state.consumed.get_mut(&(facts.client, target)) {
+            consumed.record_commit(offset);
+            has_backlog = consumed.has_records_from(offset);
+            last_record = consumed.last_record();
+        }
+
+        total.has_backlog |= has_backlog;
+        group.partitions.update(target, |progress| {
+            if let Some(previous) = progress.committed {
+                let records = offset.saturating_sub(previous.offset).max(0);
+                total.records = total.records.saturating_add(records);
+            }
+            if progress.record_commit(CommittedOffset { offset, by }, has_backlog, response) {
+                advanced.push((target, offset));
+            }
+            if let Some(last_record) = last_record {
+                progress.compare_commit(offset, last_record);
+            }
+        });
+    }
+
+    if !advanced.is_empty() {
+        group.advanced_at = Some(response.time);
+        if let Some(id) = pending.member.as_ref().and_then(|request| request.member) {
+            group.members.record_advance(id, response);
+        }
+    }
+    let has_fetched = |target, offset| state.consumed.get(&(facts.client, target))?.has_fetched(offset);
+    state.inferred_topics.on_commit(facts.client, &advanced, has_fetched);
+    record_lag(&mut state.groups, commit.group, facts.now);
+    state.connection_mut(facts.connection).latency.outcome.commit = Some(total);
+}
+
+/// Applies the offsets in a Produce response.
+///
+/// This is the most common message, so it is applied directly from its fields, without building [`Facts`].
+pub(crate) fn on_produce_response(
+    partitions: &[PartitionEntry],
+    response: PduRef,
+    client: ClientKey,
+    server: Endpoint,
+    request: Option<&ProduceInfo>,
+    state: &mut State,
+) {
+    let expired_timestamp = request.and_then(|request| request.expired_timestamp);
+    let transactional_id = request.and_then(|request| request.transactional_id);
+
+    for partition in partitions {
+        let (Some(target), Some(offset)) = (partition.target(&state.names), partition.base_offset()) else {
+            continue;
+        };
+        let append = LastAppend {
+            offset,
+            server,
+            time: response.time,
+        };
+        let produced = state
+            .produced
+            .get_or_insert_with((client, target), || ProducedPartition {
+                first_offset: offset,
+                first_response: response,
+                expired_timestamp,
+                last: append,
+                log_start_offset: None,
+                transaction: None,
+            });
+
+        if produced.last.time > state.topic_deleted_at && produced.is_truncated_by(append) {
+            let truncation = Truncation {
+                client,
+                from: produced.last.offset.saturating_add(1),
+                to: offset,
+                response,
+                servers: Some([produced.last.server, server]),
+                has_two_logs: false,
+            };
+            state.truncations.get_or_insert_with(target, || truncation);
+        } else if !state.truncations.is_empty() {
+            if let Some(truncation) = state.truncations.get_mut(&target) {
+                truncation.record_append(append);
+            }
+        }
+        produced.last = append;
+        produced.log_start_offset = partition.log_start_after_append();
+
+        if let Some(transactional_id) = transactional_id {
+            let last_end = state.clients.get(client).map(|client| client.transaction_end);
+            let start = TransactionStart {
+                transactional_id,
+                first_offset: offset,
+                response: response.pdu,
+            };
+            produced.record_transactional_append(start, last_end.unwrap_or_default());
+        }
+
+        if state.clients.has_two_clusters {
+            let cluster = state.servers.get(server).metadata_cluster;
+            if let Some(client) = state.clients.all.get_mut(&client) {
+                client.record_produce(target.topic, cluster);
+            }
+        }
+    }
+}

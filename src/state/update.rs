@@ -1,0 +1,120 @@
+//! Updates the state from a message, after the checks have seen it.
+
+use super::partition::replicas::IsrSource;
+use super::partition::topic::DELETED_TOPIC_ERRORS;
+use super::{State, Transition};
+use crate::facts::message::{Facts, MessageContent, PendingCommit, RequestInfo};
+use crate::facts::offsets::OffsetCommit;
+use crate::facts::produce::ProduceInfo;
+use crate::facts::replicas::IsrUpdate;
+use crate::schema::messages::*;
+use crate::state::client::update_client;
+use crate::state::cluster::{update_broker, update_log, update_quorum};
+use crate::state::connection::update_session;
+use crate::state::group::update_group;
+use crate::state::partition::update_progress;
+
+/// The requests with which a client looks up a topic, a group or a transactional id.
+const LOOKUP_REQUESTS: [u16; 4] = [
+    METADATA_REQUEST.id,
+    OFFSET_FETCH_REQUEST.id,
+    FIND_COORDINATOR_REQUEST.id,
+    INIT_PRODUCER_ID_REQUEST.id,
+];
+
+/// Applies a message to the state. For a request, returns the data to keep until its response.
+pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
+    if facts.kind.id == PRODUCE_REQUEST.id {
+        return RequestInfo::Produce(ProduceInfo::read(
+            &facts.message,
+            facts.partitions,
+            facts.length,
+            facts.now,
+            &state.names,
+        ));
+    }
+    let has_deleted_topic_error = facts.errors.with_code(DELETED_TOPIC_ERRORS).next().is_some();
+    if facts.kind.id == DELETE_TOPICS_RESPONSE.id || has_deleted_topic_error {
+        state.topic_deleted_at = facts.now;
+    }
+
+    let mut info = apply_content(facts, state);
+
+    if let Some(commit) = OffsetCommit::read(facts.kind, &facts.message, &state.names) {
+        if let Some(group) = state.groups.get_mut(&commit.group) {
+            group.has_tried_commit = true;
+        }
+        let member = info.group_request().cloned();
+        info = RequestInfo::Commit(Box::new(PendingCommit { commit, member }));
+    } else if let RequestInfo::Commit(pending) = facts.request_info {
+        if facts.is_complete {
+            update_progress::on_commit_response(facts, pending, state);
+        }
+    }
+
+    if let Some((message, cluster)) = facts.quorum_message {
+        info = update_quorum::on_message(facts, message, cluster, state);
+    }
+
+    update_log::on_message(facts, state);
+    info
+}
+
+/// Applies the [`MessageContent`] of a message. For a request, returns the data to keep until its response.
+fn apply_content(facts: &Facts, state: &mut State) -> RequestInfo {
+    match facts.content {
+        MessageContent::Registration(registration) => {
+            update_broker::on_registration_request(facts, Some(registration), state);
+            return RequestInfo::Registration(Box::new(registration.clone()));
+        }
+        MessageContent::Heartbeat(request) => {
+            update_broker::on_heartbeat_request(facts, request, state);
+            return RequestInfo::Heartbeat(*request);
+        }
+        MessageContent::GroupRequest(request) => {
+            return RequestInfo::Group(update_group::on_request(facts, request, state));
+        }
+        MessageContent::Other if LOOKUP_REQUESTS.contains(&facts.kind.id) => {
+            return update_client::on_lookup_request(facts, state);
+        }
+
+        MessageContent::HeartbeatResponse(response) => update_broker::on_heartbeat_response(facts, response, state),
+        MessageContent::ApiVersions(versions) => update_session::on_api_versions_response(facts, versions, state),
+        MessageContent::Sasl(step) => update_session::on_sasl_step(facts, *step, state),
+        MessageContent::GroupResponse(response) => update_group::on_response(facts, response, state),
+        MessageContent::Fetched(partitions) => update_progress::on_fetch_response(facts, partitions, state),
+        MessageContent::Other => apply_other(facts, state),
+    }
+    RequestInfo::Other
+}
+
+/// Applies a message that has no [`MessageContent`].
+fn apply_other(facts: &Facts, state: &mut State) {
+    match facts.kind.id {
+        id if id == API_VERSIONS_REQUEST.id => update_session::on_api_versions_request(facts, state),
+        id if id == SASL_HANDSHAKE_RESPONSE.id => update_session::on_sasl_handshake_response(facts, state),
+
+        id if id == BROKER_REGISTRATION_REQUEST.id => update_broker::on_registration_request(facts, None, state),
+        id if id == BROKER_REGISTRATION_RESPONSE.id => update_broker::on_registration_response(facts, state),
+        id if id == ALTER_PARTITION_RESPONSE.id && facts.is_complete => on_alter_partition_response(facts, state),
+        id if id == ENVELOPE_RESPONSE.id => update_client::on_envelope_response(facts, state),
+
+        id if id == METADATA_RESPONSE.id => update_client::on_metadata_response(facts, state),
+        id if id == INIT_PRODUCER_ID_RESPONSE.id => update_client::on_init_producer_id_response(facts, state),
+        id if id == FIND_COORDINATOR_RESPONSE.id => update_client::on_find_coordinator_response(facts, state),
+        id if id == END_TXN_REQUEST.id => state.clients.all.entry(facts.client).transaction_end = facts.id,
+        id if id == OFFSET_FETCH_RESPONSE.id => update_progress::on_offset_fetch_response(facts, state),
+        id if id == LIST_OFFSETS_REQUEST.id => update_progress::on_list_offsets_request(facts, state),
+        _ => {}
+    }
+    update_client::record_topic_ids(facts, state);
+}
+
+fn on_alter_partition_response(facts: &Facts, state: &mut State) {
+    for update in IsrUpdate::from_alter_partition(&facts.message) {
+        let change = state
+            .replicas
+            .apply_change(update, IsrSource::AlterPartition, facts.pdu_ref(), &state.names);
+        state.transitions.push(Transition::Partition(change));
+    }
+}
