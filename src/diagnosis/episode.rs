@@ -37,7 +37,7 @@ pub(crate) enum Persistence {
 }
 
 /// The part of a component that fails. Only a success of the same part ends the episode.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Detail {
     /// The component as a whole.
     Whole,
@@ -72,7 +72,7 @@ pub(crate) struct Failure {
     /// The cluster of a node, or the SASL user of a client, if it is known. A success of another one ends nothing.
     pub(crate) scope: Option<Name>,
     /// The observation with its latest numbers, and where to look. Without them, only findings describe the episode.
-    pub(super) words: Option<(Sentence, &'static str)>,
+    pub(crate) words: Option<(Sentence, &'static str)>,
     /// The things that the latest failure involves.
     pub(crate) involved: Involved,
     /// For a connection that fails, how it ends: `refused`.
@@ -331,9 +331,9 @@ impl Episode {
         self.past.is_none()
     }
 
-    /// Whether the episode has no words of its own, and has got the finding that describes it.
+    /// Whether the episode is that of a symptom which packets show, and has got its finding.
     pub(super) fn is_one_finding(&self) -> bool {
-        self.words.is_none() && !self.causes.is_empty()
+        !self.symptom.is_only_in_report() && !self.causes.is_empty()
     }
 
     /// Adds a failure. Several failures in one message are one attempt.

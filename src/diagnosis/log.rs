@@ -170,6 +170,11 @@ impl ExpertLog {
         self.findings.insert(finding.id, Rc::new(finding));
     }
 
+    /// Whether a finding has this key.
+    pub(super) fn has_key(&self, key: u64) -> bool {
+        self.by_key.contains_key(&key)
+    }
+
     /// Counts another occurrence of the finding with this key. Returns `None` if there is no such finding.
     pub(super) fn repeat(&mut self, key: u64, occasion: &Occasion) -> Option<FindingId> {
         let id = *self.by_key.get(&key)?;

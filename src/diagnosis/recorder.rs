@@ -113,9 +113,16 @@ impl<'a> Recorder<'a> {
     pub(crate) fn report_for(&mut self, detail: Detail, finding: Finding) -> FindingId {
         let occasion = self.occasion_of(&finding);
         let key = hash_of((self.key_of(&finding), occasion.involved.cluster));
-        if finding.rule.role == RuleRole::Lint {
+        let is_lint = finding.rule.role == RuleRole::Lint;
+        // Only a report needs an episode that cannot end.
+        if is_lint || (self.skips_report && !finding.rule.can_end) {
+            let owner = if is_lint {
+                occasion.affected()
+            } else {
+                occasion.component.as_node()
+            };
             self.engine.make_room();
-            return self.log(hash_of((key, occasion.affected())), finding, None);
+            return self.log(hash_of((key, owner, detail)), finding, None);
         }
         let failure = Failure::new(finding.rule, occasion.location)
             .of(detail)
@@ -374,7 +381,7 @@ impl OpenEpisode<'_, '_> {
     pub(crate) fn because(&mut self, finding: Finding) -> FindingId {
         let rule = finding.rule;
         let id = if rule.role == RuleRole::Cause || rule == self.symptom {
-            let key = hash_of((self.out.key_of(&finding), self.number));
+            let key = self.key_of(&finding);
             self.out.log(key, finding, Some(&self.episode))
         } else {
             self.out.report(finding)
@@ -383,6 +390,15 @@ impl OpenEpisode<'_, '_> {
             self.explained_by(Some(id));
         }
         id
+    }
+
+    /// Whether the episode has this cause already. It is then only counted, so its words need not be made again.
+    pub(crate) fn knows(&self, cause: &Finding) -> bool {
+        self.out.engine.log.has_key(self.key_of(cause))
+    }
+
+    fn key_of(&self, cause: &Finding) -> u64 {
+        hash_of((self.out.key_of(cause), self.number))
     }
 
     /// Names the cause of the episode, if one was found.

@@ -16,8 +16,14 @@ pub(super) struct EpisodeStore {
 
 /// The index of the episode that a failure belongs to, or else the index at which to insert it.
 fn search(episodes: &[Rc<Episode>], failure: &Failure) -> Result<usize, usize> {
-    let key = |failure: &Failure| (failure.detail, failure.variant, failure.scope, failure.symptom.name);
-    episodes.binary_search_by_key(&key(failure), |episode| key(episode))
+    // The names are only compared if all else is equal.
+    episodes.binary_search_by(|episode| {
+        episode
+            .detail
+            .cmp(&failure.detail)
+            .then_with(|| (episode.variant, episode.scope).cmp(&(failure.variant, failure.scope)))
+            .then_with(|| episode.symptom.name.cmp(failure.symptom.name))
+    })
 }
 
 impl EpisodeStore {

@@ -7,7 +7,7 @@ use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
 use crate::diagnosis::finding::{Finding, Location};
-use crate::diagnosis::recorder::Recorder;
+use crate::diagnosis::recorder::{OpenEpisode, Recorder};
 use crate::diagnosis::rule::{PeerReaction, rules};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::{ResponseError, TopicPartition};
@@ -23,7 +23,6 @@ use crate::schema::messages::{
 };
 use crate::state::State;
 use crate::state::connection::{Connection, is_regular_api};
-use crate::state::occurrences::Occurrences;
 use crate::state::partition::topic::UNKNOWN_TOPIC;
 use crate::thresholds::{BRIEF, GIVING_UP, LONG, PATIENCE, REPEATED};
 use crate::util::pdu::FindingId;
@@ -101,7 +100,7 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
         let mut episode = out.failure(context.requests(), failure(context, &error, reaction));
         episode.explained_by(violation.into_iter().chain(known_cause));
         if known_cause.is_none() {
-            let cause = cause(context, &error, episode.streak);
+            let cause = cause(context, &error, &episode);
             episode.maybe_because(cause);
         }
         if error.code == NOT_LEADER {
@@ -114,11 +113,12 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
     }
 }
 
-/// The cause of an error, after the failures in `streak`. The checks that know more come first.
-fn cause(context: &Context, error: &ResponseError, streak: Occurrences) -> Option<Finding> {
+/// The cause of the latest error of an episode. The checks that know more come first.
+fn cause(context: &Context, error: &ResponseError, episode: &OpenEpisode) -> Option<Finding> {
+    let streak = episode.streak;
     // The protocol checks know better why an invalid request fails.
     if context.exchange.is_some_and(|exchange| exchange.fact.is_invalid) {
-        return versions::rejected(context, error).or_else(|| unexplained::describe(context, error));
+        return versions::rejected(context, error).or_else(|| unexplained::describe(context, error, episode));
     }
     versions::rejected(context, error)
         .or_else(|| sasl::rejected(context, error))
@@ -131,7 +131,7 @@ fn cause(context: &Context, error: &ResponseError, streak: Occurrences) -> Optio
         .or_else(|| coordinator::instance_id_twice(context, error))
         .or_else(|| coordinator::no_common_assignor(context, error))
         .or_else(|| records::rejected(context, error))
-        .or_else(|| unexplained::describe(context, error))
+        .or_else(|| unexplained::describe(context, error, episode))
 }
 
 /// The violation of the protocol in the request, if Kafka responds to it with this error code.
@@ -231,6 +231,10 @@ fn on_successes(context: &Context, out: &mut Recorder) {
 
 /// Judges retriable errors by what their clients have done since.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
+    unexplained::add_words(
+        &[&REQUESTS_REJECTED, &REQUESTS_RETRIED, &irreversible::IRREVERSIBLE_ERROR],
+        out,
+    );
     let missing_topics = topics::missing_at_end(out);
     out.revise(&[&REQUESTS_RETRIED], |episode, _| {
         let (Some(client), Some(code)) = (episode.component.client(), episode.involved.error) else {

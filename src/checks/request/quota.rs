@@ -48,6 +48,11 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
         .of(Component::Client(context.client, None))
         .once();
 
+    if out.skips_report {
+        out.report(cause);
+        return;
+    }
+
     let pause = TimeDelta::from_millis(ms);
     let text = say!(
         "{api} responses throttled {client} {often}, {last_for} {pause}",

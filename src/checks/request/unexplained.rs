@@ -3,8 +3,10 @@
 use super::operations::wish;
 use crate::checks::context::{Context, is_node};
 use crate::checks::words::{error_message, said, the_client, user_or_client};
+use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::Failure;
 use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::{OpenEpisode, Recorder};
 use crate::diagnosis::rule::{Rule, rules};
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, api_name, say};
 use crate::facts::errors::{ResponseError, TopicPartition};
@@ -18,30 +20,39 @@ rules! {
         "Request failed with an error that clients expect", repeats_error;
 }
 
-/// An error with this code as a failed attempt of the client.
+/// An error with this code as a failed attempt of the client. Errors can be frequent, so [`add_words`] follows at the end.
 pub(super) fn error_failure(
     symptom: &'static Rule,
     context: &Context,
     code: i64,
     target: Option<TopicPartition>,
 ) -> Failure {
-    let about = target.map(|target| say!(" for {target}", target));
-    let text = say!(
-        "{who} got {error} in the {api} response{about} {often}",
-        who = the_client(context.client),
-        error = Argument::Error(code),
-        api = api_name(context.kind.key),
-        about,
-        often = Extent::HowOften
-    );
-    let mut failure = Failure::new(symptom, context.pdu_ref()).saying(text, known(code).remedy);
+    let mut failure = Failure::new(symptom, context.pdu_ref());
     failure.involved.error = Some(code);
     failure.involved.target = target;
     failure
 }
 
+/// Gives the episodes of these symptoms the words for their latest error.
+pub(super) fn add_words(symptoms: &[&Rule], out: &mut Recorder) {
+    out.revise(symptoms, |episode, _| {
+        if let (Component::Client(client, Some(api)), Some(code)) = (episode.component, episode.involved.error) {
+            let text = say!(
+                "{who} got {error} in the {api} response{about} {often}",
+                who = the_client(client),
+                error = Argument::Error(code),
+                api = api_name(api),
+                about = episode.involved.target.map(|target| say!(" for {target}", target)),
+                often = Extent::HowOften
+            );
+            episode.failure.words = Some((text, known(code).remedy));
+        }
+        true
+    });
+}
+
 /// The words for an error whose cause is unknown. Returns `None` if it is not worth any.
-pub(super) fn describe(context: &Context, error: &ResponseError) -> Option<Finding> {
+pub(super) fn describe(context: &Context, error: &ResponseError, episode: &OpenEpisode) -> Option<Finding> {
     let reaction = client_reaction(context.kind.key, error.code);
     let is_retriable = reaction == ClientReaction::Retriable;
     let rule = match reaction {
@@ -51,19 +62,23 @@ pub(super) fn describe(context: &Context, error: &ResponseError) -> Option<Findi
         ClientReaction::Retriable if is_node(context.client, context.state) => return None,
         ClientReaction::Retriable => &RETRIABLE_ERROR,
     };
-    let finding = rule
-        .at(error.range, cause(context, error), remedy(error, is_retriable))
-        .about(error.target());
-    if is_retriable {
-        return Some(finding.once_per(error.code));
+    let finding = rule.at(error.range, "", "").about(error.target());
+    let mut finding = if is_retriable {
+        finding.once_per(error.code)
+    } else {
+        // The broker that forwards a request gets the same response as the administrator.
+        finding.once_per((
+            context.server,
+            error.code,
+            error.name,
+            error_message(context.kind.key, error),
+        ))
+    };
+    if !episode.knows(&finding) {
+        finding.text = cause(context, error);
+        finding.remedy = remedy(error, is_retriable);
     }
-    // The broker that forwards a request gets the same response as the administrator.
-    Some(finding.once_per((
-        context.server,
-        error.code,
-        error.name,
-        error_message(context.kind.key, error),
-    )))
+    Some(finding)
 }
 
 fn known(code: i64) -> &'static ErrorCode {
