@@ -156,7 +156,7 @@ impl Analysis {
             let retries = findings
                 .iter()
                 .filter(|finding| finding.rule.evidence == Evidence::RetryOf);
-            needed.extend(retries.filter_map(|finding| finding.evidence));
+            needed.extend(retries.filter_map(|finding| finding.evidence()));
         }
 
         let pdus = &self.state.pdus;
@@ -187,8 +187,8 @@ impl Analysis {
     ///
     /// Returns `None` if the finding has no evidence apart from its own frame.
     pub fn evidence_frame(&self, finding: &ExpertItem) -> Option<u32> {
-        match finding.site {
-            Site::Pdu(_) => self.state.pdus.frame(finding.evidence?),
+        match finding.site() {
+            Site::Pdu(_) => self.state.pdus.frame(finding.evidence()?),
             Site::Frame(own_frame) => {
                 let first_frame = self.engine.log.get(finding.finding)?.occurrences.first.frame;
                 if first_frame == own_frame {

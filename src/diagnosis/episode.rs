@@ -41,21 +41,21 @@ pub(crate) enum Persistence {
 pub(crate) enum Detail {
     /// The component as a whole.
     Whole,
-    /// Its requests to one server.
+    /// The requests to one server.
     Server(Endpoint),
     /// One of its clients.
     Client(ClientKey),
-    /// Its requests with this API key.
+    /// The requests with this API key.
     Api(i16),
-    /// Its requests with this API key that are meant for one voter.
+    /// The requests with this API key that are meant for one voter.
     Voter(i16, i32),
-    /// Its requests with this API version.
+    /// The requests with this API version.
     Version(i16),
-    /// Its requests for a group or a transactional id.
+    /// The requests for a group or a transactional id.
     Key(Name),
     /// A partition while its topic has this id.
     TopicId([u8; 16]),
-    /// Its requests for a topic or a partition. This must sort last.
+    /// The requests for a topic or a partition. This must sort last.
     Target(TopicPartition),
 }
 

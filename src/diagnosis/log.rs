@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use foldhash::{HashMap, HashSet};
 
-use super::finding::{Location, LoggedFinding, Occasion};
+use super::finding::{Finding, Location, LoggedFinding, Occasion};
 use super::rule::Rule;
 use crate::bytes::expert::{ExpertGroup, Severity};
 use crate::bytes::tape::ByteRange;
@@ -32,27 +32,57 @@ impl From<Location> for Site {
 }
 
 /// A place at which a finding is shown.
+///
+/// Every PDU of a capture can have one. So the site and the evidence are stored apart from their tags, without padding.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ExpertItem {
     /// The rule that found it.
     pub rule: &'static Rule,
     /// The finding, which has the text.
     pub(crate) finding: FindingId,
-    /// The PDU or the frame.
-    pub site: Site,
     /// The bytes it is about.
     pub range: ByteRange,
-    /// The PDU that is evidence.
-    pub evidence: Option<PduId>,
     /// Whether it stands for the repetitions of its finding, too. Otherwise, each has its own item.
     pub(crate) counts_repetitions: bool,
+    is_in_pdu: bool,
+    pdu_or_frame: u32,
+    has_evidence: bool,
+    evidence: PduId,
 }
 
 impl ExpertItem {
+    /// The item for one occurrence of a finding.
+    pub(super) fn new(id: FindingId, finding: &Finding, location: Location, counts_repetitions: bool) -> ExpertItem {
+        ExpertItem {
+            rule: finding.rule,
+            finding: id,
+            range: finding.range,
+            counts_repetitions,
+            is_in_pdu: location.pdu.is_some(),
+            pdu_or_frame: location.pdu.map_or(location.at.frame, |pdu| pdu.0),
+            has_evidence: finding.evidence.is_some(),
+            evidence: finding.evidence.unwrap_or(PduId(0)),
+        }
+    }
+
+    /// The PDU or the frame.
+    pub fn site(&self) -> Site {
+        if self.is_in_pdu {
+            Site::Pdu(PduId(self.pdu_or_frame))
+        } else {
+            Site::Frame(self.pdu_or_frame)
+        }
+    }
+
+    /// The PDU that is evidence.
+    pub fn evidence(&self) -> Option<PduId> {
+        if self.has_evidence { Some(self.evidence) } else { None }
+    }
+
     /// Whether the finding explains the error of a response. A text that only repeats the error does not, and neither does a
     /// note without evidence.
     pub(crate) fn is_reason(&self) -> bool {
-        let counts = self.rule.severity > Severity::Note || self.evidence.is_some();
+        let counts = self.rule.severity > Severity::Note || self.has_evidence;
         self.rule.group == ExpertGroup::Response && counts && !self.rule.repeats_error
     }
 }
@@ -96,12 +126,12 @@ impl ExpertLog {
     /// The items in a PDU. The newest one usually has none, and then nothing is searched.
     #[inline]
     pub fn items_of(&self, pdu: PduId) -> &[ExpertItem] {
-        let is_before = |item: &ExpertItem| matches!(item.site, Site::Pdu(of) if of < pdu);
+        let is_before = |item: &ExpertItem| matches!(item.site(), Site::Pdu(of) if of < pdu);
         if self.in_pdus.last().is_none_or(is_before) {
             return &[];
         }
         let rest = &self.in_pdus[self.places[0].partition_point(&self.in_pdus, is_before)..];
-        &rest[..rest.iter().take_while(|item| item.site == Site::Pdu(pdu)).count()]
+        &rest[..rest.iter().take_while(|item| item.site() == Site::Pdu(pdu)).count()]
     }
 
     /// The items about all connections.
@@ -114,9 +144,9 @@ impl ExpertLog {
     pub(crate) fn items_in(&self, frame: u32) -> &[ExpertItem] {
         let start = self
             .in_frames
-            .partition_point(|item| matches!(item.site, Site::Frame(of) if of < frame));
+            .partition_point(|item| matches!(item.site(), Site::Frame(of) if of < frame));
         let rest = &self.in_frames[start..];
-        &rest[..rest.iter().take_while(|item| item.site == Site::Frame(frame)).count()]
+        &rest[..rest.iter().take_while(|item| item.site() == Site::Frame(frame)).count()]
     }
 
     /// Each place at which a finding has occurred, with that finding. Repetitions on frames without a PDU are missing.
@@ -125,7 +155,7 @@ impl ExpertLog {
             .in_pdus
             .iter()
             .chain(&self.in_frames)
-            .map(|item| (item.site, item.finding));
+            .map(|item| (item.site(), item.finding));
         shown.chain(self.repeats.iter().map(|&(pdu, id)| (Site::Pdu(pdu), id)))
     }
 
@@ -142,7 +172,7 @@ impl ExpertLog {
     /// Forgets what was found in all other PDUs than these, and the items of findings that had to make room.
     pub(super) fn retain_pdus(&mut self, needed: &HashSet<PduId>) {
         self.in_pdus
-            .retain(|item| matches!(item.site, Site::Pdu(pdu) if needed.contains(&pdu)));
+            .retain(|item| matches!(item.site(), Site::Pdu(pdu) if needed.contains(&pdu)));
         self.in_frames.retain(|item| self.findings.contains_key(&item.finding));
         self.repeats.retain(|(pdu, _)| needed.contains(pdu));
         self.recoveries.retain(|(pdu, _)| needed.contains(pdu));
@@ -184,7 +214,7 @@ impl ExpertLog {
 
     /// Adds an item about the newest PDU or frame.
     pub(super) fn show(&mut self, item: ExpertItem) {
-        match item.site {
+        match item.site() {
             Site::Pdu(_) => self.in_pdus.push(item),
             Site::Frame(_) => self.in_frames.push(item),
         }

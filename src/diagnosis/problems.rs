@@ -97,7 +97,7 @@ pub(crate) struct FailedConnections {
     pub(crate) server: Endpoint,
     /// The episode, which has an outcome.
     pub(crate) episode: Rc<Episode>,
-    /// Its best cause, or else its symptom.
+    /// The best cause, or else the symptom.
     pub(crate) headline: Rc<LoggedFinding>,
 }
 
@@ -333,7 +333,7 @@ impl<'a> JudgedCapture<'a> {
         }))
     }
 
-    /// It may only become known later that a node is a broker, or what the name of a topic is.
+    /// The component as it is known now: a node can turn out to be a broker, and a topic id can get a name.
     fn latest_component(&self, episode: &Episode) -> Component {
         let cluster = episode.involved.cluster_id(self.state);
         match episode.component {

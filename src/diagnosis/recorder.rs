@@ -302,14 +302,8 @@ impl<'a> Recorder<'a> {
         let is_due = rule.has_expert_item && (known.is_none() || !counts_repetitions);
         if is_due && (self.shown.len() < MAX_ITEMS || !self.shown.contains(&rule)) {
             self.shown.push(rule);
-            self.engine.log.show(ExpertItem {
-                rule,
-                finding: id,
-                site: occasion.location.into(),
-                range: finding.range,
-                evidence: finding.evidence,
-                counts_repetitions,
-            });
+            let item = ExpertItem::new(id, &finding, occasion.location, counts_repetitions);
+            self.engine.log.show(item);
         } else if let (Some(pdu), false) = (occasion.location.pdu, rule.is_only_in_report()) {
             self.engine.log.repeats.push((pdu, id));
         }

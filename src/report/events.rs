@@ -158,7 +158,7 @@ impl EventLog {
         let mut connection_log = EventLog::default();
         let mut latest = LatestConnectionEvents::default();
         let items = analysis.engine.log.connection_items().iter();
-        for item in items.filter(|item| selection.contains_site(item.site)) {
+        for item in items.filter(|item| selection.contains_site(item.site())) {
             connection_log.add_connection_finding(item.finding, &mut latest, &analysis.engine.log);
         }
 

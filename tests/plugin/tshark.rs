@@ -390,7 +390,7 @@ fn finding_items(finding: &ExpertItem, analysis: &Analysis) -> Vec<Item> {
     let rule = finding.rule;
     let mut items = vec![item(&format!("kraft.expert.{}", rule.name), 0, 0, String::new())];
     if rule.evidence == Evidence::Cause {
-        if let Some(cause) = finding.evidence.and_then(|id| analysis.state.pdus.frame_ref(id)) {
+        if let Some(cause) = finding.evidence().and_then(|id| analysis.state.pdus.frame_ref(id)) {
             items.push(item("kraft.evidence", 0, 0, cause.frame.to_string()));
         }
     }
@@ -412,7 +412,7 @@ fn link(finding: &ExpertItem, analysis: &Analysis) -> Option<Item> {
         filter,
         0,
         0,
-        analysis.state.pdus.frame_ref(finding.evidence?)?.frame.to_string(),
+        analysis.state.pdus.frame_ref(finding.evidence()?)?.frame.to_string(),
     ))
 }
 

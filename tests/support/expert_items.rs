@@ -38,7 +38,7 @@ pub fn pdu_expert_items(analysis: &Analysis, pdu: PduId) -> Vec<ExpertItem> {
 /// The expert items about connections, each with its frame number.
 #[allow(dead_code, reason = "not all tests look at connections")]
 pub fn connection_expert_items(analysis: &Analysis) -> Vec<(u32, ExpertItem)> {
-    let with_frame = |finding: &log::ExpertItem| match finding.site {
+    let with_frame = |finding: &log::ExpertItem| match finding.site() {
         Site::Frame(frame) => Some((frame, expert_item(analysis, finding))),
         Site::Pdu(_) => None,
     };
@@ -66,7 +66,7 @@ fn expert_item(analysis: &Analysis, finding: &log::ExpertItem) -> ExpertItem {
         .evidence_frame(finding)
         .map(|frame| (finding.rule.evidence, frame));
     assert!(
-        evidence.is_some() || finding.evidence.is_none(),
+        evidence.is_some() || finding.evidence().is_none(),
         "the evidence should be recorded"
     );
     let occurrences = analysis.occurrences(finding).map(|occurrences| occurrences.count);

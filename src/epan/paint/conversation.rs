@@ -131,7 +131,7 @@ impl Painter<'_> {
                 Evidence::PreviousRegistration => self.registry.previous_registration,
                 Evidence::Cause => continue,
             };
-            if let Some(earlier) = finding.evidence.and_then(|id| self.analysis.state.pdus.frame_ref(id)) {
+            if let Some(earlier) = finding.evidence().and_then(|id| self.analysis.state.pdus.frame_ref(id)) {
                 // SAFETY: as the caller promises.
                 unsafe { self.add_link(self.root, link, earlier.frame) };
             }
