@@ -4,7 +4,8 @@
 use super::Analysis;
 use super::conversation::is_expected_response;
 use crate::bytes::tape::Tape;
-use crate::net::framing::{ForeignProtocol, Framer, MAX_SIZE, Segment, detect_foreign_protocol, may_start_request};
+use crate::net::framing::{ForeignProtocol, MAX_SIZE, Segment, detect_foreign_protocol, may_start_request};
+use crate::net::ports::resembles_default_port;
 use crate::net::proxy;
 use crate::net::recognize::{
     RequestLikelihood, SenderRole, Side, find_produce, is_kafka_connection, request_likelihood,
@@ -60,7 +61,6 @@ impl Analysis {
         connection.gaps.lacks_tcp = self.segment.is_none();
         // Without the TCP handshake, the capture may begin in the middle of a message.
         if route.server_port.is_none() {
-            connection.flows = [Framer::mid_stream(); 2];
             connection.gaps.lacks_start = true;
         }
         if tracked.is_some() {
@@ -78,11 +78,34 @@ impl Analysis {
         if self.begins_with_request(route, segment, tape) {
             return true;
         }
-        // The search for a Produce request costs time for each byte, so it is only done for data to a Kafka port.
-        let is_mid_stream = route.server_port.is_none();
-        is_mid_stream
-            && route.client(&self.state.ports) == Some(route.sender)
-            && find_produce(segment.captured, segment.max_size).is_some()
+        self.may_continue_request(route) && find_produce(segment.captured, segment.max_size).is_some()
+    }
+
+    /// Whether a segment may start in the middle of a request. The search for the next one costs time for each byte, so it
+    /// is only done if the receiver is likely to be a broker.
+    fn may_continue_request(&self, route: &Route) -> bool {
+        let port = route.ports[route.sender.other() as usize];
+        route.server_port.is_none()
+            && (route.client(&self.state.ports) == Some(route.sender)
+                || resembles_default_port(port)
+                || self.is_receiver_known_as_kafka(route))
+    }
+
+    /// Whether the current segment has the first request of a connection that began before the capture. Wireshark may
+    /// have given such a connection to another dissector, because of a response or the middle of a message.
+    #[cfg(feature = "plugin")]
+    pub(crate) fn resumes_kafka(&self, payload: &Segment, tape: &mut Tape) -> bool {
+        let Some((stream, sender)) = self.current_stream() else {
+            return false;
+        };
+        if stream.tcp.has_handshake() || payload.length == 0 {
+            return false;
+        }
+        let is_recognized = stream
+            .connection
+            .map(|id| self.state.connection(id))
+            .is_some_and(|connection| connection.client.is_some() || connection.is_kafka_at(stream.last_frame.frame));
+        !is_recognized && self.starts_kafka(&stream.route(sender), payload, tape)
     }
 
     fn begins_with_request(&self, route: &Route, segment: &Segment, tape: &mut Tape) -> bool {
@@ -98,6 +121,8 @@ impl Analysis {
             SenderRole::ClientOfKnownServer
         } else if route.client(&self.state.ports) == Some(route.sender) {
             SenderRole::Client
+        } else if route.ports[route.sender as usize] > route.ports[route.sender.other() as usize] {
+            SenderRole::LikelyClient
         } else {
             SenderRole::Unknown
         };
@@ -158,12 +183,24 @@ impl Analysis {
     }
 
     /// The number of bytes at the start of a Kafka segment that belong to no known PDU: all of them if no PDU starts in
-    /// the segment.
+    /// the segment. Returns `None` if the host has to pass the whole segment again, together with the next one.
     ///
     /// Call this only in the first pass; later passes use the recorded PDUs.
-    pub(crate) fn stray_bytes(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> u32 {
-        let first_pdu = self.state.connection_mut(connection).first_pdu(sender, segment);
-        first_pdu.unwrap_or(segment.length)
+    pub(crate) fn stray_bytes(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> Option<u32> {
+        let now = self.state.clock.now().unwrap_or(self.state.now);
+        let connection = self.state.connection_mut(connection);
+        connection.read[sender as usize].message_started_at = now;
+        let stray = connection.first_pdu(sender, segment).unwrap_or(segment.length);
+        if connection.flows[sender as usize].defers(segment, stray) {
+            None
+        } else {
+            Some(stray)
+        }
+    }
+
+    /// Whether the incomplete PDU in the last segment has to be passed again with the next one, whatever its size is.
+    pub(crate) fn has_candidate(&self, connection: ConnectionId, sender: Side) -> bool {
+        self.state.connection(connection).flows[sender as usize].has_candidate()
     }
 
     /// Returns the length of the PROXY protocol header at the start of a segment, and the protocol of the data after it.

@@ -4,8 +4,8 @@ use super::pdu::{Pass, Pdu, Summary};
 use crate::facts::client::intern_client_id;
 use crate::net::correlation::{CorrelationIdPrefix, Exchange};
 use crate::net::pdus::{PduHeader, PduKind};
-use crate::net::recognize::{RequestLikelihood, direction, request_likelihood};
-use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_AUTHENTICATE_REQUEST};
+use crate::net::recognize::{RequestLikelihood, direction, is_kerberos_token, request_likelihood};
+use crate::schema::messages::SASL_AUTHENTICATE_REQUEST;
 use crate::schema::{self, Direction, header};
 use crate::state::State;
 use crate::state::connection::{Connection, PendingRequest, SaslTurn, is_regular_api};
@@ -93,6 +93,11 @@ fn record(pdu: &Pdu, header: &PduHeader, state: &mut State) -> NewPdu {
     if let Some(api) = header.api {
         on_request_header(pdu, api, state.connection_mut(pdu.connection));
         record_client_id(pdu, id, api, state);
+    } else if opens_with_kerberos(pdu, state.connection(pdu.connection)) {
+        let connection = state.connection_mut(pdu.connection);
+        connection.client = Some(pdu.sender);
+        connection.sasl_tokens = true;
+        connection.has_had_sasl_tokens = true;
     }
     NewPdu {
         id,
@@ -168,29 +173,16 @@ fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, connection:
 pub(crate) fn count_header(summary: &Summary, id: PduId, pdu: &Pdu, state: &mut State) {
     let Some(api) = summary.api else { return };
     match summary.direction {
-        Direction::Request => count_request(pdu, api, state),
+        Direction::Request => count_request(pdu, state),
         Direction::Response => count_response(pdu, id, api, state),
     }
 }
 
-fn count_request(pdu: &Pdu, api: (i16, i16), state: &mut State) {
+fn count_request(pdu: &Pdu, state: &mut State) {
     state.coverage.has_requests = true;
     state.record_client_connection(pdu.connection, pdu.sender);
     if state.connection(pdu.connection).activity.is_some() {
         state.clients.has_any_bootstrapped = true;
-    }
-
-    // An unknown version of ApiVersions loses nothing: if the server is older too, the client repeats the request in an
-    // older version.
-    let (key, version) = api;
-    let is_known = schema::api(key).is_some_and(|known| known.versions().contains(version));
-    // A version that the server does not offer is no limit of the schema, but a mistake of the client.
-    let is_ruled_out = || {
-        let offer = state.connection(pdu.connection).session.api_versions.as_ref();
-        offer.is_some_and(|offer| offer.rules_out(api))
-    };
-    if !is_known && key != API_VERSIONS_REQUEST.key && !is_ruled_out() {
-        state.coverage.count_unknown(api);
     }
 }
 
@@ -251,7 +243,7 @@ pub(super) fn is_expected_response(captured: &[u8], connection: &Connection) -> 
 /// not be decoded as a header, because it may be a password.
 fn is_bare_token(pdu: &Pdu, connection: &Connection) -> bool {
     if connection.session.sasl_turn != Some(SaslTurn::Client) {
-        return false;
+        return opens_with_kerberos(pdu, connection);
     }
     let Some(&[key_high, key_low, version_high, _]) = pdu.captured.get(REQUEST_API_AT..REQUEST_API_AT + 4) else {
         return pdu.captured.len() >= pdu.length as usize;
@@ -259,6 +251,11 @@ fn is_bare_token(pdu: &Pdu, connection: &Connection) -> bool {
     // A PLAIN token for a user such as `$ConnectionString` starts with the same key, but not with a possible version.
     let is_authenticate = i16::from_be_bytes([key_high, key_low]) == SASL_AUTHENTICATE_REQUEST.key && version_high == 0;
     !is_authenticate && request_likelihood(pdu.captured, pdu.length) == RequestLikelihood::None
+}
+
+/// Whether a client starts to exchange raw SASL tokens before any request.
+fn opens_with_kerberos(pdu: &Pdu, connection: &Connection) -> bool {
+    connection.first_request_at.is_none() && is_kerberos_token(pdu.captured)
 }
 
 /// Determines the direction of a PDU. The first unmistakable request also determines the client of the connection.

@@ -6,6 +6,7 @@ use std::ops::Deref;
 
 use super::conversation::{NewPdu, count_header};
 use super::pdu::{Pdu, Summary};
+use super::settle::{settle, settle_copy};
 use super::violations::DecodedPdu;
 use super::{copies, events};
 use crate::bytes::tape::{ByteRange, FieldIndex, StructView, Tape};
@@ -79,6 +80,7 @@ pub(crate) fn diagnose(
 
     let counts = copies::classify(summary, new_pdu, pdu, expects_response, &mut pending, state);
     if !counts {
+        settle_copy(pdu, state);
         // The response to a copy still needs its request to be decoded.
         if let (true, Some(request)) = (expects_response, new_exchange(summary, new_pdu, pdu, pending)) {
             let exchanges = &mut state.connection_mut(pdu.connection).exchanges;
@@ -103,6 +105,7 @@ pub(crate) fn diagnose(
     if !engine.skips_report {
         decoded.check_batches(batches, &mut pending, state, engine);
     }
+    settle(&decoded, pending.is_doubtful, state);
     track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
 }
 

@@ -230,18 +230,9 @@ fn on_tls_event(
 
     let client = context.client;
     let server = context.server;
-    match event {
-        // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
-        NetworkEvent::Tls(TlsEvent::Established) if !connection.gaps.may_hide_response() => {
-            state.encrypted.lost_requests.remove(&(client.host, server));
-        }
-        NetworkEvent::Tls(TlsEvent::Undecrypted { .. }) => {
-            if let Some(session) = connection.undecrypted() {
-                let server_by_name = state.server_by_sni(server, session);
-                state.coverage.count_encrypted(server_by_name);
-            }
-        }
-        _ => {}
+    // If a packet of the handshake is missing, an encrypted alert may be mistaken for its last message.
+    if matches!(event, NetworkEvent::Tls(TlsEvent::Established)) && !connection.gaps.may_hide_response() {
+        state.encrypted.lost_requests.remove(&(client.host, server));
     }
 }
 

@@ -13,7 +13,7 @@ mod generated;
 mod info;
 mod pdu;
 mod read;
-
+mod settle;
 mod snapshot;
 mod tcp;
 mod violations;

@@ -4,6 +4,7 @@
 //! The checks for TCP events run at that end, so that they see the messages of the same segment.
 
 use super::{Analysis, events};
+use crate::net::recognize::Side;
 use crate::net::route::Route;
 use crate::net::streams::{TcpStream, TrackedSegment};
 use crate::net::tcp::{TcpFrame, TcpHeader};
@@ -60,13 +61,11 @@ impl Analysis {
     pub fn attach_connection(&mut self, connection: ConnectionId) {
         let Some(segment) = &mut self.segment else { return };
         let state = &mut self.state;
-        // Wireshark 4.4 starts another conversation at a SYN that is captured late. The missing places belong to the
-        // stream, so only its newest connection counts them, and a late segment can still fill them.
+        // Wireshark 4.4 starts another conversation at a SYN that is captured late. Only the newest connection of a stream
+        // is in the account of bytes.
         let stream = state.streams.get(segment.tracked.stream);
         if let Some(previous) = stream.and_then(|stream| stream.connection) {
-            if let Some(gaps) = &mut state.connection_mut(previous).gaps.stream {
-                gaps.missing_places = 0;
-            }
+            state.connection_mut(connection).read = state.connection(previous).read;
         }
         state
             .streams
@@ -77,17 +76,24 @@ impl Analysis {
         let total_sent: u64 = sent.into_iter().flatten().flatten().map(u64::from).sum();
 
         let connection = state.connection_mut(connection);
+        connection.stream = Some(segment.tracked.stream);
         connection.has_proxy_header = has_proxy_header;
         // The heuristics may only recognize a later request.
         connection.gaps.lacks_start |= total_sent > u64::from(segment.header.payload_range().length());
         apply_to_connection(segment, state);
     }
 
+    /// The stream and the sender of the current segment. Returns `None` if the frame has no TCP header.
+    pub(super) fn current_stream(&self) -> Option<(&TcpStream, Side)> {
+        let tracked = &self.segment.as_ref()?.tracked;
+        Some((self.state.streams.get(tracked.stream)?, tracked.sender))
+    }
+
     /// The route of the current segment, which knows about the handshake. Returns `None` if a payload with this `route`
     /// did not come in that segment, as in a file of exported PDUs.
     pub(super) fn tracked_route(&self, route: &Route) -> Option<Route> {
-        let tracked = self.segment.as_ref()?.tracked;
-        let of_segment = self.state.streams.get(tracked.stream)?.route(route.sender);
+        let (stream, _) = self.current_stream()?;
+        let of_segment = stream.route(route.sender);
         if of_segment.hosts == route.hosts && of_segment.ports == route.ports {
             Some(of_segment)
         } else {

@@ -47,7 +47,7 @@ impl DecodedPdu<'_> {
         if engine.skips_messages {
             return;
         }
-        if self.summary.is_malformed && !self.may_blame_sender(state) {
+        if self.summary.is_malformed && !self.may_blame_sender(pending, state) {
             return;
         }
 
@@ -61,9 +61,7 @@ impl DecodedPdu<'_> {
         let is_invalid = !violation.rule.needs_reaction;
         // In the middle of a stream, the payload of a record may be taken for a message.
         if !checked.connection.gaps.is_in_step() {
-            if is_invalid {
-                state.coverage.count_doubtful_message(self.pdu.frame.frame);
-            }
+            pending.is_doubtful = is_invalid;
             return;
         }
         pending.is_invalid = is_invalid;
@@ -107,7 +105,7 @@ impl DecodedPdu<'_> {
     }
 
     /// Whether a malformed message is to be reported now. If not, records why.
-    fn may_blame_sender(&self, state: &mut State) -> bool {
+    fn may_blame_sender(&self, pending: &mut PendingRequest, state: &mut State) -> bool {
         let connection = state.connection_mut(self.pdu.connection);
         // After a wrong size prefix, the next message is read from the wrong place.
         if connection.last_violation.is_some() && self.new_pdu.exchange.is_none() {
@@ -116,7 +114,7 @@ impl DecodedPdu<'_> {
         // If nothing on the connection has looked like Kafka, the client may speak another protocol.
         let is_kafka = connection.client.is_some() || connection.first_request_at.is_some();
         if !connection.gaps.is_in_step() {
-            state.coverage.count_doubtful_message(self.pdu.frame.frame);
+            pending.is_doubtful = true;
             return false;
         }
         if let Some(Fault::FrameLength { size }) = first_fatal_fault(self.tape).map(|first| first.fault) {
@@ -228,7 +226,10 @@ impl DecodedPdu<'_> {
                         .violation
                         .get_or_insert(self.report(violation, &checked, engine));
                 }
-                Some(_) => return state.coverage.count_doubtful_message(self.pdu.frame.frame),
+                Some(_) => {
+                    pending.is_doubtful = true;
+                    return;
+                }
                 None => {}
             }
             if verdict.is_dropped_silently {

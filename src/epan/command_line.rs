@@ -7,7 +7,7 @@
 /// The short options that take a value.
 const WITH_VALUE: &str = "aAbBcCdeEfFHijJkKMNoOrRsStTuUwWXyYz";
 /// The short options that read at most the columns and the fields that they name, apart from `-2`, `-e` and `-T`.
-const PLAIN_SHORT_OPTIONS: &str = "aBcCdEfFilMnNopqQrRstuwyY";
+const PLAIN_SHORT_OPTIONS: &str = "aBcCdEfFilnNopqQrRstuwyY";
 /// The long options that read nothing of a packet.
 const PLAIN_LONG_OPTIONS: [&str; 4] = [
     "disable-heuristic",
@@ -21,6 +21,8 @@ const PLAIN_LONG_OPTIONS: [&str; 4] = [
 pub(super) struct TsharkOptions {
     /// The names after `-e`.
     pub(super) printed_fields: Vec<String>,
+    /// Whether `-M` is given.
+    pub(super) resets_session: bool,
     /// Whether `-2` is given.
     pub(super) has_two_passes: bool,
     /// Whether an option may read more than columns and the values of named fields, as `-V`, `-z` and `-X` do.
@@ -62,6 +64,7 @@ impl TsharkOptions {
 
     fn add_short_option(&mut self, letter: char, value: String) {
         match letter {
+            'M' => self.resets_session = true,
             '2' => self.has_two_passes = true,
             'T' => self.may_read_everything |= value != "fields",
             'e' => {

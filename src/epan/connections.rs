@@ -25,21 +25,27 @@ extern "C" fn kraft_add_connection(packet: *const sys::kraft_packet) -> u32 {
     }
 }
 
-/// Records a TCP segment of any protocol in the first pass. Returns whether it is a SYN to a port that Kafka may use.
+/// Records a TCP segment of any protocol in the first pass. Returns what the shim has to prepare for.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -> c_int {
+extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -> sys::kraft_tcp_hint {
     // SAFETY: the shim passes its own struct.
     let packet = unsafe { &*packet };
-    let may_open_kafka = with_plugin(|plugin| {
+    let hint = with_plugin(|plugin| {
         // SAFETY: the addresses and the bytes are those of this packet.
-        let Some(header) = (unsafe { packet.tcp_header() }) else {
-            return false;
+        let Some((header, payload)) = (unsafe { packet.tcp_segment() }) else {
+            return sys::KRAFT_NO_HINT;
         };
         let analysis = &mut plugin.analysis;
         analysis.on_tcp_segment(&header, packet.frame_ref());
-        header.is_syn && analysis.state.ports.may_be_server_port(header.destination.port())
+        if header.is_syn && analysis.state.ports.may_be_server_port(header.destination.port()) {
+            sys::KRAFT_MAY_OPEN
+        } else if analysis.resumes_kafka(&payload, &mut plugin.tape) {
+            sys::KRAFT_RESUMES
+        } else {
+            sys::KRAFT_NO_HINT
+        }
     });
-    may_open_kafka.unwrap_or(false).into()
+    hint.unwrap_or(sys::KRAFT_NO_HINT)
 }
 
 /// The connection to which the payload of the current segment belongs in the first pass: `connection`, unless that has
@@ -56,6 +62,12 @@ extern "C" fn kraft_route_payload(connection: u32) -> u32 {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_add_tls_ports(low: u16, high: u16) {
     with_plugin(|plugin| plugin.analysis.state.ports.tls.push(low..=high));
+}
+
+/// Adds a port that the user has given to Wireshark's built-in Kafka dissector.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_add_builtin_port(port: u16) {
+    with_plugin(|plugin| plugin.analysis.state.ports.builtin.push(port));
 }
 
 /// Whether TLS on this port is assumed to carry Kafka.

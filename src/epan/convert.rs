@@ -178,11 +178,11 @@ impl sys::kraft_ip_packet {
         }
     }
 
-    /// Parses the TCP header. Returns `None` if it is invalid or was not captured completely.
+    /// Splits the segment into its header and its payload. Returns `None` if the header is invalid or was not captured completely.
     ///
     /// # Safety
     /// The pointers must be valid for the given lengths.
-    pub(super) unsafe fn tcp_header(&self) -> Option<TcpHeader> {
+    pub(super) unsafe fn tcp_segment(&self) -> Option<(TcpHeader, Segment<'_>)> {
         // SAFETY: as the caller promises.
         let address = |start| ip_address(unsafe { byte_slice(start, self.address_length) });
         let ip = IpHeader {
@@ -194,7 +194,12 @@ impl sys::kraft_ip_packet {
         let segment = unsafe { self.payload.as_segment() };
         let tcp = TcpSlice::from_slice(segment.captured).ok()?;
         let length = segment.length.checked_sub(tcp.header_len() as u32)?;
-        Some(TcpHeader::new(ip, &tcp, length))
+        let payload = Segment {
+            captured: tcp.payload(),
+            length,
+            ..segment
+        };
+        Some((TcpHeader::new(ip, &tcp, length), payload))
     }
 }
 

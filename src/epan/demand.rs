@@ -6,6 +6,7 @@
 use std::env;
 use std::ffi::{CString, c_int};
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::command_line::TsharkOptions;
 use super::panics::catch_panic;
@@ -32,6 +33,16 @@ static PRINTED_FIELDS: LazyLock<Vec<c_int>> = LazyLock::new(|| {
         .filter_map(|name| field_id_of(name))
         .collect()
 });
+
+/// Counts a new session of epan, and returns the number of earlier ones that tshark's option `-M` has ended.
+pub(super) fn count_session() -> u64 {
+    static SESSIONS: AtomicU64 = AtomicU64::new(0);
+    if TSHARK.as_ref().is_some_and(|options| options.resets_session) {
+        SESSIONS.fetch_add(1, Ordering::Relaxed)
+    } else {
+        0
+    }
+}
 
 fn field_id_of(name: &str) -> Option<c_int> {
     let name = CString::new(name).ok()?;

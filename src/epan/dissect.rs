@@ -9,7 +9,7 @@ use super::panics::{catch_panic, panic_for_test};
 use super::plugin::{Plugin, with_plugin};
 use super::registry::registry;
 use super::stats_tree::StatsTrees;
-use super::{paint, sys};
+use super::{demand, paint, sys};
 use crate::analysis::{Analysis, Pass};
 use crate::bytes::fault::StopReason;
 use crate::bytes::tape::DecodeStop;
@@ -20,11 +20,20 @@ use crate::schema::Direction;
 use crate::util::pdu::{FrameRef, PduId};
 use crate::util::time::{TimeDelta, Timestamp};
 
+/// The split of a segment that starts with a PDU.
+const PLAIN_SPLIT: sys::kraft_split = sys::kraft_split {
+    stray: 0,
+    will_be_cut: 0,
+    is_candidate: 0,
+    is_deferred: 0,
+};
+
 /// Resets the state when a capture file is opened. The `count` ranges are the controller ports from the preference.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
     with_plugin(|plugin| {
         plugin.analysis = Analysis::new();
+        plugin.analysis.state.coverage.session_resets = demand::count_session();
         plugin.frames = FrameNumbers::default();
         plugin.fingerprints = Fingerprints::default();
         plugin.trees = StatsTrees::default();
@@ -136,10 +145,7 @@ extern "C" fn kraft_frame_has_pdus(frame: u32) -> c_int {
 extern "C" fn kraft_split_segment(next: *mut sys::kraft_pdu, segment: *const sys::kraft_segment) -> sys::kraft_split {
     // SAFETY: the shim passes its own structs, with the bytes of this packet.
     let split = with_plugin(|plugin| unsafe { split_segment(plugin, &mut *next, &(*segment).as_segment()) });
-    split.unwrap_or(sys::kraft_split {
-        stray: 0,
-        will_be_cut: 0,
-    })
+    split.unwrap_or(PLAIN_SPLIT)
 }
 
 /// Sets the sender of a PDU whose frame has no addresses, as with a user DLT. Side A is the client.
@@ -159,21 +165,32 @@ fn split_segment(plugin: &mut Plugin, next: &mut sys::kraft_pdu, segment: &Segme
     }
     let analysis = &mut plugin.analysis;
     let stray = match next.pass() {
-        Pass::First => record_segment(analysis, next, segment),
+        Pass::First => match record_segment(analysis, next, segment) {
+            Some(stray) => stray,
+            None => {
+                return sys::kraft_split {
+                    is_deferred: 1,
+                    ..PLAIN_SPLIT
+                };
+            }
+        },
         Pass::Again(Some(id)) => analysis.state.pdus.stray_bytes(id, next.frame, segment.length),
         Pass::Again(None) => 0,
     };
     let will_be_cut = segment
         .slice_from(stray)
         .is_some_and(|rest| analysis.snap.will_truncate(&rest, next.frame));
+    let is_candidate = next.pass() == Pass::First && analysis.has_candidate(next.connection(), next.sender());
     sys::kraft_split {
         stray,
         will_be_cut: will_be_cut.into(),
+        is_candidate: is_candidate.into(),
+        is_deferred: 0,
     }
 }
 
-/// Records a segment in the first pass. Returns the number of bytes before the first PDU that starts in it.
-fn record_segment(analysis: &mut Analysis, next: &sys::kraft_pdu, segment: &Segment) -> u32 {
+/// Records a segment in the first pass. Returns the result of [`Analysis::stray_bytes`].
+fn record_segment(analysis: &mut Analysis, next: &sys::kraft_pdu, segment: &Segment) -> Option<u32> {
     analysis.on_segment(next.connection(), segment);
     if next.is_decrypted != 0 {
         analysis
@@ -181,12 +198,12 @@ fn record_segment(analysis: &mut Analysis, next: &sys::kraft_pdu, segment: &Segm
             .connection_mut(next.connection())
             .on_decrypted_data(next.sender());
     }
-    let stray = analysis.stray_bytes(next.connection(), next.sender(), segment);
+    let stray = analysis.stray_bytes(next.connection(), next.sender(), segment)?;
     if 0 < stray && stray < segment.length {
         analysis.state.pdus.set_next_stray_bytes(stray);
     }
     analysis.snap.observe(segment, next.frame);
-    stray
+    Some(stray)
 }
 
 /// Decodes and analyzes a PDU, and tells the shim which bytes are missing. Does not call epan.

@@ -101,6 +101,12 @@ impl<F> InFlightRequests<F> {
         self.first_with_id(correlation_id).is_some()
     }
 
+    /// The API key and version of the oldest pending request with this correlation id.
+    pub(crate) fn api_of(&self, correlation_id: i32) -> Option<(i16, i16)> {
+        let request = self.first_with_id(correlation_id)?;
+        Some(self.pending.get(&(correlation_id, request))?.api)
+    }
+
     /// The oldest pending request with this correlation id.
     pub(crate) fn first_with_id(&self, correlation_id: i32) -> Option<PduId> {
         self.with_id(correlation_id, PduId(0)).next()

@@ -4,14 +4,15 @@
 //! This fails if the capture starts mid-stream, if segments are missing, or if a size prefix is wrong. Therefore, the
 //! first bytes of a direction, and the first bytes after a gap, must be plausible.
 //!
-//! Once framing is lost, decoding resumes only at bytes that certainly start a PDU: at the start of a segment, or at a
-//! Produce request inside a segment. Until then the bytes are shown undecoded, so that the plugin never waits for the
-//! end of a message that does not exist.
+//! Without a known boundary, a size prefix is only a *candidate*. The host then reassembles one segment at a time, and a
+//! message that starts with a later segment replaces the candidate. So a wrong size does not swallow what follows.
 
 use super::recognize::{
-    HEADER_TO_CLIENT_ID, RequestLikelihood, client_id_likelihood, find_produce, request_likelihood,
+    HEADER_TO_CLIENT_ID, RequestLikelihood, api_key_and_version, client_id_likelihood, find_produce, is_kerberos_token,
+    is_valid_so_far, request_likelihood, starts_with_produce,
 };
 use super::sequence::{SeqRange, seq_distance};
+use crate::util::pdu::Direction;
 
 /// The default of Kafka's `socket.request.max.bytes`. A larger size prefix is implausible, unless the user raises the
 /// limit.
@@ -31,6 +32,12 @@ const MAX_API_VERSION: i16 = 63;
 /// A full-sized segment has more payload bytes than this. IPv6 requires an MTU of 1280 bytes (RFC 8200), and IPv4 has
 /// as much on all common links.
 const BELOW_FULL_SEGMENT: u32 = 1200;
+
+/// A candidate is decided after this many segments, because each one makes the host copy all earlier ones.
+const MAX_CANDIDATE_SEGMENTS: u8 = 64;
+
+/// The number of plausible headers inside a segment that are examined. The limit keeps a search in hostile data linear.
+const MAX_INNER_HEADERS: usize = 16;
 
 /// The bytes that TCP or TLS passes up. Usually this is one segment, which starts where a PDU should start.
 #[derive(Clone, Copy, Debug)]
@@ -77,6 +84,17 @@ impl<'a> Segment<'a> {
     /// The size prefix at `offset`. Returns `None` unless all four bytes were captured.
     fn size_prefix_at(&self, offset: usize) -> Option<u32> {
         read_u32(self.captured.get(offset..)?)
+    }
+
+    /// Whether the host can pass these bytes again, together with the next segment.
+    fn can_be_extended(&self) -> bool {
+        self.sequence.is_some() && self.captured.len() == self.length as usize
+    }
+
+    /// Whether the first PDU ends in the segment.
+    fn has_whole_pdu(&self) -> bool {
+        self.size_prefix_at(0)
+            .is_some_and(|size| size.saturating_add(SIZE_PREFIX_LENGTH) <= self.length)
     }
 
     fn has_implausible_size(&self) -> bool {
@@ -211,8 +229,10 @@ pub(crate) enum FramingState {
     /// No payload was captured yet.
     #[default]
     New,
-    /// No payload was captured yet, and neither was the TCP handshake. The first bytes may be inside a PDU.
+    /// No payload was passed yet, but some may have been sent. The first bytes may be inside a PDU.
     MidStream,
+    /// The last boundary is a guess that no message has confirmed. Contains the number of segments of the candidate.
+    Guessed(u8),
     /// The start of the next PDU is known.
     InSync,
     /// The start of the next PDU is unknown.
@@ -261,12 +281,25 @@ pub(crate) struct Framer {
 }
 
 impl Framer {
-    /// A framer for a connection that was opened before the capture started.
-    pub(crate) fn mid_stream() -> Framer {
-        Framer {
-            state: FramingState::MidStream,
-            ..Framer::default()
+    /// Records that the first bytes to be passed may not be the first ones that were sent.
+    pub(crate) fn doubt_start(&mut self) {
+        if self.state == FramingState::New {
+            self.state = FramingState::MidStream;
         }
+    }
+
+    /// Whether the size of the incomplete PDU is only a guess, so that the host has to pass it again with the next segment.
+    pub(crate) const fn has_candidate(&self) -> bool {
+        matches!(self.state, FramingState::Guessed(1..))
+    }
+
+    /// Whether the last `segment` was joined from several, and has nothing but a candidate from `offset` on. Wireshark 4.0
+    /// cannot drop the start of a reassembly, so the bytes before the candidate have to wait with it.
+    pub(crate) fn defers(&self, segment: &Segment, offset: u32) -> bool {
+        matches!(self.state, FramingState::Guessed(2..))
+            && segment
+                .slice_from(offset)
+                .is_some_and(|rest| rest.length > 0 && !rest.has_whole_pdu())
     }
 
     /// Whether `segment` holds the first bytes of this direction, and they cannot be Kafka.
@@ -278,7 +311,8 @@ impl Framer {
         if from_client && request_likelihood(segment.captured, segment.length) == RequestLikelihood::Strong {
             return false;
         }
-        segment.has_implausible_size() || (from_client && !has_possible_api(segment.captured))
+        segment.has_implausible_size()
+            || (from_client && !has_possible_api(segment.captured) && !is_kerberos_token(segment.captured))
     }
 
     /// The progress of the last PDU, given the number of bytes that this direction has sent in total. Returns `None` if
@@ -290,6 +324,14 @@ impl Framer {
             size: pdu.end?.wrapping_sub(pdu.start),
             sent: total_sent.saturating_sub(sent_before_pdu),
         })
+    }
+
+    /// An upper bound for the number of bytes in the last PDU. Returns `None` if that PDU is complete.
+    pub(crate) fn partial_pdu_limit(&self) -> Option<u32> {
+        match self.partial_pdu {
+            Some(pdu) => Some(pdu.end.map_or(SIZE_PREFIX_LENGTH, |end| end.wrapping_sub(pdu.start))),
+            None => Some(self.partial_size?.saturating_add(SIZE_PREFIX_LENGTH)),
+        }
     }
 
     /// Whether the last PDU is complete, and the start of the next one is known.
@@ -309,20 +351,37 @@ impl Framer {
 
     /// Processes the next segment, and returns the offset of the first PDU that starts in it, or `None` if none does.
     /// This changes the state, so call it only in the first pass.
-    ///
-    /// `from_client` is `None` if the sender's role is unknown. `is_pending` returns whether a request with a given
-    /// correlation id is waiting for its response.
-    pub(crate) fn advance(
-        &mut self,
-        segment: &Segment,
-        from_client: Option<bool>,
-        is_pending: impl Fn(i32) -> bool,
-    ) -> Option<u32> {
-        self.has_skipped |= self.follows_gap(segment);
+    pub(crate) fn advance(&mut self, segment: &Segment, expected: &ExpectedPdus) -> Option<u32> {
+        let repeated = self.repeated_stray_bytes(segment);
+        let rest = if repeated == 0 {
+            *segment
+        } else {
+            segment.slice_from(repeated)?
+        };
+        let offset = self.advance_over_new_bytes(&rest, expected)?;
+        Some(repeated + offset)
+    }
+
+    /// The number of bytes before the incomplete PDU in a segment that extends it. They were [deferred](Framer::defers).
+    fn repeated_stray_bytes(&self, segment: &Segment) -> u32 {
+        match (self.partial_pdu, self.next_seq, segment.sequence) {
+            (Some(pdu), Some(next), Some(range)) if range.contains(pdu.start) && range.contains(next) => {
+                pdu.start.wrapping_sub(range.start)
+            }
+            _ => 0,
+        }
+    }
+
+    fn advance_over_new_bytes(&mut self, segment: &Segment, expected: &ExpectedPdus) -> Option<u32> {
+        let follows_gap = self.follows_gap(segment);
+        self.has_skipped |= follows_gap;
 
         // TCP does not reassemble a PDU from truncated segments. Such a segment continues a PDU instead of starting
-        // one.
-        let mut continues_pdu = false;
+        // one. Without sequence numbers, only the size prefix shows whether the lower layer has reassembled the PDU.
+        let mut continues_pdu = self
+            .partial_size
+            .take()
+            .is_some_and(|size| segment.size_prefix_at(0) != Some(size));
         let mut remaining = None;
         if let (Some(pdu), Some(range)) = (self.partial_pdu, segment.sequence) {
             if pdu.continues_at(range.start) {
@@ -330,37 +389,77 @@ impl Framer {
                 remaining = pdu.end.map(|end| end.wrapping_sub(range.start));
             }
         }
-        // Without sequence numbers, only the size prefix shows whether the lower layer has reassembled the PDU.
-        if let Some(size) = self.partial_size.take() {
-            continues_pdu = segment.size_prefix_at(0) != Some(size);
-        }
 
-        let pdu_offset = if self.starts_pdu(segment, continues_pdu, from_client, is_pending) {
-            Some(0)
-        } else if let Some(remaining) = remaining {
-            let is_next_pdu_captured = (remaining as usize) < segment.captured.len();
-            if is_next_pdu_captured { Some(remaining) } else { None }
-        } else if from_client == Some(false) {
-            None
-        } else {
-            find_produce(segment.captured, segment.max_size)
+        let pdu_offset = match remaining {
+            Some(remaining) if expected.classify(segment) < PduStart::Aligned => {
+                self.skip_rest_of_pdu(segment, remaining)
+            }
+            _ if !continues_pdu && !follows_gap && self.is_at_boundary(segment, expected) => {
+                self.state = FramingState::InSync;
+                Some(0)
+            }
+            _ => self.guess(segment, continues_pdu, expected),
         };
 
         if let Some(range) = segment.sequence {
             self.first_seq.get_or_insert(range.start);
             self.next_seq = Some(range.end);
         }
-        self.state = FramingState::InSync;
-        match (pdu_offset, remaining) {
-            (Some(offset), _) => match segment.sequence {
-                Some(range) => self.partial_pdu = segment.trailing_pdu(range.start, offset),
-                None => self.partial_size = segment.trailing_size(offset),
-            },
-            (None, Some(remaining)) if remaining > segment.length => {}
-            (None, Some(remaining)) if remaining == segment.length => self.partial_pdu = None,
-            (None, _) => self.state = FramingState::Lost,
+        match segment.sequence {
+            Some(range) => self.partial_pdu = segment.trailing_pdu(range.start, pdu_offset?),
+            None => self.partial_size = segment.trailing_size(pdu_offset?),
         }
         pdu_offset
+    }
+
+    /// Skips the `remaining` bytes of a PDU that is not reassembled. Returns the offset of the next PDU, if it is here.
+    fn skip_rest_of_pdu(&mut self, segment: &Segment, remaining: u32) -> Option<u32> {
+        if self.has_candidate() {
+            self.state = FramingState::Guessed(1);
+        }
+        if (remaining as usize) < segment.captured.len() {
+            return Some(remaining);
+        }
+        if remaining <= segment.length {
+            self.partial_pdu = None;
+        }
+        if remaining < segment.length {
+            self.state = FramingState::Lost;
+        }
+        None
+    }
+
+    /// Looks for a PDU in a segment that is not known to start with one, and returns its offset.
+    fn guess(&mut self, segment: &Segment, continues_pdu: bool, expected: &ExpectedPdus) -> Option<u32> {
+        let mut held_bytes = 0;
+        let mut held_segments = 0;
+        if let (FramingState::Guessed(count), Some(next), Some(range)) = (self.state, self.next_seq, segment.sequence) {
+            if range.contains(next) && next != range.start {
+                held_bytes = next.wrapping_sub(range.start);
+                held_segments = count;
+            }
+        }
+
+        let (offset, start) = expected.best_start(segment, held_bytes);
+        let segments = held_segments + 1;
+        let can_wait = segment.can_be_extended() && segments < MAX_CANDIDATE_SEGMENTS;
+        let is_whole = segment.slice_from(offset).is_some_and(|rest| rest.has_whole_pdu());
+        let was_lost = continues_pdu || self.state == FramingState::Lost;
+
+        self.state = match start {
+            PduStart::Certain => FramingState::InSync,
+            PduStart::Likely if is_whole || !can_wait => FramingState::InSync,
+            PduStart::Likely | PduStart::Possible if can_wait => FramingState::Guessed(segments),
+            PduStart::Aligned => FramingState::Guessed(0),
+            // A short snap length never leaves more to go by.
+            PduStart::Possible if held_segments == 0 && !was_lost => FramingState::InSync,
+            _ => FramingState::Lost,
+        };
+        if self.state == FramingState::Lost {
+            self.partial_pdu = None;
+            return None;
+        }
+        Some(offset)
     }
 
     /// Whether a segment starts after the expected byte. Retransmitted and reassembled segments start before it.
@@ -371,68 +470,158 @@ impl Framer {
         }
     }
 
-    /// Whether a PDU starts at the first byte of the segment. `continues_pdu` is true if, by its size prefix, the
-    /// previous PDU has not ended yet.
-    fn starts_pdu(
-        &self,
-        segment: &Segment,
-        continues_pdu: bool,
-        from_client: Option<bool>,
-        is_pending: impl Fn(i32) -> bool,
-    ) -> bool {
+    /// Whether a segment that directly follows the last PDU, or the TCP handshake, starts with a PDU.
+    fn is_at_boundary(&self, segment: &Segment, expected: &ExpectedPdus) -> bool {
         // Other protocols are shown undecoded, not as an invalid size prefix.
-        if from_client == Some(false) && !continues_pdu && detect_foreign_protocol(segment.captured).is_some() {
+        if expected.from_client == Some(false) && detect_foreign_protocol(segment.captured).is_some() {
             return false;
         }
-
-        let classify = || classify_start(segment, from_client, is_pending);
         match self.state {
-            FramingState::InSync if continues_pdu => classify() == PduStart::Certain,
-            FramingState::InSync if !self.follows_gap(segment) => true,
+            FramingState::InSync => true,
             // The first size prefix is always shown, even if it is invalid, because the sender may have a bug.
-            FramingState::New if segment.has_implausible_size() => true,
-            FramingState::InSync | FramingState::New | FramingState::MidStream => classify() != PduStart::Impossible,
-            FramingState::Lost => classify() == PduStart::Certain,
+            FramingState::New => {
+                segment.has_implausible_size()
+                    || segment.captured.len() < HEADER_TO_CLIENT_ID as usize
+                    || segment.ends_at_pdu_boundary()
+                    || expected.header(segment).is_some()
+                    || is_kerberos_token(segment.captured)
+            }
+            FramingState::MidStream | FramingState::Guessed(_) | FramingState::Lost => false,
         }
     }
 }
 
-/// How certain it is that a PDU starts at a given byte.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// How certain it is that a PDU starts at a given byte, in ascending order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum PduStart {
-    /// A typical request, an expected response, or size prefixes that lead exactly to the end of the segment.
-    Certain,
-    /// There are too few bytes to decide, or nothing contradicts it.
-    Possible,
     /// These bytes are not the start of a PDU.
     Impossible,
+    /// There are too few bytes to decide, or nothing contradicts it.
+    Possible,
+    /// The size prefixes lead exactly to the end of the segment.
+    Aligned,
+    /// A typical request or an expected response, which is valid so far.
+    Likely,
+    /// A typical request or an expected response, and the size prefixes lead exactly to the end of the segment.
+    Certain,
 }
 
-/// How certain it is that a PDU starts at the first byte of the segment. For the arguments, see [`Framer::advance`].
-fn classify_start(segment: &Segment, from_client: Option<bool>, is_pending: impl Fn(i32) -> bool) -> PduStart {
-    let Some(size) = segment.size_prefix_at(0) else {
-        return PduStart::Possible;
-    };
-    if size > segment.max_size {
-        return PduStart::Impossible;
+/// The header that some bytes appear to start with.
+struct PlausibleHeader {
+    direction: Direction,
+    /// The API key and version.
+    api: (i16, i16),
+    /// The length of the PDU in bytes.
+    length: u32,
+    /// Whether the header has a client id, or the correlation id of a pending request.
+    is_distinctive: bool,
+}
+
+/// The PDUs that may come next in one direction.
+pub(crate) struct ExpectedPdus<'a> {
+    /// Whether the sender is the client. `None` if its role is unknown.
+    pub(crate) from_client: Option<bool>,
+    /// Returns the API key and version of the pending request with a correlation id, if there is one.
+    pub(crate) pending_api: &'a dyn Fn(i32) -> Option<(i16, i16)>,
+}
+
+impl ExpectedPdus<'_> {
+    /// The offset at which a PDU most likely starts. The first `held_bytes` are a candidate from earlier segments.
+    fn best_start(&self, segment: &Segment, held_bytes: u32) -> (u32, PduStart) {
+        let of_first = self.classify(segment);
+        let Some(newest) = segment.slice_from(held_bytes) else {
+            return (0, of_first);
+        };
+        let of_newest = if held_bytes == 0 {
+            of_first
+        } else {
+            self.classify(&newest)
+        };
+        if of_first.max(of_newest) < PduStart::Aligned {
+            if let Some(offset) = self.find_inside(&newest) {
+                return (held_bytes + offset, PduStart::Likely);
+            }
+        }
+        if of_newest > of_first || (of_newest == PduStart::Likely && of_first == PduStart::Likely) {
+            (held_bytes, of_newest)
+        } else {
+            (0, of_first)
+        }
     }
 
-    let likelihood = if from_client == Some(false) {
-        RequestLikelihood::None
-    } else {
-        request_likelihood(segment.captured, size.saturating_add(SIZE_PREFIX_LENGTH))
-    };
-    let correlation_id = read_u32(&segment.captured[SIZE_PREFIX_LENGTH as usize..]);
-    let is_expected_response = from_client != Some(true)
-        && size >= CORRELATION_ID_LENGTH
-        && correlation_id.is_some_and(|id| is_pending(id as i32));
+    /// The offset of a PDU inside a segment. Each byte has a chance to look like one, so this needs more proof.
+    fn find_inside(&self, segment: &Segment) -> Option<u32> {
+        if self.from_client != Some(false) {
+            if let Some(offset) = find_produce(segment.captured, segment.max_size) {
+                return Some(offset);
+            }
+        }
+        let rest = (1..segment.captured.len() as u32)
+            .filter_map(|offset| segment.slice_from(offset))
+            .filter(|rest| rest.has_whole_pdu() && self.header(rest).is_some_and(|header| header.is_distinctive))
+            .take(MAX_INNER_HEADERS)
+            .find(Segment::ends_at_pdu_boundary)?;
+        Some(segment.length - rest.length)
+    }
 
-    if is_expected_response || likelihood == RequestLikelihood::Strong || segment.ends_at_pdu_boundary() {
-        PduStart::Certain
-    } else if likelihood == RequestLikelihood::Weak || segment.captured.len() < HEADER_TO_CLIENT_ID as usize {
-        PduStart::Possible
-    } else {
-        PduStart::Impossible
+    /// How certain it is that a PDU starts at the first byte of the segment.
+    fn classify(&self, segment: &Segment) -> PduStart {
+        let header = self.header(segment);
+        if segment.ends_at_pdu_boundary() {
+            let is_distinctive = header.is_some_and(|header| header.is_distinctive);
+            return if is_distinctive {
+                PduStart::Certain
+            } else {
+                PduStart::Aligned
+            };
+        }
+        let Some(header) = header else {
+            let is_too_short = segment.captured.len() < HEADER_TO_CLIENT_ID as usize;
+            let is_refuted = segment.has_implausible_size() || (segment.can_be_extended() && segment.has_whole_pdu());
+            return if is_too_short && !is_refuted {
+                PduStart::Possible
+            } else {
+                PduStart::Impossible
+            };
+        };
+
+        if !is_valid_so_far(segment.captured, header.length, header.direction, header.api) {
+            PduStart::Impossible
+        } else if header.is_distinctive || starts_with_produce(segment.captured, segment.max_size) {
+            PduStart::Likely
+        } else {
+            PduStart::Possible
+        }
+    }
+
+    /// The header at the start of a segment. Returns `None` unless it is that of a request or of an expected response.
+    fn header(&self, segment: &Segment) -> Option<PlausibleHeader> {
+        let size = segment
+            .size_prefix_at(0)
+            .filter(|size| (CORRELATION_ID_LENGTH..=segment.max_size).contains(size))?;
+        let length = size.saturating_add(SIZE_PREFIX_LENGTH);
+        if self.from_client != Some(true) {
+            let correlation_id = read_u32(&segment.captured[SIZE_PREFIX_LENGTH as usize..])?;
+            if let Some(api) = (self.pending_api)(correlation_id as i32) {
+                return Some(PlausibleHeader {
+                    direction: Direction::Response,
+                    api,
+                    length,
+                    is_distinctive: true,
+                });
+            }
+        }
+
+        let likelihood = request_likelihood(segment.captured, length);
+        if self.from_client == Some(false) || likelihood == RequestLikelihood::None {
+            return None;
+        }
+        Some(PlausibleHeader {
+            direction: Direction::Request,
+            api: api_key_and_version(segment.captured)?,
+            length,
+            is_distinctive: likelihood == RequestLikelihood::Strong,
+        })
     }
 }
 
@@ -505,9 +694,15 @@ mod tests {
         }
     }
 
+    /// The responses while BrokerRegistration request 7 is pending.
+    const RESPONSES: ExpectedPdus = ExpectedPdus {
+        from_client: Some(false),
+        pending_api: &|id| if id == 7 { Some((62, 4)) } else { None },
+    };
+
     /// Passes bytes from the server while request 7 is pending. Returns whether they start a PDU.
     fn server_sends(framer: &mut Framer, captured: &[u8], seq: Option<u32>) -> bool {
-        framer.advance(&segment(captured, seq), Some(false), |id| id == 7) == Some(0)
+        framer.advance(&segment(captured, seq), &RESPONSES) == Some(0)
     }
 
     #[test]
@@ -566,7 +761,7 @@ mod tests {
 
         // The end of the PDU and the start of the next response, in one segment.
         let combined = segment(&rest[..30], Some(104));
-        assert_eq!(framer.advance(&combined, Some(false), |_| false), Some(20));
+        assert_eq!(framer.advance(&combined, &RESPONSES), Some(20));
         assert!(!server_sends(&mut framer, &rest[30..], Some(134)));
         assert!(server_sends(&mut framer, &response(3, 24), Some(148)));
     }

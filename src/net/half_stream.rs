@@ -46,6 +46,8 @@ pub(crate) enum PayloadKind {
 pub(crate) struct PayloadAnalysis {
     /// How the payload relates to earlier segments.
     pub(crate) kind: PayloadKind,
+    /// The number of sequence numbers by which the segment extends its direction, including a hole before it.
+    pub(crate) extension: u32,
     /// Whether the segment starts after bytes that were not captured.
     pub(crate) follows_hole: bool,
     /// Whether the payload is new, although the capture already has its acknowledgment.
@@ -161,6 +163,7 @@ impl HalfStream {
         }
 
         if seq_distance(range.end, expected) > 0 {
+            analysis.extension += range.end.wrapping_sub(expected);
             self.next_seq = Some(range.end);
             let new_bytes = SeqRange {
                 start: if distance < 0 { expected } else { range.start },
@@ -211,9 +214,9 @@ impl HalfStream {
     /// Processes a segment with payload that starts before `next_seq`.
     fn on_repeated_segment(&mut self, segment: Transmission, capacity: usize) -> PayloadAnalysis {
         let range = segment.range;
-        let precedes_capture = self.first_seq.is_some_and(|first| seq_distance(range.start, first) < 0);
+        let before_first = self.first_seq.map_or(0, |first| seq_distance(first, range.start));
         // A keep-alive may repeat one byte from before the capture.
-        let is_first_transmission = precedes_capture && range.length() > 1;
+        let is_first_transmission = before_first > 0 && range.length() > 1;
         if is_first_transmission {
             self.first_seq = Some(range.start);
         }
@@ -230,6 +233,12 @@ impl HalfStream {
                 PayloadKind::PartlyNew
             } else {
                 PayloadKind::Repeated
+            },
+            // After 2 GiB, all sequence numbers seem to precede the first one.
+            extension: if is_first_transmission && before_first <= MAX_RETRANSMISSION_DISTANCE {
+                before_first.unsigned_abs()
+            } else {
+                0
             },
             follows_hole: false,
             is_late: fills_hole && self.is_acknowledged(range.end),

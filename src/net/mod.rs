@@ -1,5 +1,5 @@
 //! The transport layer: PDU framing, matching of responses to requests, and what TCP, TLS and DNS reveal about a
-//! connection. These modules only observe. The diagnosis is in `rules`.
+//! connection. These modules only observe. The diagnosis is in `checks`.
 
 pub mod certificate;
 pub(crate) mod clock;
@@ -8,6 +8,7 @@ pub(crate) mod dns;
 pub mod framing;
 pub mod gaps;
 pub(crate) mod half_stream;
+pub(crate) mod payload;
 pub mod pdus;
 pub(crate) mod ports;
 pub(crate) mod proxy;

@@ -22,6 +22,8 @@ pub(crate) struct Ports {
     pub(crate) brokers: Vec<u16>,
     /// The ports on which TLS is assumed to carry Kafka, but plaintext is not assumed to be Kafka.
     pub(crate) tls: Vec<RangeInclusive<u16>>,
+    /// The ports that the user has given to Wireshark's built-in Kafka dissector.
+    pub(crate) builtin: Vec<u16>,
 }
 
 impl Default for Ports {
@@ -30,6 +32,7 @@ impl Default for Ports {
             controllers: vec![DEFAULT_CONTROLLER_PORT..=DEFAULT_CONTROLLER_PORT],
             brokers: vec![DEFAULT_BROKER_PORT],
             tls: MSK_PORTS.map(|port| port..=port).into(),
+            builtin: Vec::new(),
         }
     }
 }

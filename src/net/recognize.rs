@@ -9,8 +9,10 @@ use crate::bytes::fault::StopReason;
 use crate::bytes::reader::ByteReader;
 use crate::bytes::tape::{StructView, Tape, TapeEvent};
 use crate::decode::message::decode;
-use crate::schema::messages::{PRODUCE_REQUEST, REQUEST_HEADER};
-use crate::schema::{Direction, MessageSpec, api, header};
+use crate::schema::messages::{
+    FETCH_REQUEST, HEARTBEAT_REQUEST, OFFSET_COMMIT_REQUEST, PRODUCE_REQUEST, REQUEST_HEADER, RESPONSE_HEADER,
+};
+use crate::schema::{Direction, MessageSpec, api, header, removed_in_kafka_4};
 
 /// The offset of the client id's length in a request: after the size prefix, API key, version and correlation id.
 const CLIENT_ID_OFFSET: u32 = 12;
@@ -24,6 +26,9 @@ const FUTURE_VERSIONS: i16 = 2;
 /// The length in bytes of the longest plausible client id.
 const MAX_CLIENT_ID: usize = 255;
 
+/// A printable client id of this many bytes is no coincidence.
+const MIN_TELLING_CLIENT_ID: u32 = 4;
+
 /// A segment that carries part of a longer message has at least this many bytes: the default MSS of RFC 9293.
 const FULL_SEGMENT: u32 = 536;
 
@@ -33,6 +38,9 @@ const MAX_SPLIT_REQUEST_SIZE: u32 = 1 << 20;
 /// The API keys of a broker's first request to a controller: ApiVersions, BrokerRegistration or BrokerHeartbeat.
 const FIRST_REQUEST_KEYS: [i16; 3] = [18, 62, 63];
 
+/// The API keys that a running consumer sends.
+const CONSUMER_KEYS: [i16; 3] = [FETCH_REQUEST.key, OFFSET_COMMIT_REQUEST.key, HEARTBEAT_REQUEST.key];
+
 /// The first version of Produce that carries record batches.
 const FIRST_VERSION_WITH_BATCHES: u8 = 3;
 
@@ -40,8 +48,8 @@ const FIRST_VERSION_WITH_BATCHES: u8 = 3;
 const BATCH_MAGIC: u8 = 2;
 const BATCH_MAGIC_OFFSET: usize = 16;
 
-/// How many bytes of a Produce request are decoded to recognize it. The limit keeps a search in hostile data linear.
-const PRODUCE_PREFIX_LENGTH: usize = 1024;
+/// How many bytes of a message are decoded to recognize it. The limit keeps a search in hostile data linear.
+const PREFIX_LENGTH: usize = 1024;
 
 const ACKS: u16 = PRODUCE_REQUEST.ord("Acks");
 
@@ -71,8 +79,16 @@ pub enum SenderRole {
     Client,
     /// The client of a server that has used Kafka on another connection.
     ClientOfKnownServer,
+    /// Probably the client, because it has the higher port.
+    LikelyClient,
     /// Either the client or the server.
     Unknown,
+}
+
+impl SenderRole {
+    const fn may_be_server(self) -> bool {
+        matches!(self, SenderRole::LikelyClient | SenderRole::Unknown)
+    }
 }
 
 /// How likely it is that a PDU is a request.
@@ -92,7 +108,7 @@ pub(crate) fn expects_no_response<'a>(message: &MessageSpec, view: impl FnOnce()
 }
 
 /// The API key and version of a request that starts with its size prefix. Returns `None` if they were not captured.
-fn api_key_and_version(request: &[u8]) -> Option<(i16, i16)> {
+pub(super) fn api_key_and_version(request: &[u8]) -> Option<(i16, i16)> {
     let [key_high, key_low, version_high, version_low] = *request.get(4..)?.first_chunk()?;
     let key = i16::from_be_bytes([key_high, key_low]);
     let version = i16::from_be_bytes([version_high, version_low]);
@@ -149,6 +165,18 @@ pub(crate) fn client_id_likelihood(bytes: &[u8], remaining: usize) -> RequestLik
     }
 }
 
+/// Whether a PDU is the first token of Kerberos (RFC 2743, section 3.1). A broker accepts it without SaslHandshake (KIP-43).
+pub(crate) fn is_kerberos_token(captured: &[u8]) -> bool {
+    const KERBEROS_OID: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
+    // The size prefix, the tag, and the length in one of the forms of DER.
+    match captured.get(4..) {
+        Some([0x60, 0..0x80, rest @ ..] | [0x60, 0x81, _, rest @ ..] | [0x60, 0x82, _, _, rest @ ..]) => {
+            rest.starts_with(KERBEROS_OID)
+        }
+        _ => false,
+    }
+}
+
 fn is_printable(bytes: &[u8]) -> bool {
     std::str::from_utf8(bytes).is_ok_and(|text| !text.chars().any(char::is_control))
 }
@@ -157,8 +185,8 @@ fn is_printable(bytes: &[u8]) -> bool {
 ///
 /// A false positive would take the whole connection away from another dissector, so this is stricter than
 /// [`request_likelihood`]: the complete header must be valid, the body must not contain anything that Kafka rejects,
-/// and further PDUs in the segment must be valid, too. If the sender may be the server, only requests that end in the
-/// segment count, and Produce requests, which seldom do.
+/// and further PDUs in the segment must be valid, too. If nothing suggests that the sender is the client, only requests
+/// that end in the segment count, and Produce requests, which seldom do.
 ///
 /// `length` is the length of the segment on the wire, and `max_size` is the largest plausible size prefix. `tape` is
 /// scratch space.
@@ -209,7 +237,7 @@ fn first_request_length(
 
     let ends_before_client_id = (bytes.len() as u32) < HEADER_TO_CLIENT_ID && remaining < length;
     if ends_before_client_id {
-        let is_request = sender != SenderRole::Unknown && is_start_of_first_request(bytes, size);
+        let is_request = !sender.may_be_server() && is_start_of_first_request(bytes, size);
         return if is_request { Some(length) } else { None };
     }
 
@@ -260,7 +288,7 @@ impl RequestCandidate<'_> {
         // APIs that only brokers support (Produce, ListGroups) have keys such as 0 or 16, and so look like the messages
         // of many other protocols. They need more proof.
         let is_broker_only = !api(key).is_some_and(|api| api.on_controllers);
-        if is_broker_only && (self.sender == SenderRole::Unknown || !ends_in_segment || !is_strong) {
+        if is_broker_only && !is_strong {
             return false;
         }
 
@@ -280,9 +308,9 @@ impl RequestCandidate<'_> {
 
         let Some(body) = body else {
             // The schema lacks this version. So the header must contain a client id, and the segment must either
-            // contain the whole request or be full-with_size_prefix.
+            // contain the whole request or be full-sized.
             let has_plausible_length = ends_in_segment || self.remaining >= FULL_SEGMENT;
-            return self.sender != SenderRole::Unknown
+            return !self.sender.may_be_server()
                 && !is_broker_only
                 && is_header_valid
                 && is_strong
@@ -290,24 +318,34 @@ impl RequestCandidate<'_> {
         };
         let is_exact = is_body_valid && reader.remaining() == 0;
 
-        if self.sender == SenderRole::Unknown {
-            // The sender may be the server, and some responses look like requests: a topic name is read as the client
-            // id. A few even pass as complete requests, but never as flexible ones whose body is not all zeros. All
-            // requests that brokers send to controllers are flexible.
+        // The key of Produce is a run of zeros, so it has a stricter test of its own.
+        let is_split = ran_out_of_bytes(tape) && self.length - 4 <= MAX_SPLIT_REQUEST_SIZE;
+        if is_split
+            && is_strong
+            && self.bytes.len() >= FULL_SEGMENT as usize
+            && key != PRODUCE_REQUEST.key
+            && self.sender != SenderRole::Unknown
+        {
+            return true;
+        }
+        if self.sender.may_be_server() {
+            // Some responses look like requests: a topic name is read as the client id. A few even pass as complete
+            // requests, but never as a current consumer's or as flexible ones, unless the body is all zeros.
+            let is_of_consumer = CONSUMER_KEYS.contains(&key) && removed_in_kafka_4((key, version)).is_none();
+            let is_unmistakable = body.flexible.contains(version) || is_of_consumer;
+            let is_request = is_unmistakable || (is_exact && self.sender == SenderRole::LikelyClient);
             let has_content = body_bytes.iter().any(|byte| *byte != 0);
             // If a snap length hides the end of the request, its length has to be that of the segment.
-            let has_right_length = is_exact || (ran_out_of_bytes(tape) && self.remaining == self.length);
-            return has_right_length && is_strong && body.flexible.contains(version) && has_content;
+            let has_right_length = is_exact || (is_split && self.remaining == self.length);
+            return has_right_length && is_strong && is_request && has_content;
         }
         if is_broker_only {
-            // An empty body proves nothing.
-            return is_exact && !body_bytes.is_empty();
+            // With an empty body, the client id is the only proof.
+            return is_exact && (!body_bytes.is_empty() || self.length >= HEADER_TO_CLIENT_ID + MIN_TELLING_CLIENT_ID);
         }
         // The body has to be valid up to its end, or up to the end of the segment. Without a client id, a run of zeros
         // in another protocol is a valid start of a request, so the whole request must be there.
-        let is_valid_start =
-            ran_out_of_bytes(tape) && has_client_id(self.bytes) && self.length - 4 <= MAX_SPLIT_REQUEST_SIZE;
-        is_valid_start || is_exact || (is_body_valid && is_strong)
+        (is_split && has_client_id(self.bytes)) || is_exact || (is_body_valid && is_strong)
     }
 }
 
@@ -342,6 +380,42 @@ fn has_error(tape: &Tape) -> bool {
     })
 }
 
+/// Whether the first bytes of a PDU of `length` bytes are a valid message with this API key and version, or the start of one.
+pub(super) fn is_valid_so_far(captured: &[u8], length: u32, direction: Direction, api: (i16, i16)) -> bool {
+    let prefix = &captured[..captured.len().min(length as usize).min(PREFIX_LENGTH)];
+    decode_prefix(prefix, length, direction, api, &mut Tape::new())
+}
+
+/// Decodes the start of a PDU onto `tape`, and returns whether it is valid. Of an unknown version, only the header counts.
+fn decode_prefix(
+    prefix: &[u8],
+    length: u32,
+    direction: Direction,
+    (key, version): (i16, i16),
+    tape: &mut Tape,
+) -> bool {
+    tape.clear();
+    let mut reader = ByteReader::new(prefix, length);
+    let (header, header_version) = match direction {
+        Direction::Request => (&REQUEST_HEADER, header::request_version(key, version)),
+        Direction::Response => (&RESPONSE_HEADER, header::response_version(key, version)),
+    };
+    let has_header = reader.array::<4>().is_ok() && decode(header, header_version, &mut reader, tape).is_ok();
+
+    tape.begin_body();
+    let body = api(key)
+        .map(|api| api.message(direction))
+        .filter(|body| body.versions.contains(version));
+    let is_complete = has_header
+        && body.is_none_or(|body| decode(body, version, &mut reader, tape).is_ok() && reader.remaining() == 0);
+    (is_complete || ran_out_of_bytes(tape)) && !has_error(tape)
+}
+
+/// Whether a Produce request starts at the first of these bytes.
+pub(super) fn starts_with_produce(captured: &[u8], max_size: u32) -> bool {
+    is_produce(captured, max_size, &mut Tape::new())
+}
+
 /// The offset of the first Produce request that starts in these bytes, or `None` if there is none. Only a producer
 /// sends so much that its requests start in the middle of segments.
 pub(crate) fn find_produce(captured: &[u8], max_size: u32) -> Option<u32> {
@@ -367,31 +441,16 @@ fn is_produce(bytes: &[u8], max_size: u32, tape: &mut Tape) -> bool {
         return false;
     }
     let length = size.saturating_add(4);
-    let prefix_length = bytes.len().min(length as usize).min(PRODUCE_PREFIX_LENGTH);
+    let prefix_length = bytes.len().min(length as usize).min(PREFIX_LENGTH);
     is_valid_up_to_first_batch(&bytes[..prefix_length], length, version, tape)
 }
 
 /// Whether the first bytes of a Produce request are valid up to its first record batch. If they end before the magic
 /// byte of that batch, the request must have a client id.
 fn is_valid_up_to_first_batch(prefix: &[u8], length: u32, version: i16, tape: &mut Tape) -> bool {
-    tape.clear();
     let likelihood = request_likelihood(prefix, length);
-    if likelihood == RequestLikelihood::None {
-        return false;
-    }
-    let mut reader = ByteReader::new(prefix, length);
-    if reader.array::<4>().is_err() {
-        return false;
-    }
-    let header_version = header::request_version(PRODUCE_REQUEST.key, version);
-    if decode(&REQUEST_HEADER, header_version, &mut reader, tape).is_err() {
-        return false;
-    }
-
-    tape.begin_body();
-    let body = decode(&PRODUCE_REQUEST, version, &mut reader, tape);
-    let is_complete = body.is_ok() && reader.remaining() == 0;
-    if !(is_complete || ran_out_of_bytes(tape)) || has_error(tape) {
+    let api = (PRODUCE_REQUEST.key, version);
+    if likelihood == RequestLikelihood::None || !decode_prefix(prefix, length, Direction::Request, api, tape) {
         return false;
     }
 
@@ -401,7 +460,7 @@ fn is_valid_up_to_first_batch(prefix: &[u8], length: u32, version: i16, tape: &m
     };
     match prefix.get(batch_offset + BATCH_MAGIC_OFFSET) {
         Some(magic) => *magic == BATCH_MAGIC,
-        None => likelihood == RequestLikelihood::Strong && !is_complete,
+        None => likelihood == RequestLikelihood::Strong && ran_out_of_bytes(tape),
     }
 }
 

@@ -96,7 +96,7 @@ pub(crate) struct TcpStream {
     /// The last frame that was no duplicate.
     pub(crate) last_frame: FrameRef,
     /// The address of each side.
-    addresses: [SocketAddr; 2],
+    pub(crate) addresses: [SocketAddr; 2],
     /// Whether the first segment or the handshake had numbers that look random.
     has_random_numbers: bool,
     /// Whether the stream has taken over from another leg that has ended. The messages in between count on neither.
@@ -244,6 +244,11 @@ impl TcpStreams {
     /// The connection with this index. Returns `None` if it was evicted.
     pub(crate) fn get(&self, index: u32) -> Option<&TcpStream> {
         self.streams.get(index)
+    }
+
+    /// All connections that were not evicted, with their indexes.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (u32, &TcpStream)> {
+        self.streams.iter()
     }
 
     fn stream_mut(&mut self, index: u32) -> &mut TcpStream {

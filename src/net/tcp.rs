@@ -93,8 +93,10 @@ pub struct TcpHeader {
     pub(crate) length: u32,
     /// Whether the payload starts like a TLS record.
     pub(crate) is_tls: bool,
-    /// Whether the payload starts with a PROXY protocol header.
-    pub(crate) has_proxy_header: bool,
+    /// The length in bytes of the PROXY protocol header at the start of the payload, or 0.
+    pub(crate) proxy_header: u32,
+    /// Whether the first four bytes of the payload are the length of its rest, as if it were one Kafka message.
+    pub(crate) is_size_prefixed: bool,
 }
 
 impl TcpHeader {
@@ -124,7 +126,8 @@ impl TcpHeader {
             tsval,
             length,
             is_tls: detect_foreign_protocol(tcp.payload()) == Some(ForeignProtocol::Tls),
-            has_proxy_header: proxy::header_length(tcp.payload()) > 0,
+            proxy_header: proxy::header_length(tcp.payload()),
+            is_size_prefixed: length > 4 && tcp.payload().starts_with(&(length - 4).to_be_bytes()),
         }
     }
 

@@ -3,6 +3,7 @@
 
 use super::gaps::StreamGaps;
 use super::half_stream::{AckAnalysis, HalfStream, PayloadAnalysis, PayloadKind, Transmission};
+use super::payload::SentPayload;
 use super::recognize::Side;
 use super::sequence::seq_distance;
 use super::tcp::{TcpEvent, TcpHeader, WindowScale, seen};
@@ -62,6 +63,8 @@ pub(crate) struct TcpTracker {
     pub(super) has_proxy_header: bool,
     /// The sequence numbers of each direction.
     pub(super) halves: [HalfStream; 2],
+    /// The amount of payload in each direction.
+    pub(crate) sent: [SentPayload; 2],
     sides: [SideState; 2],
     /// Whether a side is known to receive from its peer: it has acknowledged a SYN or new data.
     peer_responds: bool,
@@ -107,6 +110,8 @@ impl TcpTracker {
                 CAPACITY_IF_FOREIGN
             };
             analysis.payload = half.on_segment(segment, capacity);
+            self.sent[sender as usize].add(header, &analysis.payload, time);
+            self.sent[sender.other() as usize].is_blocked = header.window == 0;
         }
 
         if let Some(ack) = header.ack {
@@ -174,7 +179,7 @@ impl TcpTracker {
         let is_first_data = flags & !self.completeness & seen::DATA != 0;
         if is_first_data && self.client == Some(sender) {
             self.is_tls = header.is_tls;
-            self.has_proxy_header = header.has_proxy_header;
+            self.has_proxy_header = header.proxy_header > 0;
         }
         self.peer_responds |= is_first_data && self.client.is_some();
         self.completeness |= flags;
@@ -196,6 +201,11 @@ impl TcpTracker {
         header.tsval.is_some() || (header.ip_id != 0 && self.sides[sender as usize].has_ip_ids)
     }
 
+    /// Whether the SYN or the SYN-ACK was captured.
+    pub(crate) const fn has_handshake(&self) -> bool {
+        self.client.is_some()
+    }
+
     /// The sequence number of a side's first byte. Returns `None` if the handshake was not captured.
     pub(crate) fn first_byte(&self, side: Side) -> Option<u32> {
         let initial_seq = self.sides[side as usize].initial_seq?;
@@ -205,6 +215,11 @@ impl TcpTracker {
     /// The highest acknowledgment number for the data of `sender`, if any was captured.
     pub(crate) const fn ack_for(&self, sender: Side) -> Option<u32> {
         self.halves[sender as usize].highest_ack()
+    }
+
+    /// The number of bytes of `sender` that its peer has not acknowledged. `None` unless both sides were captured.
+    pub(crate) fn unacknowledged(&self, sender: Side) -> Option<u32> {
+        self.halves[sender as usize].bytes_unacknowledged()
     }
 
     /// The scale of the windows that a side advertises. Windows are only scaled if both sides offer it.

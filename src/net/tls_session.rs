@@ -197,12 +197,12 @@ impl TlsSession {
             && now - request.started_at >= TIMEOUT
     }
 
-    /// Whether messages may have been sent although no response was seen: with acks=0, in a capture of one direction,
+    /// Whether messages may have been sent. They need no visible response: with acks=0, in a capture of one direction,
     /// or in truncated packets.
     pub(crate) const fn may_hide_messages(&self) -> bool {
         /// OpenSSL sends two unsolicited session tickets.
         const MAX_TICKETS: u32 = 2;
-        self.responses == 0 && (self.has_client_data || self.server_records > MAX_TICKETS || self.is_truncated)
+        self.responses > 0 || self.has_client_data || self.server_records > MAX_TICKETS || self.is_truncated
     }
 
     /// Whether the only record from the server after the handshake may be a session ticket.

@@ -195,7 +195,8 @@ impl<O: PduObserver> PduSplitter<'_, O> {
     fn reassemble(&mut self, chunk: StreamChunk, reassembler: &mut Reassembler) {
         let ended_truncated_pdu = reassembler.add(chunk, &mut |chunk| self.split(chunk));
         if ended_truncated_pdu {
-            self.sink.analysis.state.coverage.evicted_messages += 1;
+            let connection = self.sink.analysis.state.connection_mut(self.connection);
+            connection.read[self.route.sender as usize].evicted_messages += 1;
         }
     }
 
@@ -244,11 +245,20 @@ impl<O: PduObserver> PduSplitter<'_, O> {
             .sink
             .analysis
             .stray_bytes(self.connection, self.route.sender, &chunk.to_segment());
+        let Some(stray_bytes) = stray_bytes else {
+            return Some(PartialPdu {
+                offset: 0,
+                length: None,
+            });
+        };
         if stray_bytes > 0 {
             self.dissect(chunk, stray_bytes, true);
         }
         let pdus = chunk.skip(stray_bytes)?;
-        let partial = for_each_pdu(pdus, pdu_length, |pdu, length| self.dissect(pdu, length, false))?;
+        let mut partial = for_each_pdu(pdus, pdu_length, |pdu, length| self.dissect(pdu, length, false))?;
+        if self.sink.analysis.has_candidate(self.connection, self.route.sender) {
+            partial.length = None;
+        }
         Some(partial.shifted_by(stray_bytes))
     }
 

@@ -15,7 +15,7 @@ const TRUNCATED_LENGTH: usize = 256;
 pub(crate) struct PartialPdu {
     /// The offset of the PDU in the segment, in bytes.
     pub(crate) offset: u32,
-    /// The length of the whole PDU in bytes. `None` if the segment ends inside the length field.
+    /// The length of the whole PDU in bytes. `None` if the segment ends inside the length field, or if that is a guess.
     pub(crate) length: Option<u32>,
 }
 
@@ -34,7 +34,7 @@ impl PartialPdu {
 struct PduInProgress {
     /// The sequence number of the first byte.
     sequence: u32,
-    /// `None` while the length field is incomplete.
+    /// `None` while the length is unknown.
     length: Option<u32>,
 }
 
@@ -69,7 +69,7 @@ impl Reassembler {
         };
         let offset = chunk.sequence.wrapping_sub(pdu.sequence);
         match pdu.length {
-            // The length field was incomplete, so the dissector has to look at the joined bytes.
+            // The length was unknown, so the dissector has to look at the joined bytes.
             None if offset as usize == self.bytes.len() => {
                 let bytes = [&self.bytes, chunk.captured].concat();
                 let joined = StreamChunk {

@@ -121,8 +121,7 @@ impl StreamTable {
         }
         sink.analysis
             .state
-            .streams
-            .retain(|index| self.streams.contains_key(&index));
+            .evict_streams(|index| self.streams.contains_key(&index));
 
         if !O::NEEDS_HISTORY {
             let connections: HashSet<_> = self.streams.values().filter_map(|stream| stream.connection()).collect();

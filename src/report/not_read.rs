@@ -6,6 +6,7 @@ use crate::analysis::Analysis;
 use crate::diagnosis::sentence::{Sentence, say};
 use crate::schema;
 use crate::state::State;
+use crate::state::coverage::{ByteAccount, UnreadBytes, UnreadExample, UnreadReason};
 
 /// The entries of [`Report::not_read`](super::Report::not_read).
 pub(crate) fn collect(analysis: &Analysis) -> Vec<NotRead> {
@@ -38,9 +39,6 @@ pub(crate) fn without_report(analysis: &Analysis, of_host: Vec<NotRead>) -> Vec<
     }
     entries
 }
-
-/// The remedy for messages of which the capture lacks a part.
-pub(crate) const START_EARLIER: &str = "Start the capture before the client connects, and use no snap length";
 
 /// Messages or batches that could not be read for one reason.
 pub(crate) struct CountedItems {
@@ -83,6 +81,7 @@ pub(crate) fn describe_oversized_batches(count_and_frame: Option<(u64, u32)>) ->
 
 struct NotReadList<'a> {
     state: &'a State,
+    account: ByteAccount,
     entries: Vec<NotRead>,
 }
 
@@ -91,19 +90,18 @@ impl NotReadList<'_> {
     fn of_traffic(state: &State) -> NotReadList<'_> {
         let mut list = NotReadList {
             state,
+            account: state.byte_account(),
             entries: Vec::new(),
         };
-        list.add_encrypted();
-        list.add_decryption_stopped();
-        list.add_capture_defects();
-        list.add_not_reassembled();
+        list.add_session_resets();
+        for (reason, unread) in list.account.unread.clone() {
+            list.add_unread_bytes(reason, unread);
+        }
         list.add_late_segments();
-        list.add_unknown_apis();
-        list.add_doubtful_messages();
         list.add_oversized_batches();
         list.add_evictions("connections at a time", state.coverage.evicted_connections);
         list.add_evictions("outstanding requests", state.coverage.evicted_requests);
-        list.add_evictions("large messages at a time", state.coverage.evicted_messages);
+
         list
     }
 
@@ -116,18 +114,28 @@ impl NotReadList<'_> {
         });
     }
 
-    /// Adds the connections that could not be decrypted at all.
-    fn add_encrypted(&mut self) {
-        const REMEDY: &str =
-            "Capture again with TLS key logging: kraftshark capture FILE -- PROGRAM. For other ways, see docs/tls.md";
+    /// Adds the entry for one reason in the account of bytes.
+    fn add_unread_bytes(&mut self, reason: UnreadReason, unread: UnreadBytes) {
+        let count = unread.count;
+        match reason {
+            UnreadReason::Encrypted => self.add_encrypted(count, unread.first),
+            UnreadReason::DecryptionStopped => self.add_decryption_stopped(count, unread.first),
+            UnreadReason::OneDirection => self.add_one_direction(count),
+            UnreadReason::Truncated => self.add_truncated(count),
+            UnreadReason::Missing => self.add_missing(count),
+            UnreadReason::NotReassembled => self.add_not_reassembled(count),
+            UnreadReason::BuiltinDissector => self.add_builtin_dissector(count, unread.first),
+            UnreadReason::Unrecognized => self.add_unrecognized(unread),
+            UnreadReason::OutOfOrder => self.add_out_of_order(count, unread.first),
+            UnreadReason::Incomplete => self.add_incomplete(count, unread.first),
+            UnreadReason::UnknownApi => self.add_unknown_apis(count, unread.first),
+            UnreadReason::Doubtful => self.add_doubtful_messages(count, unread.first),
+            UnreadReason::Evicted => self.add_evictions("large messages at a time", count),
+        }
+    }
 
-        let with_responses = self.state.coverage.encrypted;
-        let without_responses = self.state.capture_defects().unanswered;
-        let (count, server) = match (with_responses, without_responses) {
-            (Some((count, server)), Some((more, _))) => (count + more, server),
-            (Some(connections), None) | (None, Some(connections)) => connections,
-            (None, None) => return,
-        };
+    fn add_encrypted(&mut self, count: u64, first: UnreadExample) {
+        let server = first.server;
         let text = match count {
             1 => say!("A connection to {server} is encrypted", server),
             _ => say!(
@@ -136,94 +144,170 @@ impl NotReadList<'_> {
                 server
             ),
         };
-        self.push(NotReadReason::Encrypted, count, text, REMEDY);
+        let remedy =
+            "Capture again with TLS key logging: kraftshark capture FILE -- PROGRAM. For other ways, see docs/tls.md";
+        self.push(NotReadReason::Encrypted, count, text, remedy);
     }
 
-    /// Adds the connections that were decrypted only up to a gap.
-    fn add_decryption_stopped(&mut self) {
-        const REMEDY: &str = "If packets are only out of order, tshark -o tcp.reassemble_out_of_order:TRUE reads on. \
-                              If one is missing, capture again with a larger buffer (dumpcap -B 64)";
-
-        let mut servers = self
-            .state
-            .connections()
-            .filter(|connection| connection.has_stopped_decrypting())
-            .filter_map(|connection| connection.server());
-        let Some(server) = servers.next() else {
-            return;
-        };
-        let count = 1 + servers.count();
-        let which = match count {
-            1 => say!("a connection to {server}", server),
-            _ => say!("{count} connections, the first one to {server}", count, server),
-        };
+    fn add_decryption_stopped(&mut self, count: u64, first: UnreadExample) {
         let text = say!(
             "Decryption stopped at a gap in {which}. The traffic after the gap was not read, in one or both directions",
-            which
+            which = connections_to(count, first)
         );
-        self.push(NotReadReason::DecryptionStopped, count as u64, text, REMEDY);
+        let remedy = "If packets are only out of order, tshark -o tcp.reassemble_out_of_order:TRUE reads on. \
+                      If one is missing, capture again with a larger buffer (dumpcap -B 64)";
+        self.push(NotReadReason::DecryptionStopped, count, text, remedy);
     }
 
-    /// Adds missing directions, truncated packets and missing packets.
-    fn add_capture_defects(&mut self) {
-        let defects = self.state.capture_defects();
-        let share_of_connections = |count: u64| match defects.connections {
+    fn share_of_connections(&self, count: u64) -> Sentence {
+        match self.account.connections {
             1 => say!("the only connection"),
             all => say!("{count} of {all} connections", count = count as i64, all = all as i64),
-        };
-
-        if defects.one_way > 0 {
-            let some = share_of_connections(defects.one_way);
-            let text = say!(
-                "The capture has only one direction of {some}, so little can be judged",
-                some
-            );
-            let remedy =
-                "Capture on all interfaces, with a filter without src or dst: tcpdump -i any -w kraft.pcap tcp";
-            self.push(NotReadReason::OneDirection, defects.one_way, text, remedy);
-        }
-
-        if defects.truncated > 0 {
-            let some = share_of_connections(defects.truncated);
-            let text = say!(
-                "Packets of {some} are cut, so errors and records beyond the snap length are not visible",
-                some
-            );
-            let remedy = "Capture without a snap length: tcpdump -s 0";
-            self.push(NotReadReason::PacketsCut, defects.truncated, text, remedy);
-        }
-
-        if defects.gaps > 0 {
-            let places = match defects.gaps {
-                1 => say!("one place"),
-                count => say!("{count} places", count = count as i64),
-            };
-            let text = say!(
-                "Packets are missing from the capture in {places}. The receiver acknowledged them, so they were dropped by the capture, not by the network",
-                places
-            );
-            let remedy = "Capture with a larger buffer and a narrower filter: tcpdump -B 262144 -w kraft.pcap port 9092. \
-                          If it has several files, is one missing?";
-            self.push(NotReadReason::PacketsMissing, defects.gaps, text, remedy);
         }
     }
 
-    /// Adds the connections without TCP headers that have parts of messages.
-    fn add_not_reassembled(&mut self) {
-        let count = self.state.capture_defects().not_reassembled;
-        if count > 0 {
-            let text = say!(
-                "Messages are incomplete in {count} of the connections, and cannot be reassembled without TCP headers",
-                count = count as i64
+    fn add_one_direction(&mut self, count: u64) {
+        let text = say!(
+            "The capture has only one direction of {some}, so little can be judged",
+            some = self.share_of_connections(count)
+        );
+        let remedy = "Capture on all interfaces, with a filter without src or dst: tcpdump -i any -w kraft.pcap tcp";
+        self.push(NotReadReason::OneDirection, count, text, remedy);
+    }
+
+    fn add_truncated(&mut self, count: u64) {
+        let text = say!(
+            "Packets of {some} are cut, so errors and records beyond the snap length are not visible",
+            some = self.share_of_connections(count)
+        );
+        let remedy = "Capture without a snap length: tcpdump -s 0";
+        self.push(NotReadReason::PacketsCut, count, text, remedy);
+    }
+
+    fn add_missing(&mut self, count: u64) {
+        let places = match count {
+            1 => say!("one place"),
+            _ => say!("{count} places", count = count as i64),
+        };
+        let text = say!(
+            "Packets are missing from the capture in {places}. The receiver acknowledged them, so they were dropped by the capture, not by the network",
+            places
+        );
+        let remedy = "Capture with a larger buffer and a narrower filter: tcpdump -B 262144 -w kraft.pcap port 9092. \
+                      If it has several files, is one missing?";
+        self.push(NotReadReason::PacketsMissing, count, text, remedy);
+    }
+
+    fn add_not_reassembled(&mut self, count: u64) {
+        let text = say!(
+            "Messages are incomplete in {count} of the connections, and cannot be reassembled without TCP headers",
+            count = count as i64
+        );
+        let remedy = "Use the original capture. An export of PDUs may end at the first message over 256 KiB";
+        self.push(NotReadReason::PacketsMissing, count, text, remedy);
+    }
+
+    fn add_builtin_dissector(&mut self, count: u64, first: UnreadExample) {
+        let text = say!(
+            "Wireshark's built-in Kafka dissector was given {which}",
+            which = connections_to(count, first)
+        );
+        let remedy = format!(
+            "Leave out -d tcp.port=={},kafka, or remove the port from Decode As",
+            first.server.port
+        );
+        self.push(NotReadReason::Undecoded, count, text, &remedy);
+    }
+
+    fn add_unrecognized(&mut self, unread: UnreadBytes) {
+        let amount = match unread.bytes {
+            1 => say!("A byte"),
+            bytes => say!("{bytes} bytes", bytes = bytes as i64),
+        };
+        let text = say!(
+            "{amount} could not be read as Kafka requests or their responses, on {which}",
+            amount,
+            which = connections_to(unread.count, unread.first)
+        );
+        let port = unread.first.server.port;
+        let mut remedy = look_at(unread.first);
+        if !self.state.ports.is_server_port(port) {
+            remedy += &format!(
+                ". To decode all traffic of this server: kraftshark --port {port}, or tshark -d tcp.port=={port},kraft"
             );
-            let remedy = "Use the original capture. An export of PDUs may end at the first message over 256 KiB";
-            self.push(NotReadReason::PacketsMissing, count, text, remedy);
+        }
+        self.push(NotReadReason::Undecoded, unread.count, text, &remedy);
+    }
+
+    fn add_out_of_order(&mut self, count: u64, first: UnreadExample) {
+        let text = say!(
+            "Segments are out of order, and not all messages were read, on {which}",
+            which = connections_to(count, first)
+        );
+        let remedy = "kraftshark puts segments in order. Wireshark needs -o tcp.reassemble_out_of_order:TRUE";
+        self.push(NotReadReason::Undecoded, count, text, remedy);
+    }
+
+    fn add_incomplete(&mut self, count: u64, first: UnreadExample) {
+        let server = first.server;
+        let text = match count {
+            1 => say!("A message on a connection to {server} was never completed", server),
+            _ => say!(
+                "{count} messages were never completed, the first one on a connection to {server}",
+                count = count as i64,
+                server
+            ),
+        };
+        self.push(NotReadReason::Undecoded, count, text, &look_at(first));
+    }
+
+    fn add_unknown_apis(&mut self, count: u64, first: UnreadExample) {
+        let (Some((key, version)), 1..) = (first.api, count) else {
+            return;
+        };
+        let api: Sentence = match schema::api(key) {
+            Some(api) => api.name.into(),
+            None => say!("API key {key}", key),
+        };
+        let requests = match count {
+            1 => say!("A request has"),
+            _ => say!("{count} requests have", count = count as i64),
+        };
+        let text = say!(
+            "{requests} an API or a version that is unknown here, first {api} v{version}",
+            requests,
+            api,
+            version
+        );
+        let remedy = "Use a newer wireshark-kraft, or update its message definitions (docs/newer-kafka.md)";
+        self.push(NotReadReason::Undecoded, count, text, remedy);
+    }
+
+    fn add_doubtful_messages(&mut self, count: u64, first: UnreadExample) {
+        let messages = CountedItems {
+            count_and_frame: first.frame.map(|frame| (count, frame)),
+            nouns: ["A message", "messages"],
+        };
+        self.entries.extend(messages.describe(
+            NotReadReason::Undecoded,
+            "could not be read as valid Kafka. The capture lacks a part of the connection, so the sender may not be at fault",
+            "Start the capture before the client connects, and use no snap length",
+        ));
+    }
+
+    /// Adds the frames that tshark has made the plugin forget.
+    fn add_session_resets(&mut self) {
+        let count = self.state.coverage.session_resets;
+        if count > 0 {
+            let text = say!("tshark has reset its session (-M), so this covers only the frames after the last reset");
+            let remedy = "Leave out -M, or use kraftshark, whose memory does not grow with the capture";
+            self.push(NotReadReason::Limit, count, text, remedy);
         }
     }
 
     /// Adds the connections of which the capture has only the payload.
     fn add_missing_tcp(&mut self) {
-        let count = self.state.capture_defects().without_tcp;
+        let count = self.account.without_tcp;
         if count > 0 {
             let text = say!(
                 "The capture has messages without TCP headers, so it does not show whether connections fail, close or stall"
@@ -283,42 +367,6 @@ impl NotReadList<'_> {
         self.push(NotReadReason::Clock, count, text, remedy);
     }
 
-    /// Adds the requests whose API or version is newer than the schema.
-    fn add_unknown_apis(&mut self) {
-        let Some((count @ 1.., (key, version))) = self.state.coverage.unknown_apis else {
-            return;
-        };
-        let api: Sentence = match schema::api(key) {
-            Some(api) => api.name.into(),
-            None => say!("API key {key}", key),
-        };
-        let requests = match count {
-            1 => say!("A request has"),
-            _ => say!("{count} requests have", count = count as i64),
-        };
-        let text = say!(
-            "{requests} an API or a version that is unknown here, first {api} v{version}",
-            requests,
-            api,
-            version
-        );
-        let remedy = "Use a newer wireshark-kraft, or update its message definitions (docs/newer-kafka.md)";
-        self.push(NotReadReason::Undecoded, count, text, remedy);
-    }
-
-    /// Adds the messages that are malformed or invalid, on connections of which the capture lacks a part.
-    fn add_doubtful_messages(&mut self) {
-        let messages = CountedItems {
-            count_and_frame: self.state.coverage.doubtful_messages,
-            nouns: ["A message", "messages"],
-        };
-        self.entries.extend(messages.describe(
-            NotReadReason::Undecoded,
-            "could not be read as valid Kafka. The capture lacks a part of the connection, so the sender may not be at fault",
-            START_EARLIER,
-        ));
-    }
-
     /// Adds the batches whose records were needed, but exceed the limits of decompression.
     fn add_oversized_batches(&mut self) {
         self.entries
@@ -338,4 +386,25 @@ impl NotReadList<'_> {
         let remedy = "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)";
         self.push(NotReadReason::Limit, count, text, remedy);
     }
+}
+
+/// `a connection to 10.0.0.1:9092`, or `3 connections, the first one to 10.0.0.1:9092`.
+fn connections_to(count: u64, first: UnreadExample) -> Sentence {
+    let server = first.server;
+    match count {
+        1 => say!("a connection to {server}", server),
+        _ => say!(
+            "{count} connections, the first one to {server}",
+            count = count as i64,
+            server
+        ),
+    }
+}
+
+/// The remedy for bytes whose cause is unknown.
+fn look_at(example: UnreadExample) -> String {
+    format!(
+        "Look at that connection in Wireshark: tcp.port == {}",
+        example.client.port
+    )
 }

@@ -413,7 +413,7 @@ impl<'a> TableContext<'a> {
             selection,
             diagnosis,
             entries: RowEntries::new(diagnosis, &analysis.state),
-            has_gaps: analysis.state.has_gaps(),
+            has_gaps: analysis.state.byte_account().has_gaps(),
         }
     }
 

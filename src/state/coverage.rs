@@ -1,6 +1,7 @@
 //! The extent of a capture, and the parts of it that could not be analyzed.
 
-use crate::state::connection::Connection;
+use std::collections::BTreeMap;
+
 use crate::util::name::Endpoint;
 use crate::util::time::Timestamp;
 
@@ -13,99 +14,145 @@ pub(crate) struct Coverage {
     pub(crate) frames: u32,
     /// Whether any request has had a readable header.
     pub(crate) has_requests: bool,
-    /// The number of TLS connections that were not decrypted, and the server of the first one.
-    pub(crate) encrypted: Option<(u64, Endpoint)>,
-    /// The number of requests with an unknown API key or version, and the key and version of the first one.
-    pub(crate) unknown_apis: Option<(u64, (i16, i16))>,
+    /// The bytes whose category is final: those of messages, and all of evicted connections.
+    pub(crate) settled: ByteAccount,
+    /// The number of times that tshark has discarded the analysis of earlier frames (`-M`).
+    pub(crate) session_resets: u64,
     /// The number of batches that exceed the limits of decompression, and the frame of the first one.
     pub(crate) oversized_batches: Option<(u64, u32)>,
-    /// The number of messages that are malformed or invalid, perhaps only because earlier bytes are missing, and the frame of the
-    /// first one.
-    pub(crate) doubtful_messages: Option<(u64, u32)>,
+
     /// The number of segments that were captured after their acknowledgment, and the frame of the first one.
     pub(crate) late_segments: Option<(u64, u32)>,
-    /// The capture defects of the connections that were evicted.
-    pub(crate) evicted_defects: CaptureDefects,
+
     /// The number of connections that were evicted while they were in use, or while a request was in flight.
     pub(crate) evicted_connections: u64,
     /// The number of requests that were evicted before their response could arrive.
     pub(crate) evicted_requests: u64,
-    /// The number of messages whose bytes were evicted before reassembly was complete.
-    pub(crate) evicted_messages: u64,
 }
 
-/// Counts the ways in which the capture is incomplete, over the connections that carry messages.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct CaptureDefects {
+/// The reason why bytes were not read. Each one says what its [`UnreadBytes::count`] counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum UnreadReason {
+    /// Connections use TLS, and were not decrypted.
+    Encrypted,
+    /// Connections were decrypted, but only up to a gap.
+    DecryptionStopped,
+    /// Connections were captured in one direction only.
+    OneDirection,
+    /// Connections have packets that a snap length has cut.
+    Truncated,
+    /// Places in TCP streams were acknowledged, but not captured.
+    Missing,
+    /// Connections have parts of messages, but no TCP headers to reassemble them by.
+    NotReassembled,
+    /// Connections went to Wireshark's built-in Kafka dissector.
+    BuiltinDissector,
+    /// Connections have data that belongs to no request, or to no response with a known request.
+    Unrecognized,
+    /// Connections have such data, and segments out of order, which Wireshark does not reassemble by default.
+    OutOfOrder,
+    /// Messages were never completed.
+    Incomplete,
+    /// Requests have an unknown API key or version.
+    UnknownApi,
+    /// Messages are malformed or invalid, perhaps only because earlier bytes are missing.
+    Doubtful,
+    /// Messages were evicted before their reassembly was complete.
+    Evicted,
+}
+
+/// The place of some unread bytes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct UnreadExample {
+    /// The client of the connection.
+    pub(crate) client: Endpoint,
+    /// The server of the connection.
+    pub(crate) server: Endpoint,
+    /// The frame, if the bytes are those of one message.
+    pub(crate) frame: Option<u32>,
+    /// The API key and version of that message, if they are known.
+    pub(crate) api: Option<(i16, i16)>,
+}
+
+/// The bytes that were not read for one reason.
+#[derive(Clone, Copy, Debug)]
+pub struct UnreadBytes {
+    /// The number of bytes. It may be 0, because the capture does not always show how much it lacks.
+    pub bytes: u64,
+    /// The number of connections, places or messages.
+    pub(crate) count: u64,
+    /// The first of them.
+    pub(crate) first: UnreadExample,
+}
+
+/// The TCP payload of a capture, in bytes. Each byte is in exactly one category, however often it was
+/// retransmitted or captured on its connection.
+#[derive(Clone, Debug, Default)]
+pub struct ByteAccount {
+    /// Messages, also malformed ones, and what carries them: PROXY headers, TLS handshakes and record headers.
+    pub decoded: u64,
+    /// The far legs of NATs and TCP proxies.
+    pub copies: u64,
+    /// Messages in transit at the start or end of the capture, and responses to requests from before its start.
+    pub cut_off: u64,
+    /// Messages in transit when a working connection was closed. Their receivers have not read them either.
+    pub aborted: u64,
+    /// Connections to servers that are not known to be Kafka's.
+    pub foreign: u64,
+    /// All other bytes.
+    pub unread: BTreeMap<UnreadReason, UnreadBytes>,
     /// The number of connections that carry messages.
     pub(crate) connections: u64,
-    /// The number of gaps in their TCP streams, and in those of TLS connections.
-    pub(crate) gaps: u64,
-    /// The number of connections with truncated packets.
-    pub(crate) truncated: u64,
-    /// The number of connections without TCP headers.
-    pub(crate) without_tcp: u64,
-    /// The number of connections without TCP headers that have only a part of a message. Nothing reassembles it.
-    pub(crate) not_reassembled: u64,
-    /// The number of connections of which only one direction was captured.
-    pub(crate) one_way: u64,
-    /// The number of connections of which both directions were captured.
+    /// The number of those that were captured in both directions.
     pub(crate) two_way: u64,
-    /// The number of TLS connections that [`Coverage::encrypted`] does not count because no response was seen, and the
-    /// server of the first one.
-    pub(crate) unanswered: Option<(u64, Endpoint)>,
+    /// The number of those without TCP headers.
+    pub(crate) without_tcp: u64,
 }
 
-impl CaptureDefects {
-    /// Adds the defects of one connection.
-    pub(crate) fn add(&mut self, connection: &Connection) {
-        if connection.is_copy() {
-            return;
-        }
-        let gaps = connection.gaps;
-        let has_messages = connection.first_request_at.is_some() || connection.has_server_data;
-        // The missing packet of a TLS handshake may be its alert.
-        if has_messages || connection.tls.has_started() {
-            self.gaps += u64::from(gaps.missing());
-        }
-        let ends_between_messages = connection.flows.iter().all(|flow| flow.is_between_messages());
-        if gaps.lacks_tcp && (gaps.holes > 0 || !ends_between_messages) {
-            self.not_reassembled += 1;
-        }
-        if has_messages {
-            self.connections += 1;
-            if gaps.is_truncated {
-                self.truncated += 1;
-            }
-            if gaps.lacks_tcp {
-                self.without_tcp += 1;
-            }
-            if gaps.lacks_direction() {
-                self.one_way += 1;
-            }
-            if !gaps.is_one_sided() {
-                self.two_way += 1;
-            }
-        }
-
-        if let Some(session) = connection.undecrypted().filter(|session| session.may_hide_messages()) {
-            let server = connection.endpoints[session.client.other() as usize];
-            count_with_example(&mut self.unanswered, server);
-        }
+impl ByteAccount {
+    /// Adds `count` occurrences of a reason, with this many bytes in total.
+    pub(crate) fn add_unread(&mut self, reason: UnreadReason, count: u64, bytes: u64, first: UnreadExample) {
+        let unread = self.unread.entry(reason).or_insert(UnreadBytes {
+            bytes: 0,
+            count: 0,
+            first,
+        });
+        unread.bytes += bytes;
+        unread.count += count;
     }
 
     /// Whether the whole capture has only one direction. Such a capture does not show refused connections either.
-    pub(crate) const fn is_one_way(&self) -> bool {
-        self.one_way > 0 && self.two_way == 0
+    pub(crate) fn is_one_way(&self) -> bool {
+        self.unread.contains_key(&UnreadReason::OneDirection) && self.two_way == 0
+    }
+
+    /// Whether the capture lacks packets, parts of them, or one direction of a connection.
+    pub(crate) fn has_gaps(&self) -> bool {
+        let reasons = [
+            UnreadReason::Missing,
+            UnreadReason::Truncated,
+            UnreadReason::OneDirection,
+        ];
+        reasons.iter().any(|reason| self.unread.contains_key(reason))
     }
 }
 
-impl Coverage {
-    /// Counts a request whose API key or version is unknown.
-    pub(crate) fn count_unknown(&mut self, api: (i16, i16)) {
-        count_with_example(&mut self.unknown_apis, api);
-    }
+/// The progress of reading one direction of a connection.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ReadProgress {
+    /// The number of bytes that are in [`Coverage::settled`].
+    pub(crate) settled: u64,
+    /// The number of bytes before the first request or matched response. `None` until there is one.
+    pub(crate) before_first_message: Option<u32>,
+    /// The number of later bytes that were passed to the decoder, but are no such message.
+    pub(crate) unidentified: u32,
+    /// The number of messages that were evicted before their reassembly was complete.
+    pub(crate) evicted_messages: u32,
+    /// The time at which the last message began.
+    pub(crate) message_started_at: Timestamp,
+}
 
+impl Coverage {
     /// Counts the batches of a message that exceed the limits of decompression.
     pub(crate) fn count_oversized_batches(&mut self, count: u32, frame: u32) {
         for _ in 0..count {
@@ -113,19 +160,9 @@ impl Coverage {
         }
     }
 
-    /// Counts a message that is malformed or invalid, but whose sender may not be at fault.
-    pub(crate) fn count_doubtful_message(&mut self, frame: u32) {
-        count_with_example(&mut self.doubtful_messages, frame);
-    }
-
     /// Counts a segment that was captured after its acknowledgment.
     pub(crate) fn count_late_segment(&mut self, frame: u32) {
         count_with_example(&mut self.late_segments, frame);
-    }
-
-    /// Counts a TLS connection that was not decrypted.
-    pub(crate) fn count_encrypted(&mut self, server: Endpoint) {
-        count_with_example(&mut self.encrypted, server);
     }
 }
 

@@ -20,11 +20,7 @@ impl State {
         let max_requests = self.in_flight_limit();
         self.connections.all.retain(|id, connection| {
             self.coverage.evicted_requests += connection.evict_history(max_requests) as u64;
-            let keep = is_active(ConnectionId(id));
-            if !keep {
-                self.coverage.evicted_defects.add(connection);
-            }
-            keep
+            is_active(ConnectionId(id))
         });
     }
 

@@ -6,11 +6,12 @@
 //! the number of messages. Only the data that later passes show again does grow: a few bytes for each PDU, and each
 //! connection. A caller that makes no later passes can evict that data (see `eviction`).
 
+mod byte_account;
 pub mod changes;
 pub(crate) mod client;
 pub mod cluster;
 pub mod connection;
-pub(crate) mod coverage;
+pub mod coverage;
 mod eviction;
 pub(crate) mod group;
 pub(crate) mod latency;
@@ -47,7 +48,7 @@ use crate::state::connection::encrypted::EncryptedClients;
 use crate::state::connection::request_ids::RequestIds;
 use crate::state::connection::server::Servers;
 use crate::state::connection::{Activity, Connection, Connections, Requester};
-use crate::state::coverage::{CaptureDefects, Coverage};
+use crate::state::coverage::Coverage;
 use crate::state::group::rebalance::Rebalances;
 use crate::state::group::{GroupMember, Groups};
 use crate::state::latency::LatencyState;
@@ -301,21 +302,6 @@ impl State {
             .map(|id| self.connection(*id))
             .filter(|connection| !connection.is_copy())
             .filter_map(|connection| Some((connection, connection.activity?)))
-    }
-
-    /// Whether the capture lacks packets, parts of them, or one direction of a connection.
-    pub(crate) fn has_gaps(&self) -> bool {
-        let defects = self.capture_defects();
-        defects.gaps > 0 || defects.truncated > 0 || defects.one_way > 0
-    }
-
-    /// The capture defects of all connections, including evicted ones.
-    pub(crate) fn capture_defects(&self) -> CaptureDefects {
-        let mut defects = self.coverage.evicted_defects;
-        for connection in self.connections() {
-            defects.add(connection);
-        }
-        defects
     }
 }
 

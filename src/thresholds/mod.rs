@@ -9,6 +9,8 @@ pub(crate) const LATE_RESPONSE: TimeDelta = TimeDelta::from_secs(2);
 
 /// A shorter episode is a blip. Elections, leader changes and rebalances take less.
 pub(crate) const BRIEF: TimeDelta = TimeDelta::from_secs(5);
+/// A message crosses even a slow link within this time, and TCP has retransmitted a lost segment several times by then.
+pub(crate) const TRANSIT: TimeDelta = TimeDelta::from_secs(5);
 
 /// One observation speaks for this long. Clients and nodes retry more often.
 pub(crate) const STALE: TimeDelta = TimeDelta::from_secs(10);

@@ -69,6 +69,12 @@ impl<T> NumberedList<T> {
         self.retained.iter().map(|(_, value)| value).chain(&self.recent)
     }
 
+    /// All values with their numbers, in order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (u32, &T)> {
+        let retained = self.retained.iter().map(|(number, value)| (*number, value));
+        retained.chain((self.first_recent..).zip(&self.recent))
+    }
+
     /// Drops the values for which `keep` returns false.
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(u32, &mut T) -> bool) {
         let next_number = self.next_number();

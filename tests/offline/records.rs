@@ -314,27 +314,6 @@ fn produced_records_after_an_unreadable_batch_have_no_offset() {
 }
 
 #[test]
-fn a_response_from_before_the_capture_is_reported_if_it_may_have_records() {
-    for (batches, expected) in [(batch_of(0, "a"), 1), (Vec::new(), 0)] {
-        let mut session = Session::new();
-        session.connection = Connection::midstream(40_001, 9092);
-        let mut response = session.fetched(TOPIC_ID, batches.clone());
-        if batches.is_empty() {
-            response = framed(
-                &session.response_header(),
-                &kafka_protocol::messages::FetchResponse::default(),
-                FETCH_VERSION,
-            );
-        }
-        session.send(End::Server, &response);
-        session.fetch(1, batch_of(1, "b"));
-        let export = session.export();
-        assert_eq!(export.lines(), ["1 b ok"]);
-        assert_eq!(export.not_read.len(), expected, "{export:?}");
-    }
-}
-
-#[test]
 fn a_capture_that_begins_inside_a_response_loses_no_later_exchange() {
     // The first looks like the start of a Produce request of 32 MB, and the second like another protocol.
     let acquired_records = b"\x02\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0\x0b\0\x01\0\0\0\0\0";
@@ -344,34 +323,6 @@ fn a_capture_that_begins_inside_a_response_loses_no_later_exchange() {
         session.send(End::Server, tail);
         session.fetch(1, batch_of(1, "b"));
         assert_eq!(session.export().lines(), ["1 b ok"]);
-    }
-}
-
-#[test]
-fn a_connection_with_only_a_response_is_reported() {
-    let mut session = Session::new();
-    session.produce(batch_of(0, "a"));
-    session.connection = Connection::midstream(40_001, 9092);
-    session.send(End::Server, &session.fetched(TOPIC_ID, batch_of(0, "b")));
-    let export = session.export();
-    assert!(
-        export.not_read[0].starts_with("A message in frame 5 may have records"),
-        "{export:?}"
-    );
-}
-
-#[test]
-fn a_capture_that_ends_inside_a_request_is_reported_unless_the_client_broke_it_off() {
-    let request = produce::request(PRODUCE_VERSION, 2, "app", 1000);
-    for (is_closed, expected) in [(false, 1), (true, 0)] {
-        let mut session = Session::new();
-        session.produce(batch_of(0, "a"));
-        session.acknowledge(0);
-        session.send(End::Client, &request[..500]);
-        if is_closed {
-            session.capture.close(&session.connection, End::Client);
-        }
-        assert_eq!(session.export().not_read.len(), expected);
     }
 }
 

@@ -68,6 +68,9 @@ fn a_response_before_its_request_makes_the_report_incomplete() {
     let reasons: Vec<_> = report.not_read.iter().map(|entry| entry.reason).collect();
     assert_eq!(
         (report.verdict, reasons),
-        (Verdict::Incomplete, vec![NotReadReason::Clock])
+        (
+            Verdict::Incomplete,
+            vec![NotReadReason::Undecoded, NotReadReason::Clock]
+        )
     );
 }

@@ -19,7 +19,7 @@ use crate::support::tshark_output::json_of;
 use crate::support::worst_cases::TrafficWriter;
 
 /// Captures in which the offline reader finds more messages, because tshark drops those with gaps, overlaps or reordered
-/// segments. The verdict and the problems are the same.
+/// segments. It reports that under *Not read*, and finds the same problems.
 const MORE_MESSAGES_OFFLINE: [&str; 5] = [
     "slow-loss-and-sync.pcap",
     "slow-packet-loss.pcap",
@@ -54,8 +54,14 @@ fn both_hosts_give_the_same_report_unless_there_are_secrets() {
             );
         } else if MORE_MESSAGES_OFFLINE.contains(&name(capture)) {
             assert!(offline.capture.messages > plugin.capture.messages);
+            assert!(!plugin.not_read.is_empty());
+            let verdict = if offline.verdict == Verdict::Ok {
+                Verdict::Incomplete
+            } else {
+                offline.verdict
+            };
             assert_eq!(
-                (offline.verdict, offline.problems.len()),
+                (verdict, offline.problems.len()),
                 (plugin.verdict, plugin.problems.len())
             );
         } else if !has_secrets {

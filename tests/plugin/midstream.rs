@@ -190,3 +190,73 @@ fn out_of_order_reassembly_loses_everything_after_a_gap() {
     };
     assert_eq!(["FALSE", "TRUE"].map(messages), [9, 1]);
 }
+
+/// A Heartbeat v3 request, which is not flexible, and its response.
+fn heartbeat(id: u8) -> [Vec<u8>; 2] {
+    let header = [0, 0, 0, 31, 0, 12, 0, 3, 0, 0, 0, id];
+    let request = [&header[..], b"\0\x03app\0\x04shop\0\0\0\x01\0\x04m-12\xff\xff"].concat();
+    [request, vec![0, 0, 0, 10, 0, 0, 0, id, 0, 0, 0, 0, 0, 0]]
+}
+
+/// Writes a capture that begins with `first` from one end, followed by three heartbeats in segments of `size` bytes.
+fn heartbeats_after(name: &str, port: u16, (from, first): (End, &[u8]), size: usize) -> String {
+    let mut writer = CaptureWriter::new();
+    let mut connection = Connection::midstream(CLIENT_PORT, port);
+    send(&mut writer, &mut connection, from, first);
+    for id in 10..13 {
+        for (end, message) in [Client, Server].into_iter().zip(heartbeat(id)) {
+            for segment in message.chunks(size) {
+                writer.send(&mut connection, end, segment);
+            }
+        }
+    }
+    tshark().write(name, &writer.finish())
+}
+
+#[test]
+fn a_guessed_size_does_not_swallow_later_messages() {
+    let in_a_record = request(VERSION, 1, "other", 500_000);
+    let tails: [(End, &[u8]); 5] = [
+        (Server, &[0; 3]),
+        (Server, &[0, 1, 0, 0, 0, 0]),
+        (Client, &[0, 16, 0, 0, 0, 0]),
+        (Client, &[0, 16, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]),
+        (Client, &in_a_record[..2 * MSS]),
+    ];
+    for (index, tail) in tails.into_iter().enumerate() {
+        for size in [20, MSS] {
+            let file = heartbeats_after(&format!("guess-{index}-{size}.pcap"), BROKER_PORT, tail, size);
+            assert_eq!(
+                (counts(&file), paired_ids(&file)),
+                ([(6, 0); 3], vec![10, 11, 12]),
+                "{file}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_first_size_prefix_may_have_its_own_segment() {
+    let file = heartbeats_after("own-segment.pcap", BROKER_PORT, (Client, &[]), 4);
+    assert_eq!((counts(&file), paired_ids(&file)), ([(6, 0); 3], vec![10, 11, 12]));
+}
+
+#[test]
+fn group_traffic_is_found_on_any_port() {
+    for port in [UNASSIGNED_PORT, CLIENT_PORT + 1] {
+        let file = heartbeats_after(&format!("group-{port}.pcap"), port, (Client, &[]), MSS);
+        assert_eq!(counts(&file), [(6, 0); 3]);
+    }
+}
+
+#[test]
+fn a_connection_is_taken_back_from_another_heuristic() {
+    let mut response = vec![0, 0, 0, 40, 0, 0, 0, 9];
+    response.resize(44, 0);
+    let file = heartbeats_after("smpp.pcap", UNASSIGNED_PORT, (Server, &response), MSS);
+    assert_eq!((counts(&file), paired_ids(&file)), ([(6, 0); 3], vec![10, 11, 12]));
+    assert_eq!(
+        tshark().run(&["--disable-heuristic", "kraft_tcp", "-r", &file, "-Y", "kraft"]),
+        ""
+    );
+}

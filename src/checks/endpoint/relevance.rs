@@ -37,7 +37,7 @@ static OF_ANY_SERVER: [&Rule; 9] = [
 /// Drops the endpoints that may not be Kafka's, and judges the others by what else their hosts have reached.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     // If only one direction was captured, every connection seems to fail.
-    if state.capture_defects().is_one_way() {
+    if state.byte_account().is_one_way() {
         out.revise(&OF_ANY_SERVER, |_, _| false);
         out.revise(
             &[&UNKNOWN_HOST, &ENCRYPTED_UNANSWERED, &BROKER_HANGS, &REQUEST_LOST],

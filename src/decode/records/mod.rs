@@ -37,6 +37,6 @@ pub use self::fields::{RECORD_BATCH, SET_VALUE};
 pub(crate) use self::header::{
     BatchHeader, CompressedBatch, batch_checksums, batch_headers, count_records, has_wrong_checksum,
 };
-pub(crate) use self::layout::{RECORDS_AT, batch_size, may_start_batch};
+pub(crate) use self::layout::{batch_size, may_start_batch};
 pub(super) use self::offsets::RecordOffsets;
 pub(crate) use self::tally::{OffsetRange, RecordTally};

@@ -227,9 +227,12 @@ report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, void *ip)
         .id = ipv4 ? ipv4->ip_id : 0,
         .payload = kraft_segment_of(tvb, NULL),
     };
+    const kraft_tcp_hint hint = kraft_on_tcp_segment(&packet);
 
-    if (kraft_on_tcp_segment(&packet))
+    if (hint == KRAFT_MAY_OPEN)
         kraft_enable_postdissector();
+    else if (hint == KRAFT_RESUMES)
+        kraft_reclaim_conversation(pinfo, tvb_get_ntohs(tvb, 0), tvb_get_ntohs(tvb, 2));
 }
 
 /* Wireshark's TCP dissector. */

@@ -72,9 +72,18 @@ typedef struct {
 
 /* How a segment is split into PDUs. */
 typedef struct {
-    guint32 stray;        /* the number of bytes before the first PDU that starts in the segment */
-    gboolean will_be_cut; /* the last PDU continues in segments that the snap length cuts */
+    guint32 stray;         /* the number of bytes before the first PDU that starts in the segment */
+    gboolean will_be_cut;  /* the last PDU continues in segments that the snap length cuts */
+    gboolean is_candidate; /* the size of the last PDU is a guess, which the next segment may refute */
+    gboolean is_deferred;  /* nothing is to be shown before the next segment is added */
 } kraft_split;
+
+/* What a TCP segment suggests, before Wireshark dissects it. */
+typedef enum {
+    KRAFT_NO_HINT,
+    KRAFT_MAY_OPEN, /* a SYN to a port that Kafka may use */
+    KRAFT_RESUMES,  /* the first captured request of a connection that began before the capture */
+} kraft_tcp_hint;
 
 /* A frame and its endpoints. Sides are numbered as in kraft_pdu: 0 is A, 1 is B. */
 typedef struct {
@@ -158,7 +167,7 @@ typedef struct {
 
 /* Rust functions, called by C. They neither panic nor throw. */
 guint32 kraft_add_connection(const kraft_packet *packet);
-gboolean kraft_on_tcp_segment(const kraft_ip_packet *packet);
+kraft_tcp_hint kraft_on_tcp_segment(const kraft_ip_packet *packet);
 guint32 kraft_route_payload(guint32 connection);
 gboolean kraft_is_tls_port(guint16 port);
 gboolean kraft_begins_tls_record(const kraft_segment *segment);
@@ -190,6 +199,7 @@ void kraft_file_opened(const range_admin_t *controller_ports, guint32 count);
 void kraft_set_schema_folder(const char *folder);
 gboolean kraft_is_avro_referenced(void);
 void kraft_add_tls_ports(guint16 low, guint16 high);
+void kraft_add_builtin_port(guint16 port);
 void kraft_file_closed(void);
 gboolean kraft_collect_pdu_stats(const kraft_pdu *pdu, kraft_pdu_stats *stats);
 void kraft_tree_init(stats_tree *tree);

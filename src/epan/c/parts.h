@@ -146,5 +146,7 @@ void kraft_register_statistics_tap(void);
 
 /* ports.c: finds Kafka connections */
 void kraft_register_dissectors(void);
+void kraft_find_builtin_ports(void);
+void kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 destination_port);
 
 #endif

@@ -53,13 +53,12 @@ show_proxy_header(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *dat
  * request, and asked TCP for more. TCP would then put the next response behind those bytes.
  */
 static void
-cancel_reassembly(packet_info *pinfo)
+cancel_reassembly(const tcp_flow_t *flow)
 {
-    const struct tcp_analysis *tcp = get_tcp_conversation_data(find_or_create_conversation(pinfo), pinfo);
     struct tcp_multisegment_pdu *last = NULL;
 
-    if (tcp && tcp->rev && tcp->rev->multisegment_pdus)
-        last = (struct tcp_multisegment_pdu *)wmem_tree_lookup32_le(tcp->rev->multisegment_pdus, G_MAXUINT32);
+    if (flow && flow->multisegment_pdus)
+        last = (struct tcp_multisegment_pdu *)wmem_tree_lookup32_le(flow->multisegment_pdus, G_MAXUINT32);
     if (last && !(last->flags & MSP_FLAGS_GOT_ALL_SEGMENTS))
         last->nxtpdu = last->seq;
 }
@@ -181,8 +180,11 @@ claim_if_kafka_starts(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *cal
     kraft_set_client(kraft_connection_of(pinfo), packet.sender_is_b);
     conversation_state_of(pinfo)->first_kafka_frame = kraft_frame_of(pinfo);
     kraft_hand_over(pinfo, caller, pinfo->num, kraft_handle);
-    if (caller->layer == KRAFT_FROM_TCP)
-        cancel_reassembly(pinfo);
+    if (caller->layer == KRAFT_FROM_TCP) {
+        const struct tcp_analysis *tcp = get_tcp_conversation_data(find_or_create_conversation(pinfo), pinfo);
+
+        cancel_reassembly(tcp ? tcp->rev : NULL);
+    }
     return TRUE;
 }
 
@@ -276,6 +278,51 @@ heuristic_is_on(void)
     return heuristic && heuristic->enabled && kraft_is_enabled();
 }
 
+/* The dissector of a reclaimed conversation, until TCP passes a segment that makes it Kafka's for good. */
+static dissector_handle_t reclaimed_handle;
+
+static int
+dissect_reclaimed(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
+{
+    const kraft_caller caller = kraft_caller_of(pinfo, data);
+
+    if (PINFO_FD_VISITED(pinfo) || !claim_if_kafka_starts(tvb, pinfo, &caller))
+        return 0;
+    return dissect_tcp(tvb, pinfo, tree, data);
+}
+
+/* Whether a port has a dissector other than KRaft's, by default or by the user's choice. */
+static gboolean
+has_other_dissector(guint16 port)
+{
+    dissector_handle_t handle = dissector_get_uint_handle(find_dissector_table("tcp.port"), port);
+
+    if (handle != dissector_get_default_uint_handle("tcp.port", port))
+        return handle != kraft_handle;
+    return handle && port != BROKER_PORT && port != CONTROLLER_PORT && !kraft_is_tls_port(port);
+}
+
+/*
+ * Takes a conversation back from another heuristic, before TCP dissects its first captured request. SMPP's heuristic
+ * accepts many responses, and TCP would then ask no other one.
+ */
+void
+kraft_reclaim_conversation(packet_info *pinfo, guint16 source_port, guint16 destination_port)
+{
+    conversation_t *conversation =
+        find_conversation(pinfo->num, &pinfo->src, &pinfo->dst, CONVERSATION_TCP, source_port, destination_port, 0);
+    const struct tcp_analysis *tcp;
+
+    if (!conversation || !heuristic_is_on() || has_other_dissector(source_port) || has_other_dissector(destination_port))
+        return;
+    conversation_set_dissector_from_frame_number(conversation, pinfo->num, reclaimed_handle);
+    tcp = (const struct tcp_analysis *)conversation_get_proto_data(conversation, proto_get_id_by_filter_name("tcp"));
+    if (tcp) {
+        cancel_reassembly(&tcp->flow1);
+        cancel_reassembly(&tcp->flow2);
+    }
+}
+
 /* Whether a connection on a port of another dissector uses Kafka from this segment on. */
 static gboolean
 passes_gate(tvbuff_t *tvb, packet_info *pinfo, const kraft_caller *caller)
@@ -354,6 +401,22 @@ dissect_broker_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *d
     return kafka_handle ? call_dissector_only(kafka_handle, tvb, pinfo, tree, data) : 0;
 }
 
+static void
+report_builtin_port(const gchar *table _U_, ftenum_t selector _U_, gpointer key, gpointer value, gpointer data _U_)
+{
+    if (kafka_handle && dtbl_entry_get_handle((dtbl_entry_t *)value) == kafka_handle) {
+        kraft_add_builtin_port((guint16)GPOINTER_TO_UINT(key));
+        kraft_enable_postdissector();
+    }
+}
+
+/* Reports the ports that the user has given to the built-in dissector. Called once per file. */
+void
+kraft_find_builtin_ports(void)
+{
+    dissector_table_foreach("tcp.port", report_builtin_port, NULL);
+}
+
 /* The gate is a part of TCP's protocol, so that it works if either KRaft or Kafka is disabled. */
 static void
 claim_broker_port(void)
@@ -417,5 +480,6 @@ kraft_register_dissectors(void)
     dissector_add_uint_range_with_preference("tls.port", "9093", kraft_tls_handle);
     heur_dissector_add("tcp", heuristic_tcp, "KRaft over TCP", "kraft_tcp", proto_kraft, HEURISTIC_ENABLE);
     heur_dissector_add("tls", heuristic_tls, "KRaft over TLS", "kraft_tls", proto_kraft, HEURISTIC_ENABLE);
+    reclaimed_handle = create_dissector_handle(dissect_reclaimed, proto_kraft);
     register_gates();
 }

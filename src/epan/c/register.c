@@ -25,6 +25,7 @@ on_file_open(void)
     kraft_start_analysis();
     kraft_record_health(kraft_may_ask_for_report());
     kraft_claim_tls_ports();
+    kraft_find_builtin_ports();
     kraft_check_subdissectors();
     kraft_clear_connection_cache();
     kraft_reset_first_pass();

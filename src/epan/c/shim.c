@@ -413,6 +413,8 @@ dissect_pdus(kraft_pdu *pdu, tvbuff_t *tvb, kraft_split split)
     tcp_dissect_pdus(tvb, pinfo, pdu->tree, reassembles, SIZE_PREFIX, pdu_length, dissect_pdu, pdu);
     if (pinfo->desegment_len > 0)
         pinfo->desegment_offset += split.stray;
+    if (pinfo->desegment_len > 0 && split.is_candidate)
+        pinfo->desegment_len = DESEGMENT_ONE_MORE_SEGMENT;
 }
 
 /*
@@ -446,6 +448,11 @@ kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const
     pdu.first_id = pdu.frame_state->first_id;
     pdu.ordinal = pdu.frame_state->next_ordinal;
     split = kraft_split_segment(&pdu, &segment);
+    if (split.is_deferred) {
+        pinfo->desegment_offset = 0;
+        pinfo->desegment_len = DESEGMENT_ONE_MORE_SEGMENT;
+        return segment.captured_length;
+    }
     if (split.stray > 0)
         dissect_stray_bytes(pdu, tvb, split.stray);
     if (split.stray == segment.length)

@@ -12,17 +12,14 @@ use super::transfer::{Delivery, RecordFilter, RecordMessage, Transfer, record_di
 use super::unread::UnreadRecords;
 use crate::analysis::{Pdu, Summary};
 use crate::bytes::tape::{StructView, Tape};
-use crate::decode::records::{RECORDS_AT, batch_headers};
+use crate::decode::records::batch_headers;
 use crate::facts::partitions::read_partitions;
-use crate::net::pdus::PduKind;
 use crate::report::{NotRead, NotReadReason};
-use crate::schema::Direction;
 use crate::schema::messages::PRODUCE_RESPONSE;
 use crate::state::State;
 use crate::state::connection::copies::{CopyStatus, OriginalsOnly};
 use crate::state::coverage::count_with_example;
-use crate::util::bounded::BoundedMap;
-use crate::util::pdu::{ConnectionId, PduId};
+use crate::util::pdu::PduId;
 use crate::util::time::{TimeDelta, Timestamp};
 
 /// If Produce requests of more than this many bytes wait for their responses, the oldest ones are given up.
@@ -30,9 +27,6 @@ const MAX_WAITING_BYTES: usize = 64_000_000;
 
 /// The number of waiting requests that are checked for a closed connection, for each message.
 const CLOSE_CHECKS: usize = 8;
-
-/// The maximum number of connections for which an unidentified message is remembered.
-const MAX_UNIDENTIFIED: usize = 100_000;
 
 /// The remedy for encrypted connections.
 const DECRYPT_WITH_TSHARK: &str = "With the keys (docs/tls.md), tshark exports their records: \
@@ -47,9 +41,7 @@ pub(crate) struct RecordExport {
     waiting_bytes: usize,
     /// The waiting request that is checked next for a closed connection.
     next_to_check: PduId,
-    /// The frame of the last message that could not be identified and is large enough for a batch. The next message
-    /// in the same direction shows whether it matters.
-    unidentified: BoundedMap<(ConnectionId, Direction), u32, MAX_UNIDENTIFIED>,
+
     originals: OriginalsOnly<Transfer>,
     queue: RecordQueue,
     unread: UnreadRecords,
@@ -80,18 +72,12 @@ impl RecordExport {
         if state.copies.status(id) == CopyStatus::Copy {
             return None;
         }
-        if summary.api.is_none() && summary.kind != PduKind::SaslToken && pdu.length as usize > RECORDS_AT {
-            self.unidentified
-                .insert((pdu.connection, summary.direction), pdu.frame.frame);
-        }
 
         let direction = record_direction(summary, pdu, state)?;
         if !self.filter.has_direction(direction) {
             return None;
         }
-        if let Some(frame) = self.unidentified.remove(&(pdu.connection, summary.direction)) {
-            count_with_example(&mut self.unread.partial_messages, frame);
-        }
+
         if body.is_none() || tape.stop().is_some() {
             count_with_example(&mut self.unread.messages, pdu.frame.frame);
         }
@@ -155,27 +141,6 @@ impl RecordExport {
         }
         for transfer in self.originals.release_all(&state.copies) {
             self.queue.push(transfer);
-        }
-        self.count_partial_messages(state);
-    }
-
-    /// Counts the messages inside of which the capture ends, and those on connections that were never identified.
-    fn count_partial_messages(&mut self, state: &State) {
-        for ((id, _), &frame) in self.unidentified.iter() {
-            // An evicted connection has no known client, whether it had requests or not.
-            let connection = state.connection(id);
-            if connection.expected_client.is_some() && connection.first_request_at.is_none() {
-                count_with_example(&mut self.unread.partial_messages, frame);
-            }
-        }
-        for connection in state.connections() {
-            // A message that its sender has broken off has not reached anybody.
-            let is_broken_off = connection.is_closed() && connection.gaps.is_in_step();
-            let is_relevant = !is_broken_off && !connection.is_copy() && !connection.is_follower(&state.names);
-            let mut unfinished = connection.flows.iter().filter_map(|flow| flow.partial_pdu_progress(0));
-            if is_relevant && unfinished.any(|pdu| pdu.size as usize > RECORDS_AT) {
-                self.unread.unfinished_messages += 1;
-            }
         }
     }
 

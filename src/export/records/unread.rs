@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::transfer::RecordFilter;
 use crate::decode::records::BatchError;
 use crate::facts::errors::TopicPartition;
-use crate::report::not_read::{CountedItems, START_EARLIER, describe_oversized_batches};
+use crate::report::not_read::{CountedItems, describe_oversized_batches};
 use crate::report::{NotRead, NotReadReason};
 use crate::state::State;
 use crate::state::coverage::count_with_example;
@@ -19,10 +19,7 @@ const MAX_IDS_LISTED: usize = 10;
 pub(super) struct UnreadRecords {
     /// The Produce requests and Fetch responses that are cut, malformed, or of an unknown version.
     pub(super) messages: Option<(u64, u32)>,
-    /// The messages of producers and consumers whose start or whose request was not captured.
-    pub(super) partial_messages: Option<(u64, u32)>,
-    /// The number of connections that end inside a message.
-    pub(super) unfinished_messages: u64,
+
     malformed_batches: Option<(u64, u32)>,
     oversized_batches: Option<(u64, u32)>,
     /// The placeholders of the topic ids that the filter has rejected without knowing their names.
@@ -41,8 +38,8 @@ impl UnreadRecords {
     /// An entry for each kind of thing that is missing.
     pub(super) fn describe(&self, filter: &RecordFilter, state: &State) -> Vec<NotRead> {
         const OPEN_FRAME: &str = "Open that frame in Wireshark to see why";
-        let messages = |count_and_frame| CountedItems {
-            count_and_frame,
+        let messages = CountedItems {
+            count_and_frame: self.messages,
             nouns: ["A message", "messages"],
         };
         let malformed_batches = CountedItems {
@@ -51,37 +48,16 @@ impl UnreadRecords {
         };
         let reason = NotReadReason::Undecoded;
         let entries = [
-            messages(self.messages).describe(
+            messages.describe(
                 reason,
                 "could not be decoded completely, so records may be missing",
                 OPEN_FRAME,
             ),
-            messages(self.partial_messages).describe(
-                reason,
-                "may have records, but cannot be decoded without bytes that were not captured",
-                START_EARLIER,
-            ),
-            self.describe_unfinished_messages(),
             malformed_batches.describe(reason, "could not be decoded, so records are missing", OPEN_FRAME),
             describe_oversized_batches(self.oversized_batches),
             self.describe_skipped_ids(filter, state),
         ];
         entries.into_iter().flatten().collect()
-    }
-
-    fn describe_unfinished_messages(&self) -> Option<NotRead> {
-        let count = self.unfinished_messages;
-        let connections = match count {
-            0 => return None,
-            1 => "a connection".to_owned(),
-            _ => format!("{count} connections"),
-        };
-        Some(NotRead {
-            reason: NotReadReason::Undecoded,
-            text: format!("The capture of {connections} ends inside a message, which may have records").into(),
-            remedy: "Capture for longer, or add the next file of the ring buffer".to_owned(),
-            count,
-        })
     }
 
     /// Describes the skipped topic ids, except for those that have turned out to belong to other topics.

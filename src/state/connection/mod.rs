@@ -18,7 +18,7 @@ use crate::facts::message::RequestInfo;
 use crate::facts::partitions::{PartitionEntry, PartitionKey};
 use crate::facts::versions::{ApiVersions, Release};
 use crate::net::correlation::InFlightRequests;
-use crate::net::framing::{Framer, Segment};
+use crate::net::framing::{ExpectedPdus, Framer, Segment};
 use crate::net::gaps::CaptureGaps;
 use crate::net::recognize::Side;
 use crate::net::relay::MessageHash;
@@ -31,6 +31,7 @@ use crate::schema::messages::{
 use crate::state::cluster::process::ProcessId;
 use crate::state::cluster::quorum_node::QuorumNodeId;
 use crate::state::connection::copies::ProxyLeg;
+use crate::state::coverage::ReadProgress;
 use crate::state::latency::tracker::LatencyTracker;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name, NameTable};
@@ -168,6 +169,8 @@ pub(crate) struct PendingRequest {
     pub(crate) hash: Option<MessageHash>,
     /// Whether the request violates the protocol. Faults in its batches do not count, because they are not always sought.
     pub(crate) is_invalid: bool,
+    /// Whether the message is malformed or invalid, perhaps only because earlier bytes are missing.
+    pub(crate) is_doubtful: bool,
     /// The first violation in the request. Only a report checks batches, so no expert item may depend on this.
     pub(crate) violation: Option<FindingId>,
     /// Whether the server has ruled out the API or the version of the request.
@@ -237,6 +240,10 @@ pub struct Connection {
     pub(crate) has_proxy_header: bool,
     /// The framing state of each direction, indexed by sender.
     pub(crate) flows: [Framer; 2],
+    /// The index of the TCP stream. `None` without TCP headers.
+    pub(crate) stream: Option<u32>,
+    /// How much of each direction was read, indexed by sender.
+    pub(crate) read: [ReadProgress; 2],
     /// Whether the sides are exchanging raw SASL tokens, as they do after SaslHandshake v0.
     pub(crate) sasl_tokens: bool,
     /// Whether raw SASL tokens were ever exchanged.
@@ -314,6 +321,8 @@ impl Connection {
             proxy: ProxyLeg::default(),
             has_proxy_header: false,
             flows: Default::default(),
+            stream: None,
+            read: Default::default(),
             sasl_tokens: false,
             has_had_sasl_tokens: false,
             tls: TlsReader::default(),
@@ -383,11 +392,18 @@ impl Connection {
     ///
     /// Call this only in the first pass; later passes use the recorded PDUs.
     pub fn first_pdu(&mut self, sender: Side, segment: &Segment) -> Option<u32> {
-        let from_client = self.client.or(self.expected_client).map(|client| client == sender);
-        if self.flows[sender as usize].follows_gap(segment) {
+        let flow = &mut self.flows[sender as usize];
+        if flow.follows_gap(segment) {
             self.gaps.count_hole();
         }
-        self.flows[sender as usize].advance(segment, from_client, |id| self.exchanges.contains(id))
+        if self.gaps.lacks_start || self.gaps.holes > 0 {
+            flow.doubt_start();
+        }
+        let expected = ExpectedPdus {
+            from_client: self.client.or(self.expected_client).map(|client| client == sender),
+            pending_api: &|id| self.exchanges.api_of(id),
+        };
+        flow.advance(segment, &expected)
     }
 
     /// Gives up a connection that was only found by its port, if a direction starts with bytes that cannot be Kafka.

@@ -1,0 +1,122 @@
+//! Enters each PDU into the [account of bytes](crate::state::coverage::ByteAccount).
+
+use super::pdu::{Pdu, Summary};
+use super::violations::DecodedPdu;
+use crate::net::framing::detect_foreign_protocol;
+use crate::net::pdus::PduKind;
+use crate::schema::messages::API_VERSIONS_REQUEST;
+use crate::schema::{self, Direction};
+use crate::state::State;
+use crate::state::connection::Connection;
+use crate::state::coverage::{UnreadExample, UnreadReason};
+
+/// Settles the bytes of a PDU that is a copy of another one.
+pub(super) fn settle_copy(pdu: &Pdu, state: &mut State) {
+    let bytes = pdu.captured.len() as u64;
+    state.connection_mut(pdu.connection).read[pdu.sender as usize].settled += bytes;
+    state.coverage.settled.copies += bytes;
+}
+
+/// Settles the bytes of a PDU after its checks. If they are no known message, only the end of the capture tells why.
+pub(super) fn settle(decoded: &DecodedPdu, is_doubtful: bool, state: &mut State) {
+    let DecodedPdu { summary, pdu, .. } = *decoded;
+    let bytes = pdu.captured.len() as u64;
+    let sender = pdu.sender as usize;
+    let connection = state.connection(pdu.connection);
+    let is_before_first = connection.read[sender].before_first_message.is_none();
+    let is_identified = summary.api.is_some() || summary.kind == PduKind::SaslToken;
+
+    if has_unknown_api(summary, connection) {
+        let requests = u64::from(summary.direction == Direction::Request);
+        let example = example(summary, pdu, connection);
+        state
+            .coverage
+            .settled
+            .add_unread(UnreadReason::UnknownApi, requests, bytes, example);
+    } else if is_doubtful {
+        let example = example(summary, pdu, connection);
+        state
+            .coverage
+            .settled
+            .add_unread(UnreadReason::Doubtful, 1, bytes, example);
+    } else if is_identified || is_foreign_response(summary, pdu, connection) {
+        state.coverage.settled.decoded += bytes;
+    } else if answers_earlier_request(decoded, connection) {
+        state.coverage.settled.cut_off += bytes;
+    } else {
+        let may_be_cut_off = connection.gaps.lacks_start && is_before_first;
+        if !may_be_cut_off {
+            let read = &mut state.connection_mut(pdu.connection).read[sender];
+            read.unidentified = read.unidentified.saturating_add(bytes as u32);
+        }
+        return;
+    }
+
+    if is_identified && is_before_first {
+        let before = bytes_before_first_message(summary, pdu, state);
+        state.connection_mut(pdu.connection).read[sender].before_first_message = Some(before);
+    }
+    state.connection_mut(pdu.connection).read[sender].settled += bytes;
+}
+
+/// The number of unsettled bytes before the first identified message of a direction, if they may be cut off.
+fn bytes_before_first_message(summary: &Summary, pdu: &Pdu, state: &State) -> u32 {
+    let connection = state.connection(pdu.connection);
+    let Some(stream) = connection.stream.and_then(|index| state.streams.get(index)) else {
+        return 0;
+    };
+    // The response to an earlier request of the capture must have been among them.
+    if connection
+        .exchanges
+        .first()
+        .is_some_and(|oldest| Some(oldest.request) < summary.request)
+    {
+        return 0;
+    }
+    let read = connection.read[pdu.sender as usize].settled + u64::from(pdu.length);
+    let before = stream.tcp.sent[pdu.sender as usize].bytes().saturating_sub(read);
+    before.try_into().unwrap_or(u32::MAX)
+}
+
+/// Whether a server has responded with TLS or HTTP from the start, which the diagnosis reports.
+fn is_foreign_response(summary: &Summary, pdu: &Pdu, connection: &Connection) -> bool {
+    summary.direction == Direction::Response
+        && !connection.exchanges.has_seen_response()
+        && detect_foreign_protocol(pdu.captured).is_some()
+}
+
+/// Whether a PDU without a known request is the response to one that was sent before the capture.
+fn answers_earlier_request(decoded: &DecodedPdu, connection: &Connection) -> bool {
+    let is_response = decoded.summary.direction == Direction::Response && decoded.new_pdu.correlation_id.is_some();
+    // A server responds in order.
+    is_response && connection.gaps.lacks_start && !connection.exchanges.has_seen_response()
+}
+
+/// Whether something is lost because the API or the version of a message is newer than the schema.
+fn has_unknown_api(summary: &Summary, connection: &Connection) -> bool {
+    let Some(api @ (key, version)) = summary.api else {
+        return false;
+    };
+    if schema::api(key).is_some_and(|known| known.versions().contains(version)) {
+        return false;
+    }
+    // A version that the server does not offer is no limit of the schema, but a mistake of the client.
+    let is_ruled_out = connection
+        .session
+        .api_versions
+        .as_ref()
+        .is_some_and(|offer| offer.rules_out(api));
+    // An unknown version of ApiVersions loses nothing: if the server is older too, the client repeats the request in an
+    // older version.
+    !is_ruled_out && key != API_VERSIONS_REQUEST.key
+}
+
+fn example(summary: &Summary, pdu: &Pdu, connection: &Connection) -> UnreadExample {
+    let client = summary.client_side(pdu.sender);
+    UnreadExample {
+        client: connection.endpoints[client as usize],
+        server: connection.endpoints[client.other() as usize],
+        frame: Some(pdu.frame.frame),
+        api: summary.api,
+    }
+}

@@ -1,0 +1,60 @@
+//! The amount of payload that one side of a TCP connection has sent, whether or not anybody has read it.
+
+use super::half_stream::{PayloadAnalysis, PayloadKind};
+use super::tcp::TcpHeader;
+use crate::thresholds::TRANSIT;
+use crate::util::time::Timestamp;
+
+/// The payload of one direction. Each byte counts once, and also if only the sequence numbers show it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct SentPayload {
+    /// The number of sequence numbers that were used. A FIN takes one.
+    sequence_numbers: u64,
+    /// The time of the first byte.
+    pub(crate) first_at: Timestamp,
+    /// The time of the last byte.
+    pub(crate) last_at: Timestamp,
+    /// The number of bytes within [`TRANSIT`] of the first one.
+    pub(crate) early_bytes: u32,
+    /// The number of those bytes before the first segment that is one whole message.
+    pub(crate) early_tail: u32,
+    /// The length in bytes of the PROXY protocol header at the start, or 0.
+    pub(crate) proxy_header: u32,
+    /// Whether the receiver advertises a zero window.
+    pub(crate) is_blocked: bool,
+    /// Whether a segment was captured after later ones, or overlaps earlier ones.
+    pub(crate) is_out_of_order: bool,
+    has_fin: bool,
+}
+
+impl SentPayload {
+    /// The number of bytes.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.sequence_numbers.saturating_sub(self.has_fin.into())
+    }
+
+    /// Counts a segment.
+    pub(super) fn add(&mut self, header: &TcpHeader, analysis: &PayloadAnalysis, time: Timestamp) {
+        let extension = analysis.extension;
+        let before = self.bytes();
+        self.sequence_numbers += u64::from(extension);
+        self.has_fin |= header.is_fin;
+        self.is_out_of_order |= analysis.kind == PayloadKind::PartlyNew || analysis.is_late;
+        if header.length == 0 || extension == 0 {
+            return;
+        }
+
+        if before == 0 {
+            self.first_at = time;
+            self.proxy_header = header.proxy_header;
+        }
+        self.last_at = time;
+        if time - self.first_at <= TRANSIT {
+            let is_tail = self.early_tail == self.early_bytes && !header.is_size_prefixed;
+            self.early_bytes = self.early_bytes.saturating_add(extension);
+            if is_tail {
+                self.early_tail = self.early_bytes;
+            }
+        }
+    }
+}

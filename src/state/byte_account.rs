@@ -1,0 +1,274 @@
+//! Accounts for all payload to and from Kafka servers.
+//!
+//! The TCP headers say how many bytes were sent, and each message is subtracted when it is read. Whatever remains needs
+//! an explanation, and counts as unrecognized if it has none. So no host can skip bytes unnoticed.
+
+use super::State;
+use super::connection::Connection;
+use super::coverage::{ByteAccount, ReadProgress, UnreadExample, UnreadReason};
+use crate::net::framing::Framer;
+use crate::net::payload::SentPayload;
+use crate::net::recognize::Side;
+use crate::net::streams::TcpStream;
+use crate::thresholds::{PATIENCE, TRANSIT};
+use crate::util::name::Endpoint;
+
+impl State {
+    /// The account of all bytes, as if the capture ended now.
+    pub fn byte_account(&self) -> ByteAccount {
+        let mut account = self.coverage.settled.clone();
+        for (_, stream) in self.streams.iter() {
+            self.add_stream(stream, &mut account);
+        }
+        for connection in self.connections() {
+            if connection.stream.is_none() && !connection.is_copy() {
+                self.add_defects(connection, &mut account);
+            }
+        }
+        account
+    }
+
+    /// Settles and evicts the TCP streams for which `is_live` is false.
+    pub(crate) fn evict_streams(&mut self, is_live: impl Fn(u32) -> bool) {
+        let mut settled = std::mem::take(&mut self.coverage.settled);
+        for (_, stream) in self.streams.iter().filter(|(index, _)| !is_live(*index)) {
+            self.add_stream(stream, &mut settled);
+        }
+        self.coverage.settled = settled;
+        self.streams.retain(is_live);
+    }
+
+    /// Adds the bytes of a stream that are not settled yet.
+    fn add_stream(&self, stream: &TcpStream, account: &mut ByteAccount) {
+        let connection = stream.connection.map(|id| self.connection(id));
+        let Some(client) = self.kafka_client_of(stream, connection) else {
+            account.foreign += stream.tcp.sent.iter().map(SentPayload::bytes).sum::<u64>();
+            return;
+        };
+        let halves = [client, client.other()].map(|sender| HalfAccount {
+            stream,
+            connection,
+            sender,
+            is_from_client: sender == client,
+            read: connection
+                .map(|connection| connection.read[sender as usize])
+                .unwrap_or_default(),
+            state: self,
+        });
+        let unsettled: u64 = halves.iter().map(HalfAccount::unsettled).sum();
+        if stream.is_copy() || connection.is_some_and(Connection::is_copy) {
+            account.copies += unsettled;
+            return;
+        }
+
+        let defect = connection.and_then(|connection| self.add_defects(connection, account));
+        if let Some(unread) = defect.and_then(|reason| account.unread.get_mut(&reason)) {
+            unread.bytes += unsettled;
+            return;
+        }
+        let unexplained: u64 = halves.iter().map(|half| half.explain(account)).sum();
+        if unexplained > 0 {
+            let example = halves[0].example();
+            let is_out_of_order = stream.tcp.sent.iter().any(|sent| sent.is_out_of_order);
+            let reason = match connection {
+                None if self.ports.builtin.contains(&example.server.port) => UnreadReason::BuiltinDissector,
+                Some(_) if is_out_of_order => UnreadReason::OutOfOrder,
+                _ => UnreadReason::Unrecognized,
+            };
+            account.add_unread(reason, 1, unexplained, example);
+        }
+    }
+
+    /// The client's side of a stream. Returns `None` unless the stream is dissected, or its server is known to be Kafka's.
+    fn kafka_client_of(&self, stream: &TcpStream, connection: Option<&Connection>) -> Option<Side> {
+        if let Some(connection) = connection {
+            if connection.client.is_some() || connection.tls.has_started() || connection.is_kafka_at(u32::MAX) {
+                return Some(client_of(connection));
+            }
+        }
+        let initiator = stream.route(Side::A).initiator();
+        let mut candidates = [Side::B, Side::A]
+            .into_iter()
+            .filter(|side| initiator != Some(side.other()));
+        candidates.find(|client| {
+            let address = stream.addresses[client.other() as usize];
+            let port = address.port();
+            let server = self.names.known_host(address.ip()).map(|host| Endpoint { host, port });
+            self.ports.builtin.contains(&port) || server.is_some_and(|server| self.is_known_server(server))
+        })
+    }
+
+    /// Whether a server has responded to a Kafka request, or a broker advertises its address.
+    fn is_known_server(&self, server: Endpoint) -> bool {
+        self.servers.get(server).is_kafka
+            || self
+                .advertised
+                .find(server, &self.names)
+                .is_some_and(|broker| broker.is_certain)
+    }
+
+    /// Counts a connection, and each of its defects that may cost any of its bytes. Returns the gravest defect.
+    fn add_defects(&self, connection: &Connection, account: &mut ByteAccount) -> Option<UnreadReason> {
+        let gaps = connection.gaps;
+        let has_messages = connection.first_request_at.is_some() || connection.has_server_data;
+        if has_messages {
+            account.connections += 1;
+            account.two_way += u64::from(!gaps.is_one_sided());
+            account.without_tcp += u64::from(gaps.lacks_tcp);
+        }
+
+        let client = client_of(connection);
+        let mut server = connection.endpoints[client.other() as usize];
+        let session = connection.undecrypted().filter(|session| session.may_hide_messages());
+        if let Some(session) = session {
+            server = self.server_by_sni(server, session);
+        }
+        let example = UnreadExample {
+            client: connection.endpoints[client as usize],
+            server,
+            frame: None,
+            api: None,
+        };
+
+        let has_fragments = gaps.holes > 0 || !connection.flows.iter().all(Framer::is_between_messages);
+        let counts = [
+            (UnreadReason::Encrypted, session.is_some().into()),
+            (
+                UnreadReason::DecryptionStopped,
+                connection.has_stopped_decrypting().into(),
+            ),
+            (
+                UnreadReason::OneDirection,
+                (has_messages && gaps.lacks_direction()).into(),
+            ),
+            (UnreadReason::Truncated, (has_messages && gaps.is_truncated).into()),
+            (UnreadReason::Missing, gaps.missing()),
+            (UnreadReason::NotReassembled, (gaps.lacks_tcp && has_fragments).into()),
+            (
+                UnreadReason::Evicted,
+                connection.read.iter().map(|read| read.evicted_messages).sum(),
+            ),
+        ];
+        let mut gravest = None;
+        for (reason, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
+            account.add_unread(reason, count.into(), 0, example);
+            gravest.get_or_insert(reason);
+        }
+        gravest
+    }
+}
+
+/// The client's side. Without any other hint, that is the side with the higher port.
+fn client_of(connection: &Connection) -> Side {
+    let of_tls = connection.undecrypted().map(|session| session.client);
+    of_tls
+        .or(connection.client)
+        .or(connection.expected_client)
+        .unwrap_or(Side::B)
+}
+
+/// One direction of a stream, while its bytes are accounted for.
+struct HalfAccount<'a> {
+    stream: &'a TcpStream,
+    /// `None` if nothing was dissected.
+    connection: Option<&'a Connection>,
+    sender: Side,
+    is_from_client: bool,
+    read: ReadProgress,
+    state: &'a State,
+}
+
+impl HalfAccount<'_> {
+    /// The number of bytes that were sent, but are in no category yet.
+    fn unsettled(&self) -> u64 {
+        self.stream.tcp.sent[self.sender as usize]
+            .bytes()
+            .saturating_sub(self.read.settled)
+    }
+
+    /// Adds the unsettled bytes that have an explanation to `account`, and returns the number of the others.
+    fn explain(&self, account: &mut ByteAccount) -> u64 {
+        let mut rest = self.unsettled();
+        let mut take = |at_most: u64| {
+            let taken = rest.min(at_most);
+            rest -= taken;
+            taken
+        };
+
+        let unidentified = take(self.read.unidentified.into());
+        account.decoded += take(self.stream.tcp.sent[self.sender as usize].proxy_header.into());
+        account.cut_off += take(self.in_transit_at_start().into());
+        if let Some(connection) = self.connection {
+            let is_tls = connection.inside_tls || connection.tls.has_started();
+            let unacknowledged = if is_tls {
+                None
+            } else {
+                self.stream.tcp.unacknowledged(self.sender)
+            };
+            let partial = connection.flows[self.sender as usize].partial_pdu_limit();
+            let unfinished = take(partial.max(unacknowledged).unwrap_or(0).into());
+            self.add_unfinished(unfinished, connection, account);
+            if is_tls {
+                account.decoded += take(u64::MAX);
+            }
+        }
+        unidentified + rest
+    }
+
+    /// The maximum number of bytes that may belong to exchanges that began before the capture.
+    fn in_transit_at_start(&self) -> u32 {
+        if self.stream.tcp.has_handshake() {
+            return 0;
+        }
+        let sent = &self.stream.tcp.sent[self.sender as usize];
+        let limit = if !self.is_from_client {
+            sent.early_bytes
+        } else if sent.first_at - self.state.coverage.start <= TRANSIT {
+            sent.early_tail
+        } else {
+            // A keep-alive may repeat the last byte (RFC 9293, 3.8.4).
+            1
+        };
+        limit.min(self.read.before_first_message.unwrap_or(u32::MAX))
+    }
+
+    /// Adds the bytes of a last message that is incomplete.
+    fn add_unfinished(&self, bytes: u64, connection: &Connection, account: &mut ByteAccount) {
+        if bytes == 0 {
+            return;
+        }
+        let sent = &self.stream.tcp.sent[self.sender as usize];
+        let end = if connection.is_closed() {
+            self.stream.last_frame.time
+        } else {
+            self.state.now
+        };
+        // A wrong size prefix swallows later messages, which would look like progress for ever.
+        let is_flowing = end - sent.last_at <= TRANSIT && end - self.read.message_started_at <= PATIENCE;
+        let is_in_transit = is_flowing || sent.is_blocked;
+        let has_worked = connection.read.iter().any(|read| read.before_first_message.is_some());
+
+        if is_in_transit && !connection.is_closed() {
+            account.cut_off += bytes;
+        } else if is_in_transit && has_worked {
+            account.aborted += bytes;
+        } else {
+            account.add_unread(UnreadReason::Incomplete, 1, bytes, self.example());
+        }
+    }
+
+    fn example(&self) -> UnreadExample {
+        let client = if self.is_from_client {
+            self.sender
+        } else {
+            self.sender.other()
+        };
+        let endpoint = |side: Side| self.state.names.endpoint(self.stream.addresses[side as usize]);
+        UnreadExample {
+            client: endpoint(client),
+            server: endpoint(client.other()),
+            frame: None,
+            api: None,
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! Tests that each byte of TCP payload is read or reported, by both hosts and by both the report and the export of records.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use End::{Client, Server};
+use kraft::internals::state::coverage::ByteAccount;
+use kraft::{NotRead, NotReadReason, Reader, Verdict};
+
+use super::report::read;
+use crate::support::capture_writer::{CaptureWriter, Connection, End};
+use crate::support::captured::first_pass;
+use crate::support::corpus::{all_captures, in_parallel, regression_captures};
+use crate::support::produce;
+use crate::support::tshark::tshark;
+
+fn account_of(capture: impl AsRef<Path>) -> ByteAccount {
+    let (_, analysis) = first_pass(Reader::new().file(capture));
+    analysis.state.byte_account()
+}
+
+/// The sequence numbers that one side of a connection has used.
+struct UsedNumbers {
+    start: i64,
+    end: i64,
+    fin: i64,
+}
+
+/// The TCP payload of a capture in bytes, according to Wireshark's relative sequence numbers.
+fn payload_bytes(capture: &Path) -> u64 {
+    let file = tshark().readable_copy(capture);
+    let options = "-n -Tfields -Eoccurrence=l -etcp.stream -etcp.srcport -etcp.seq -etcp.len -etcp.flags.str";
+    let mut arguments = vec!["-r", &file, "-Y", "tcp.flags.reset == 0 && !icmp && !icmpv6"];
+    arguments.extend(options.split(' '));
+    let segments = tshark().run(&arguments);
+
+    let mut sides = BTreeMap::new();
+    for line in segments.lines() {
+        let fields: Vec<&str> = line.split('\t').collect();
+        let number = |index: usize| i64::from(fields[index].parse::<u32>().expect("a number") as i32);
+        let fin = i64::from(fields[4].contains('F'));
+        let start = number(2) + i64::from(fields[4].contains('S'));
+        let end = start + number(3) + fin;
+        let used = sides
+            .entry((fields[0], fields[1]))
+            .or_insert(UsedNumbers { start, end, fin });
+        if number(3) > 1 {
+            used.start = used.start.min(start);
+        }
+        used.end = used.end.max(end);
+        used.fin |= fin;
+    }
+    sides
+        .values()
+        .map(|used| (used.end - used.start - used.fin).max(0) as u64)
+        .sum()
+}
+
+#[test]
+fn the_categories_add_up_to_the_payload_of_each_capture() {
+    in_parallel(&[all_captures(), regression_captures()].concat(), |capture| {
+        let account = account_of(capture);
+        let unread: u64 = account.unread.values().map(|unread| unread.bytes).sum();
+        let sum = account.decoded + account.copies + account.cut_off + account.aborted + account.foreign + unread;
+        assert_eq!(sum, payload_bytes(capture), "{capture:?}");
+    });
+}
+
+fn request(id: i32) -> Vec<u8> {
+    produce::request(9, id, "shop", 200)
+}
+
+fn response(id: i32) -> Vec<u8> {
+    produce::response(9, id, 1)
+}
+
+fn exchange(writer: &mut CaptureWriter, connection: &mut Connection, id: i32) {
+    writer.send(connection, Client, &request(id));
+    writer.send(connection, Server, &response(id));
+}
+
+/// Writes a capture in which a healthy client of the server on `port` follows the traffic of `write`.
+fn before_healthy_client(name: &str, port: u16, write: impl Fn(&mut CaptureWriter)) -> String {
+    let mut writer = CaptureWriter::new();
+    write(&mut writer);
+    let mut healthy = writer.open(50_001, port);
+    exchange(&mut writer, &mut healthy, 1);
+    tshark().write(&format!("account-{name}.pcap"), &writer.finish())
+}
+
+fn texts(entries: &[NotRead]) -> Vec<String> {
+    entries.iter().map(|entry| entry.text.to_string()).collect()
+}
+
+/// The texts under *Not read*, on which all views have to agree.
+fn not_read(file: &str) -> Vec<String> {
+    let expected = texts(&kraft::report(file).expect("readable").not_read);
+    assert_eq!(texts(&read(&["-r", file, "-z", "kraft,json"]).not_read), expected);
+    let mut records = Reader::new().file(file).allow_incomplete().records().expect("readable");
+    assert!(records.by_ref().count() > 0);
+    assert_eq!(texts(&records.not_read()), expected);
+    expected
+}
+
+#[test]
+fn unrecognized_data_is_reported_only_for_a_kafka_server() {
+    let file = before_healthy_client("unrecognized", 29_092, |writer| {
+        for port in [29_092, 29_093] {
+            let mut connection = writer.open(50_002, port);
+            writer.send(&mut connection, Client, &[0xee; 30]);
+        }
+    });
+    assert_eq!(
+        not_read(&file),
+        ["30 bytes could not be read as Kafka requests or their responses, on a connection to 10.20.0.2:29092"]
+    );
+}
+
+#[test]
+fn a_whole_message_at_the_start_is_not_cut_off() {
+    let file = before_healthy_client("whole", 29_092, |writer| {
+        let mut connection = Connection::midstream(50_002, 29_092);
+        writer.send(&mut connection, Client, &[0xee; 30]);
+        writer.send(&mut connection, Client, &[0, 0, 0, 4, 9, 9, 9, 9]);
+    });
+    assert!(not_read(&file)[0].starts_with("8 bytes could not be read"));
+}
+
+#[test]
+fn messages_in_transit_and_responses_to_earlier_requests_are_cut_off() {
+    let file = before_healthy_client("cut-off", 9092, |writer| {
+        let mut connection = Connection::midstream(50_002, 9092);
+        writer.send(&mut connection, Client, &request(7)[100..]);
+        writer.send(&mut connection, Server, &response(7));
+        exchange(writer, &mut connection, 8);
+        writer.send(&mut connection, Client, &request(9)[..100]);
+    });
+    assert_eq!(not_read(&file), [""; 0]);
+    assert_eq!(account_of(&file).cut_off as usize, request(7).len() + response(7).len());
+}
+
+#[test]
+fn a_message_that_stays_incomplete_is_reported_unless_a_close_has_aborted_it() {
+    for is_closed in [false, true] {
+        let file = before_healthy_client(&format!("incomplete-{is_closed}"), 9092, |writer| {
+            let mut connection = writer.open(50_002, 9092);
+            exchange(writer, &mut connection, 1);
+            writer.send(&mut connection, Client, &request(2)[..100]);
+            if is_closed {
+                writer.close(&connection, Client);
+            }
+            writer.pause(Duration::from_secs(10));
+        });
+        if is_closed {
+            assert_eq!((not_read(&file).len(), account_of(&file).aborted), (0, 100));
+        } else {
+            assert_eq!(
+                not_read(&file),
+                ["A message on a connection to 10.20.0.2:9092 was never completed"]
+            );
+        }
+    }
+}
+
+#[test]
+fn a_port_of_the_builtin_dissector_is_reported() {
+    for port in [9092, 29_092] {
+        let file = before_healthy_client(&format!("builtin-{port}"), port, |_| {});
+        let report = read(&[
+            "-r",
+            &file,
+            "-d",
+            &format!("tcp.port=={port},kafka"),
+            "-z",
+            "kraft,json",
+        ]);
+        let expected = format!("Wireshark's built-in Kafka dissector was given a connection to 10.20.0.2:{port}");
+        assert_eq!(
+            (report.verdict, texts(&report.not_read)),
+            (Verdict::Incomplete, vec![expected])
+        );
+    }
+}
+
+#[test]
+fn a_session_reset_is_reported() {
+    let file = before_healthy_client("reset", 9092, |_| {});
+    for (frames, expected) in [("3", &[NotReadReason::Limit][..]), ("100", &[])] {
+        let report = read(&["-M", frames, "-r", &file, "-z", "kraft,json"]);
+        let reasons: Vec<_> = report.not_read.iter().map(|entry| entry.reason).collect();
+        assert_eq!(reasons, expected);
+    }
+}
+
+#[test]
+fn unusual_openings_of_healthy_clients_are_read() {
+    // Sarama sends its Kerberos tokens without SaslHandshake, and kafka-python probes with ListGroups v0.
+    let token = b"\0\0\0\x13\x60\x11\x06\x09\x2a\x86\x48\x86\xf7\x12\x01\x02\x02SECRET";
+    let list_groups = b"\0\0\0\x10\0\x10\0\0\0\0\0\x01\0\x06python";
+    for (port, opening) in [(9092, &token[..]), (29_092, list_groups)] {
+        let file = before_healthy_client(&format!("opening-{port}"), port, |writer| {
+            let mut connection = writer.open(50_002, port);
+            writer.send(&mut connection, Client, opening);
+            exchange(writer, &mut connection, 2);
+        });
+        assert_eq!(not_read(&file), [""; 0]);
+        assert!(!tshark().run(&["-r", &file, "-O", "kraft"]).contains("SECRET"));
+    }
+}
