@@ -12,6 +12,7 @@ use crate::schema::messages::{API_VERSIONS_REQUEST, SASL_HANDSHAKE_REQUEST};
 use crate::state::State;
 use crate::state::connection::copies::{CopyStatus, SuspectedPdu};
 use crate::state::connection::{Connection, PendingRequest, is_workload_api};
+use crate::util::name::Endpoint;
 use crate::util::pdu::{Direction, PduId};
 
 /// Determines and records the status of a new PDU, and returns whether the PDU has to be diagnosed. If a proxy may
@@ -96,6 +97,7 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
         // Where everything runs on one host, a client sends the same ApiVersions or Metadata to each broker at once.
         Some(inbound) if inbound.client == request.client && !is_workload_api(key) => CopyStatus::Original,
         Some(_) if is_from_proxy => CopyStatus::Copy,
+        Some(inbound) if may_be_dual_write(&inbound, &request, state) => CopyStatus::Original,
         Some(_) if expects_response && state.copies.can_suspect() => CopyStatus::Suspected,
         Some(_) => CopyStatus::Original,
     };
@@ -114,6 +116,22 @@ fn classify_request(request: WatchedRequest, key: i16, expects_response: bool, s
         state.copies.relayed.add_inbound(request);
     }
     status
+}
+
+/// Whether two identical requests may be those of one program that uses two clusters on its own host.
+///
+/// Two new clusters also give identical responses, so only Metadata tells them from the legs of a proxy: those name the
+/// same cluster, which advertises only one of them. Connections that began before the capture need not show that.
+fn may_be_dual_write(inbound: &WatchedRequest, outbound: &WatchedRequest, state: &State) -> bool {
+    if inbound.client != outbound.client {
+        return false;
+    }
+    let servers = [inbound.server, outbound.server];
+    let is_advertised = |server: &Endpoint| state.advertised.find(*server, &state.names).is_some();
+    match servers.map(|server| state.servers.get(server).metadata_cluster) {
+        [Some(one), Some(other)] => one != other || servers.iter().all(is_advertised),
+        _ => !state.connection(outbound.connection).gaps.lacks_start,
+    }
 }
 
 /// Returns the status of a response, which is that of its request. The response may also decide about another leg.

@@ -3,12 +3,14 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
+use kafka_protocol::messages::{MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader};
 use kraft::internals::report::taps::Tap;
 use kraft::{NotReadReason, ReadStep, Reader, Report, Verdict, report_from};
 
 use crate::support::accidents::{addresses, latency_shares, later, substance, through_nat, translated, twice};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::frames::{Frame, frames, frames_in, pcap};
+use crate::support::produce::framed;
 use crate::support::produce_v3::{request, response};
 
 /// Real recordings: a slow link, a group that is stuck, a full window, and one that begins in the middle.
@@ -276,7 +278,7 @@ fn an_exchange_is_only_a_copy_if_the_capture_proves_it() {
     assert_eq!(legs().inner_response(0).counts(), (3, 2), "the proof is missing");
 }
 
-/// On one host, a client that writes the same records to two new clusters looks like a proxy, until they disagree.
+/// Two clients that write the same records to two new clusters may look like a proxy, until the clusters disagree.
 #[test]
 fn a_supposed_proxy_loses_its_proof_if_the_responses_differ() {
     const ACCESS_DENIED: u8 = 29;
@@ -297,6 +299,37 @@ fn a_supposed_proxy_loses_its_proof_if_the_responses_differ() {
         report.problems.iter().any(|entry| entry.rule == "access_denied"),
         "{report}"
     );
+}
+
+/// The number of Produce messages that count, if a host has nested exchanges with two of its own ports. Before that,
+/// the servers name these `clusters`.
+fn produce_messages_on_one_host(clusters: &[&'static str]) -> u64 {
+    let mut writer = CaptureWriter::new();
+    let mut legs = [9092, 9094].map(|port| writer.open_between([1, 1], 40_000, port));
+    for (leg, cluster) in legs.iter_mut().zip(clusters) {
+        let header = RequestHeader::default()
+            .with_request_api_key(3)
+            .with_request_api_version(12)
+            .with_client_id(Some("app".into()));
+        let metadata = MetadataResponse::default().with_cluster_id(Some((*cluster).into()));
+        writer.send(leg, End::Client, &framed(&header, &MetadataRequest::default(), 12));
+        writer.send(leg, End::Server, &framed(&ResponseHeader::default(), &metadata, 12));
+    }
+    for leg in &mut legs {
+        writer.send(leg, End::Client, &request(1));
+    }
+    for leg in legs.iter_mut().rev() {
+        writer.send(leg, End::Server, &response(1, 0));
+    }
+    let report = report_from(&writer.finish()[..]).expect("the capture should be valid");
+    report.capture.messages - 2 * clusters.len() as u64
+}
+
+#[test]
+fn a_program_that_writes_to_two_clusters_on_its_host_is_no_proxy() {
+    assert_eq!(produce_messages_on_one_host(&[]), 4);
+    assert_eq!(produce_messages_on_one_host(&["old", "new"]), 4);
+    assert_eq!(produce_messages_on_one_host(&["same", "same"]), 2, "this is a proxy");
 }
 
 /// While they start, controllers send each other the same ApiVersions request for SASL, and some are nested by chance.
