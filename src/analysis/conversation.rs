@@ -193,6 +193,9 @@ fn count_response(pdu: &Pdu, id: PduId, (key, _): (i16, i16), state: &mut State)
     let is_first_response = connection.first_matched_response == Some(id);
     if connection.first_regular_response == Some(id) {
         let client = connection.client_key(pdu.sender.other(), id);
+        if connection.is_broker_response(key) {
+            state.servers.all.entry(server).is_broker = true;
+        }
         if let Some(client) = state.clients.all.get_mut(&client) {
             client.is_served = true;
         }

@@ -228,6 +228,7 @@ impl<'a> MessageContext<'a> {
         state: &mut State,
         engine: &mut Engine,
     ) {
+        self.record_offsets(pending, state);
         pending.info = self.process(state, engine);
         if let Some(inner) = self.summary.inner {
             pending.forwarded = self.forwarded_client(state);
@@ -250,8 +251,6 @@ impl<'a> MessageContext<'a> {
     /// Applies the checks to the message and updates the state. For a request, returns the data to keep until its
     /// response.
     fn process(&self, state: &mut State, engine: &mut Engine) -> RequestInfo {
-        self.record_offsets(state);
-
         let errors = if self.summary.direction == Direction::Response {
             self.read_errors(state)
         } else {
@@ -488,7 +487,7 @@ impl<'a> MessageContext<'a> {
     }
 
     /// Applies the offsets in a Fetch or Produce message. Its [`Facts`] need them.
-    fn record_offsets(&self, state: &mut State) {
+    fn record_offsets(&self, pending: &mut PendingRequest, state: &mut State) {
         let id = self.kind.id;
         let is_data_response = id == PRODUCE_RESPONSE.id || id == FETCH_RESPONSE.id;
         if is_data_response && !self.view.has_error_or_throttle() {
@@ -504,7 +503,8 @@ impl<'a> MessageContext<'a> {
         }
 
         if id == FETCH_REQUEST.id {
-            self.record_fetch_offsets(state);
+            update_latency::on_follower_fetch(self.partitions, self.pdu.connection, self.pdu.frame.time, state);
+            self.record_fetch_offsets(pending, state);
         } else if id == FETCH_RESPONSE.id {
             self.record_lags(state);
             update_latency::on_follower_response(self.partitions, self.pdu.connection, state);
@@ -513,19 +513,28 @@ impl<'a> MessageContext<'a> {
         }
     }
 
-    fn record_fetch_offsets(&self, state: &mut State) {
-        update_latency::on_follower_fetch(self.partitions, self.pdu.connection, self.pdu.frame.time, state);
+    /// Applies the offsets of a Fetch request, or keeps them until its response if that is not the next one.
+    fn record_fetch_offsets(&self, pending: &mut PendingRequest, state: &mut State) {
+        let requested = self
+            .partitions
+            .iter()
+            .map(|partition| (partition.key(), Some(partition.offset)));
+        let forgotten = fetch::forgotten_partitions(&self.view).map(|key| (key, None));
+        let changes = requested.chain(forgotten);
 
         let connection = state.connection_mut(self.pdu.connection);
-        for partition in self.partitions {
-            connection.record_fetch_offset(partition);
-        }
-        for key in fetch::forgotten_partitions(&self.view) {
-            connection.fetch_offsets.remove(&key);
+        if connection.exchanges.next_expected().is_some() {
+            pending.fetch_offsets = changes.collect();
+        } else {
+            connection.apply_fetch_offsets(changes);
         }
     }
 
     fn record_lags(&self, state: &mut State) {
+        if let Some(exchange) = &self.new_pdu.exchange {
+            let pipelined = exchange.fact.fetch_offsets.iter().copied();
+            state.connection_mut(self.pdu.connection).apply_fetch_offsets(pipelined);
+        }
         for partition in self.partitions {
             if let Some(lag) = state.connection(self.pdu.connection).lag(partition) {
                 state.lags.add(self.new_pdu.id, partition.range.at, lag);

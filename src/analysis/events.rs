@@ -114,6 +114,10 @@ fn on_tcp_event(
     let endpoints = frame.addresses.map(|address| state.names.endpoint(address));
     let network_event = NetworkEvent::Tcp(event);
     let mut context = event_context(&network_event, at, endpoints, client_side, id, state);
+    let frame = &TcpFrame {
+        is_controller_port: frame.is_controller_port && !state.is_broker_address(context.server),
+        ..*frame
+    };
     context.tcp = Some(frame);
 
     // If only one direction was captured, every connection seems to fail.

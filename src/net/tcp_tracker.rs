@@ -48,6 +48,8 @@ struct SideState {
     has_ip_ids: bool,
     /// The highest value of the side's clock in the timestamps option.
     newest_tsval: Option<u32>,
+    /// The largest unscaled receive window that the side has advertised.
+    max_window: u16,
 }
 
 /// The state of one TCP connection. Arrays are indexed by the sending [`Side`].
@@ -85,6 +87,9 @@ impl TcpTracker {
         time: Timestamp,
         is_dissected: bool,
     ) -> SeqAnalysis {
+        if header.is_rst && self.is_outside_window(header.seq, sender) {
+            return SeqAnalysis::default();
+        }
         let flags_before = self.completeness;
         let ack_before = self.ack_for(sender.other());
         let is_clock_behind = self.update_tsval(header, sender);
@@ -132,6 +137,25 @@ impl TcpTracker {
         analysis
     }
 
+    /// Whether a sequence number of `sender` is certainly outside of its peer's receive window. The peer ignores such
+    /// an RST (RFC 9293, section 3.5.3).
+    fn is_outside_window(&self, seq: u32, sender: Side) -> bool {
+        /// The largest window scale (RFC 7323).
+        const MAX_SHIFT: u8 = 14;
+
+        let Some(ack) = self.ack_for(sender) else { return false };
+        let shift = match self.window_scale(sender.other()) {
+            WindowScale::Off => 0,
+            WindowScale::Shift(shift) => shift.min(MAX_SHIFT),
+            WindowScale::Unknown => MAX_SHIFT,
+        };
+        let window = i64::from(self.sides[sender.other() as usize].max_window) << shift;
+        let in_flight = self.halves[sender as usize].bytes_unacknowledged().unwrap_or(0);
+        let distance = i64::from(seq_distance(seq, ack));
+        // An RST may repeat the number of its sender's FIN.
+        distance < -1 || distance > i64::from(in_flight) + window
+    }
+
     /// Records the sender's clock. Returns whether it had already reached that value.
     fn update_tsval(&mut self, header: &TcpHeader, sender: Side) -> bool {
         let Some(tsval) = header.tsval else { return false };
@@ -147,6 +171,7 @@ impl TcpTracker {
         let side = &mut self.sides[sender as usize];
         let first_ip_id = *side.first_ip_id.get_or_insert(header.ip_id);
         side.has_ip_ids |= header.ip_id != first_ip_id;
+        side.max_window = side.max_window.max(header.window);
         if !header.is_syn {
             return;
         }

@@ -247,6 +247,12 @@ impl State {
         }
     }
 
+    /// Whether the traffic shows that an address is a broker's, whatever its port suggests.
+    pub(crate) fn is_broker_address(&self, address: Endpoint) -> bool {
+        let server = self.servers.get(address);
+        !server.is_controller && (server.is_broker || self.advertised.find(address, &self.names).is_some())
+    }
+
     /// Adds a connection to the client on `side` that has sent its last request, unless that has been done before.
     pub(crate) fn record_client_connection(&mut self, id: ConnectionId, side: Side) {
         let connection = self.connection_mut(id);

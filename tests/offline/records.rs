@@ -79,6 +79,11 @@ impl Session {
 
     /// Fetches partition 0 of the topic with this id from `offset`, and gets `batches`.
     fn fetch_topic(&mut self, id: Uuid, offset: i64, batches: Vec<u8>) {
+        self.request_fetch(id, offset);
+        self.send(End::Server, &self.fetched(id, batches));
+    }
+
+    fn request_fetch(&mut self, id: Uuid, offset: i64) {
         let partition = FetchPartition::default().with_fetch_offset(offset);
         let topic = FetchTopic::default().with_topic_id(id).with_partitions(vec![partition]);
         let request = framed(
@@ -87,7 +92,6 @@ impl Session {
             FETCH_VERSION,
         );
         self.send(End::Client, &request);
-        self.send(End::Server, &self.fetched(id, batches));
     }
 
     fn fetched(&self, id: Uuid, batches: Vec<u8>) -> Vec<u8> {
@@ -163,6 +167,39 @@ fn parse_lines(text: &str) -> Vec<Json> {
     text.lines()
         .map(|line| serde_json::from_str(line).expect("each line should be JSON"))
         .collect()
+}
+
+#[test]
+fn each_pipelined_fetch_has_its_own_offset() {
+    let mut session = Session::new();
+    for offset in [1, 501, 21] {
+        session.request_fetch(TOPIC_ID, offset);
+    }
+    for (correlation_id, base_offset) in [(1, 0), (2, 500), (3, 20)] {
+        session.correlation_id = correlation_id;
+        session.send(End::Server, &session.fetched(TOPIC_ID, batch_of(base_offset, "ab")));
+    }
+    let capture = session.capture.finish();
+    let export = Export::of(Reader::new().stream("", &capture[..]));
+    assert_eq!(export.lines(), ["1 b ok", "501 b ok", "21 b ok"]);
+    let report = kraft::report_from(&capture[..]).expect("the capture should be valid");
+    assert!(report.warnings.is_empty(), "no reader has skipped offsets: {report}");
+}
+
+#[test]
+fn a_reset_outside_of_the_window_closes_nothing() {
+    let after_reset = |distance: i32| {
+        let mut session = Session::new();
+        session.produce(batch_of(0, "a"));
+        session.connection.lose(End::Server, distance as usize);
+        session.capture.reset(&session.connection, End::Server);
+        session.connection.lose(End::Server, -distance as usize);
+        session.acknowledge(7);
+        session.export().lines()
+    };
+    assert_eq!(after_reset(-1000), ["7 a ok"]);
+    assert_eq!(after_reset(100_000), ["7 a ok"]);
+    assert_eq!(after_reset(0), ["null a unacknowledged"]);
 }
 
 #[test]

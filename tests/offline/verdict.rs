@@ -408,3 +408,12 @@ fn a_request_whose_segments_are_all_retransmitted_is_lost_and_the_broker_does_no
         ["request_lost"]
     );
 }
+
+#[test]
+fn port_9093_gets_no_patience_if_a_broker_advertises_it() {
+    let report = kraft::report("captures/cases/advertised-9093.pcap").expect("the capture is bundled");
+    assert!(
+        report.problems.iter().any(|entry| entry.rule == "advertised_address"),
+        "{report}"
+    );
+}

@@ -100,7 +100,7 @@ fn judge_episode(episode: &mut Failure, server: Endpoint, is_host_served: bool, 
 
 /// Whether failed connections look like those of a node that tries to reach a controller.
 fn is_node_at_controller(episode: &Failure, server: Endpoint, state: &State) -> bool {
-    let is_controller_port = state.ports.is_controller_port(server.port);
+    let is_controller_port = state.ports.is_controller_port(server.port) && !state.is_broker_address(server);
     let Some(kind) = state.servers.kind(Some(server.host), server.port, is_controller_port) else {
         return false;
     };

@@ -184,7 +184,7 @@ fn check_null_records(response: &CheckedPdu, partition: &PartitionEntry) -> Opti
 }
 
 fn check_fetch_offset(response: &CheckedPdu, partition: &PartitionEntry) -> Option<Finding> {
-    // The connection only has the offsets of its newest request.
+    // If responses are out of order, the connection may have the offsets of another request.
     let connection = response.connection;
     if !connection.exchanges.is_empty() || connection.gaps.has_holes() {
         return None;

@@ -179,7 +179,12 @@ pub(crate) struct PendingRequest {
     pub(crate) holes: u16,
     /// The partitions that the response must have. `None` unless the request is Produce or a full Fetch.
     pub(crate) partitions: Option<Box<RequestedPartitions>>,
+    /// The offsets of a pipelined Fetch request. They only apply once the earlier requests have had their responses.
+    pub(crate) fetch_offsets: Box<[FetchOffsetChange]>,
 }
+
+/// A partition in a Fetch request, and its fetch offset; `None` if the request removes it from the fetch session.
+pub(crate) type FetchOffsetChange = (PartitionKey, Option<i64>);
 
 /// The partitions of a request, in its order.
 pub(crate) type RequestedPartitions = SmallVec<[PartitionKey; 1]>;
@@ -304,7 +309,8 @@ pub struct Connection {
     pub(crate) sampled_bytes: u32,
     /// The time of the first request.
     pub(crate) first_request_at: Option<Timestamp>,
-    /// The last fetch offset of each partition. In a fetch session, a client omits unchanged offsets (KIP-227).
+    /// The fetch offset of each partition in the request that the server is working on. In a fetch session, a client
+    /// omits unchanged offsets (KIP-227).
     pub(crate) fetch_offsets: BoundedMap<PartitionKey, i64, MAX_PARTITIONS>,
 }
 
@@ -475,6 +481,16 @@ impl Connection {
         self.first_matched_response.get_or_insert(response);
     }
 
+    /// Whether a response with this API key shows that the server is a broker, and no controller.
+    pub(crate) fn is_broker_response(&self, key: i16) -> bool {
+        match key {
+            // Produce, ListOffsets, Metadata, and the APIs of groups.
+            0 | 2 | 3 | 8..=16 | 68 => true,
+            // A node that fetches the metadata log is a requester, if its request could be read.
+            _ => key == FETCH_REQUEST.key && self.requesters.last().is_none() && !self.gaps.is_truncated,
+        }
+    }
+
     /// Whether the server has handled at least one workload request.
     pub(crate) fn has_worked(&self) -> bool {
         let Some(activity) = self.activity else { return false };
@@ -503,9 +519,14 @@ impl Connection {
         self.fetch_config.replica_id.is_some() || client_id.is_some_and(|id| is_replica_fetcher(&names.bytes(id)))
     }
 
-    /// Records the fetch offset of a partition in a Fetch request.
-    pub(crate) fn record_fetch_offset(&mut self, partition: &PartitionEntry) {
-        *self.fetch_offsets.entry(partition.key()) = partition.offset;
+    /// Applies the offsets of a Fetch request.
+    pub(crate) fn apply_fetch_offsets(&mut self, changes: impl Iterator<Item = FetchOffsetChange>) {
+        for (partition, offset) in changes {
+            match offset {
+                Some(offset) => *self.fetch_offsets.entry(partition) = offset,
+                None => _ = self.fetch_offsets.remove(&partition),
+            }
+        }
     }
 
     /// When the client last asked for a partition whose last response came at `response_at`. In a fetch session, a response

@@ -36,6 +36,8 @@ pub(crate) struct Server {
     pub(crate) is_kafka: bool,
     /// Whether the server has sent a controller response.
     pub(crate) is_controller: bool,
+    /// Whether the server has responded to a request that only brokers support.
+    pub(crate) is_broker: bool,
     /// Whether the last ApiVersions response of the server lacked the versions that Kafka 4 has removed.
     pub(crate) is_kafka_4: bool,
     /// Whether the server has responded without TLS.

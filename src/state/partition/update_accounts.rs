@@ -120,7 +120,9 @@ fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, s
         return;
     };
     let consumed = state.consumed.get(&(client, target));
-    let is_continuous = previous.is_some() && response.now - previous_response.time <= LATE_RESPONSE;
+    // A request that did not wait for the previous response is that of another reader on the same connection.
+    let is_pipelined = response.request.is_some_and(|request| request < previous_response.pdu);
+    let is_continuous = previous.is_some() && !is_pipelined && response.now - previous_response.time <= LATE_RESPONSE;
     let skipped = match consumed {
         Some(consumed) if is_continuous => account.count_skipped(&fetched, consumed),
         _ => None,
