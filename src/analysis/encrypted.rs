@@ -9,7 +9,7 @@ use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::finding::Occasion;
 use crate::diagnosis::recorder::Recorder;
-use crate::net::dns::DnsResponse;
+use crate::net::dns::{DnsKind, DnsMessage};
 use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, TcpFrame, seen};
 use crate::state::State;
 use crate::state::connection::encrypted::{BootstrapContact, EncryptedClients, MAX_BOOTSTRAP_REQUESTS, SuspectName};
@@ -120,14 +120,14 @@ pub(super) struct UnresolvedBroker {
 /// Processes a DNS response to the address `querier`. Returns `None` unless the name does not exist and a broker may
 /// have advertised it.
 pub(super) fn on_dns_response(
-    response: &DnsResponse,
+    response: &DnsMessage,
     querier: Option<IpAddr>,
     at: FrameRef,
     state: &mut State,
     engine: &mut Engine,
 ) -> Option<UnresolvedBroker> {
     let names = &state.names;
-    if response.exists {
+    if response.kind == DnsKind::Resolved {
         let is_same_name = |name| names.equals(name, &response.name);
         if let Some(cleared) = state.encrypted.record_resolved(&response.name, at.time, is_same_name) {
             let server = Endpoint::host_only(cleared.name);

@@ -9,7 +9,7 @@ use crate::checks;
 use crate::checks::context::{EventContext, NetworkEvent};
 use crate::diagnosis::engine::Engine;
 use crate::facts::client::ClientKey;
-use crate::net::dns::DnsResponse;
+use crate::net::dns::{DnsKind, DnsMessage};
 use crate::net::framing::{ForeignProtocol, Segment};
 use crate::net::ports::{is_common_broker_port, resembles_default_port};
 use crate::net::recognize::Side;
@@ -242,13 +242,13 @@ fn on_tls_event(
 
 /// Processes a DNS response to the address `querier`.
 pub(crate) fn on_dns_response(
-    response: &DnsResponse,
+    response: &DnsMessage,
     querier: Option<IpAddr>,
     at: FrameRef,
     state: &mut State,
     engine: &mut Engine,
 ) {
-    if !response.exists {
+    if response.kind == DnsKind::NxDomain {
         state.advertised.record_nxdomain(&response.name);
     }
     if let Some(unresolved) = encrypted::on_dns_response(response, querier, at, state, engine) {

@@ -32,7 +32,7 @@ use crate::diagnosis::episode::Episode;
 use crate::diagnosis::log::{ExpertItem, Site};
 use crate::diagnosis::problems::JudgedCapture;
 use crate::diagnosis::rule::Evidence;
-use crate::net::dns::{DnsResponse, RecentResponses};
+use crate::net::dns::{DnsKind, DnsMessage, RecentDnsMessages};
 use crate::net::framing::SnapLength;
 use crate::state::State;
 use crate::state::occurrences::Occurrences;
@@ -60,8 +60,8 @@ pub struct Analysis {
     pub(crate) snap: SnapLength,
     /// The TCP segment of the current frame, in the first pass.
     segment: Option<CurrentSegment>,
-    /// The last DNS responses, to recognize their duplicates.
-    recent_dns: RecentResponses,
+    /// The last DNS messages, to recognize their duplicates.
+    recent_dns: RecentDnsMessages,
 }
 
 impl Analysis {
@@ -117,13 +117,21 @@ impl Analysis {
         events::on_tls_segment(tls, &mut self.state, &mut self.engine)
     }
 
-    /// Processes a DNS message that is sent to the address `querier`.
-    pub(crate) fn on_dns_message(&mut self, message: &[u8], querier: Option<IpAddr>, at: FrameRef) {
-        let Some(response) = DnsResponse::parse(message) else {
+    /// Processes a DNS message. `hosts` are its sender and its receiver; `None` if the network layer is not IP.
+    pub(crate) fn on_dns_message(&mut self, bytes: &[u8], hosts: Option<[IpAddr; 2]>, at: FrameRef) {
+        let Some(message) = DnsMessage::parse(bytes) else {
             return;
         };
-        if !self.recent_dns.is_duplicate(message, querier, at.time) {
-            events::on_dns_response(&response, querier, at, &mut self.state, &mut self.engine);
+        let receiver = hosts.map(|[_, receiver]| receiver);
+        if self.recent_dns.is_duplicate(bytes, receiver, at.time) {
+            return;
+        }
+        if matches!(message.kind, DnsKind::Resolved | DnsKind::NxDomain) {
+            events::on_dns_response(&message, receiver, at, &mut self.state, &mut self.engine);
+        }
+        if let (Some(hosts), false) = (hosts, self.state.coverage.has_requests) {
+            self.state.lookups.record(&message, hosts, at);
+            self.engine.mark_evidence(at.frame);
         }
     }
 

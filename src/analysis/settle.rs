@@ -9,6 +9,7 @@ use crate::schema::{self, Direction};
 use crate::state::State;
 use crate::state::connection::Connection;
 use crate::state::coverage::{UnreadExample, UnreadReason};
+use crate::thresholds::PATIENCE;
 
 /// Settles the bytes of a PDU that is a copy of another one.
 pub(super) fn settle_copy(pdu: &Pdu, state: &mut State) {
@@ -88,8 +89,10 @@ fn is_foreign_response(summary: &Summary, pdu: &Pdu, connection: &Connection) ->
 /// Whether a PDU without a known request is the response to one that was sent before the capture.
 fn answers_earlier_request(decoded: &DecodedPdu, connection: &Connection) -> bool {
     let is_response = decoded.summary.direction == Direction::Response && decoded.new_pdu.correlation_id.is_some();
-    // A server responds in order.
-    is_response && connection.gaps.lacks_start && !connection.exchanges.has_seen_response()
+    // A server responds in order, and a client would not wait for ever behind earlier requests.
+    let oldest = connection.exchanges.first();
+    let is_overdue = oldest.is_some_and(|oldest| decoded.pdu.frame.time - oldest.sent_at > PATIENCE);
+    is_response && !is_overdue && connection.gaps.lacks_start && !connection.exchanges.has_seen_response()
 }
 
 /// Whether something is lost because the API or the version of a message is newer than the schema.

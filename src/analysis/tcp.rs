@@ -1,6 +1,7 @@
 //! Passes each TCP segment to the tracker, and the results to the connection, the latency breakdown and the checks.
 //!
-//! A host calls [`Analysis::on_tcp_segment`] first, then dissects the payload, and ends with [`Analysis::on_frame`].
+//! A host calls [`Analysis::on_tcp_segment`] and [`Analysis::survey_segment`] first, then dissects the payload, and ends
+//! with [`Analysis::on_frame`].
 //! The checks for TCP events run at that end, so that they see the messages of the same segment.
 
 use super::{Analysis, events};
@@ -10,6 +11,7 @@ use crate::net::streams::{TcpStream, TrackedSegment};
 use crate::net::tcp::{TcpFrame, TcpHeader};
 use crate::net::tcp_timing::TimedSegment;
 use crate::state::State;
+use crate::state::connection::survey::SurveyedSegment;
 use crate::state::latency::update_latency;
 use crate::util::pdu::{ConnectionId, FrameRef};
 
@@ -57,6 +59,28 @@ impl Analysis {
         tracked
     }
 
+    /// Passes the current segment to the survey, unless its stream is dissected. `captured` is its payload.
+    pub(crate) fn survey_segment(&mut self, captured: &[u8]) {
+        let Some(CurrentSegment { header, tracked }) = &self.segment else {
+            return;
+        };
+        let state = &mut self.state;
+        let stream = state.streams.stream_mut(tracked.stream);
+        if stream.connection.is_some() || stream.is_surveyed || stream.is_copy() || tracked.duplicate.is_some() {
+            return;
+        }
+        let segment = SurveyedSegment {
+            header,
+            captured,
+            tracked,
+            stream,
+        };
+        stream.is_surveyed = state.survey.on_segment(&segment, &state.ports);
+        if std::mem::take(&mut state.survey.has_new_evidence) {
+            self.engine.mark_evidence(tracked.frame.frame);
+        }
+    }
+
     /// Records that the payload of the current segment's stream is dissected as this connection from now on.
     pub fn attach_connection(&mut self, connection: ConnectionId) {
         let Some(segment) = &mut self.segment else { return };
@@ -71,6 +95,9 @@ impl Analysis {
             .streams
             .attach(&segment.header, &mut segment.tracked, connection, &state.ports);
         let stream = state.streams.get(segment.tracked.stream);
+        if let Some(stream) = stream {
+            state.survey.on_dissected(segment.tracked.stream, stream);
+        }
         let has_proxy_header = stream.is_some_and(TcpStream::has_proxy_header);
         let sent = stream.map(|stream| stream.to_frame(&segment.tracked, &state.ports).sent);
         let total_sent: u64 = sent.into_iter().flatten().flatten().map(u64::from).sum();

@@ -120,6 +120,13 @@ impl Engine {
         self.working.get(&component).is_some() || self.working.evictions() > 0
     }
 
+    /// Records that a frame without a PDU may be the evidence of a failure, so that display filters can select it.
+    pub(crate) fn mark_evidence(&mut self, frame: u32) {
+        if !self.skips_report {
+            self.failed_frames.push(frame);
+        }
+    }
+
     /// Whether a connection has failed in this frame.
     pub(crate) fn has_failure_in(&self, frame: u32) -> bool {
         self.failed_frames.binary_search(&frame).is_ok()

@@ -62,7 +62,11 @@ impl<'a> Diagnosis<'a> {
         add_consequences(&mut open, &consequences);
         open.extend(section(Status::Degraded));
         let resolved = section(Status::Recovered);
-        let notes = section(Status::Unsure);
+        let mut notes = section(Status::Unsure);
+        // Without messages, only its frequency suggests that something matters.
+        if !state.coverage.has_requests {
+            notes.sort_by_key(|group| Reverse(group.main().episode.attempts));
+        }
 
         let (problems, warnings) = fold(open, state)
             .into_iter()

@@ -84,8 +84,8 @@ impl<'a> Recorder<'a> {
                 component,
                 involved: failure.involved.with(component),
             };
-        } else if self.occasion.event.is_some() && !self.skips_report {
-            self.engine.failed_frames.push(self.occasion.location.at.frame);
+        } else if self.occasion.event.is_some() {
+            self.engine.mark_evidence(self.occasion.location.at.frame);
         }
         // A note that explains this failure is about the same error.
         self.occasion.involved.error = failure.involved.error;

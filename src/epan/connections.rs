@@ -37,6 +37,7 @@ extern "C" fn kraft_on_tcp_segment(packet: *const sys::kraft_ip_packet) -> sys::
         };
         let analysis = &mut plugin.analysis;
         analysis.on_tcp_segment(&header, packet.frame_ref());
+        analysis.survey_segment(payload.captured);
         if header.is_syn && analysis.state.ports.may_be_server_port(header.destination.port()) {
             sys::KRAFT_MAY_OPEN
         } else if analysis.resumes_kafka(&payload, &mut plugin.tape) {
@@ -117,10 +118,11 @@ extern "C" fn kraft_on_dns_message(packet: *const sys::kraft_packet, message: *c
         // SAFETY: the shim passes its own struct with the bytes of this packet.
         let message = unsafe { (*message).as_segment() };
 
-        let receiver = route.hosts.map(|hosts| hosts[route.sender.other() as usize]);
+        let sides = [route.sender, route.sender.other()];
+        let hosts = route.hosts.map(|hosts| sides.map(|side| hosts[side as usize]));
         plugin
             .analysis
-            .on_dns_message(message.captured, receiver, packet.frame_ref());
+            .on_dns_message(message.captured, hosts, packet.frame_ref());
     });
 }
 

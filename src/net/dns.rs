@@ -1,4 +1,4 @@
-//! Parses DNS responses, to learn whether a host name resolves (RFC 1035, section 4.1).
+//! Parses DNS queries and responses, to learn whether a host name resolves (RFC 1035, section 4.1).
 
 use std::net::IpAddr;
 
@@ -8,41 +8,49 @@ use crate::util::time::{TimeDelta, Timestamp};
 
 /// The length of the DNS header in bytes.
 const HEADER_LENGTH: usize = 12;
+/// The maximum length of a name in bytes.
+const MAX_NAME_LENGTH: usize = 255;
 
 /// The response code for success.
 const NOERROR: u8 = 0;
 /// The response code for a name that does not exist.
 const NXDOMAIN: u8 = 3;
 
-/// The query types for an address: A and AAAA.
-const ADDRESS_QUERY_TYPES: [[u8; 2]; 2] = [[0, 1], [0, 28]];
+/// The query type for an IPv4 address.
+const TYPE_A: [u8; 2] = [0, 1];
+/// The query type for an IPv6 address.
+const TYPE_AAAA: [u8; 2] = [0, 28];
 
-/// The result of an address query.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct DnsResponse {
-    /// The queried name, in lower case.
-    pub(crate) name: Vec<u8>,
-    /// True if the name has an address, false for NXDOMAIN.
-    pub(crate) exists: bool,
+/// The meaning of a DNS message for its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DnsKind {
+    /// The message is a query.
+    Query,
+    /// The name has an address.
+    Resolved,
+    /// The name does not exist.
+    NxDomain,
+    /// The server has failed or refused to resolve the name.
+    ServerError,
+    /// The name has no IPv4 address.
+    NoAddress,
+    /// The response says nothing: it is truncated, or only denies an IPv6 address.
+    Inconclusive,
 }
 
-impl DnsResponse {
-    /// Parses the response to an A or AAAA query. Returns `None` for other or truncated messages, and for a response
-    /// that has neither a record nor NXDOMAIN.
-    pub(crate) fn parse(message: &[u8]) -> Option<DnsResponse> {
-        let (header, mut rest) = message.split_first_chunk::<HEADER_LENGTH>()?;
-        let is_response = header[2] & 0x80 != 0;
-        if !is_response {
-            return None;
-        }
-        let response_code = header[3] & 0x0f;
-        let has_records = header[6..8] != [0, 0];
-        let exists = match response_code {
-            NOERROR if has_records => true,
-            NXDOMAIN => false,
-            _ => return None,
-        };
+/// An address query, or its response.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct DnsMessage {
+    /// The queried name, in lower case.
+    pub(crate) name: Vec<u8>,
+    /// The meaning of the message.
+    pub(crate) kind: DnsKind,
+}
 
+impl DnsMessage {
+    /// Parses an A or AAAA query or its response. Returns `None` for other messages, and if the question is cut off.
+    pub(crate) fn parse(message: &[u8]) -> Option<DnsMessage> {
+        let (header, mut rest) = message.split_first_chunk::<HEADER_LENGTH>()?;
         let mut name = Vec::new();
         loop {
             let (length, after_length) = rest.split_first()?;
@@ -57,28 +65,40 @@ impl DnsResponse {
             name.extend(label.iter().map(u8::to_ascii_lowercase));
         }
 
-        let query_type = rest.first_chunk()?;
-        if !ADDRESS_QUERY_TYPES.contains(query_type) {
+        let query_type = *rest.first_chunk()?;
+        if ![TYPE_A, TYPE_AAAA].contains(&query_type) || name.len() > MAX_NAME_LENGTH {
             return None;
         }
-        Some(DnsResponse { name, exists })
+
+        let is_response = header[2] & 0x80 != 0;
+        let is_truncated = header[2] & 0x02 != 0;
+        let has_records = header[6..8] != [0, 0];
+        let kind = match header[3] & 0x0f {
+            _ if !is_response => DnsKind::Query,
+            NOERROR if has_records => DnsKind::Resolved,
+            NOERROR if is_truncated || query_type == TYPE_AAAA => DnsKind::Inconclusive,
+            NOERROR => DnsKind::NoAddress,
+            NXDOMAIN => DnsKind::NxDomain,
+            _ => DnsKind::ServerError,
+        };
+        Some(DnsMessage { name, kind })
     }
 }
 
-/// The DNS responses that were captured last.
+/// The DNS messages that were captured last.
 #[derive(Debug, Default)]
-pub(crate) struct RecentResponses {
+pub(crate) struct RecentDnsMessages {
     /// When each message was sent to each host.
     times: BoundedMap<(MessageHash, Option<IpAddr>), Timestamp, 256>,
 }
 
-impl RecentResponses {
-    /// Records a response to `querier`. Returns whether the same packet was just captured on another interface.
-    pub(crate) fn is_duplicate(&mut self, message: &[u8], querier: Option<IpAddr>, time: Timestamp) -> bool {
+impl RecentDnsMessages {
+    /// Records a message to `receiver`. Returns whether the same packet was just captured on another interface.
+    pub(crate) fn is_duplicate(&mut self, message: &[u8], receiver: Option<IpAddr>, time: Timestamp) -> bool {
         /// A new query has another id, and a resolver waits much longer than this before it repeats one.
         const DUPLICATE_WINDOW: TimeDelta = TimeDelta::from_millis(10);
 
-        let key = (MessageHash::of(message), querier);
+        let key = (MessageHash::of(message), receiver);
         let previous = self.times.get(&key).copied();
         self.times.insert(key, time);
         previous.is_some_and(|previous| (time - previous).abs() <= DUPLICATE_WINDOW)
@@ -97,23 +117,26 @@ mod tests {
     }
 
     #[test]
-    fn parses_only_complete_responses_to_address_queries() {
-        let expected = |exists| {
-            Some(DnsResponse {
+    fn parses_only_complete_address_queries_and_their_responses() {
+        let expected = |kind| {
+            Some(DnsMessage {
                 name: b"kafka-1.internal".to_vec(),
-                exists,
+                kind,
             })
         };
         let nxdomain = message([0x81, 0x83], NAME);
-        assert_eq!(DnsResponse::parse(&nxdomain), expected(false));
-        assert_eq!(DnsResponse::parse(&message([0x81, 0x80], NAME)), expected(true));
+        assert_eq!(DnsMessage::parse(&nxdomain), expected(DnsKind::NxDomain));
+        assert_eq!(
+            DnsMessage::parse(&message([0x81, 0x80], NAME)),
+            expected(DnsKind::Resolved)
+        );
 
         let query = message([0x01, 0x03], NAME);
-        assert_eq!(DnsResponse::parse(&query), None);
+        assert_eq!(DnsMessage::parse(&query), expected(DnsKind::Query));
         let pointer_response = message([0x81, 0x83], b"\x01a\0\0\x0c");
-        assert_eq!(DnsResponse::parse(&pointer_response), None);
+        assert_eq!(DnsMessage::parse(&pointer_response), None);
         for end in 0..HEADER_LENGTH + NAME.len() {
-            assert_eq!(DnsResponse::parse(&nxdomain[..end]), None, "truncated to {end} bytes");
+            assert_eq!(DnsMessage::parse(&nxdomain[..end]), None, "truncated to {end} bytes");
         }
     }
 }

@@ -23,4 +23,5 @@ pub mod tcp;
 pub(crate) mod tcp_timing;
 pub(crate) mod tcp_tracker;
 pub mod tls;
+pub(crate) mod tls_probe;
 pub(crate) mod tls_session;

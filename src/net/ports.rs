@@ -9,6 +9,12 @@ const DEFAULT_CONTROLLER_PORT: u16 = 9093;
 /// The ports of Amazon MSK for TLS, SCRAM and IAM.
 const MSK_PORTS: [u16; 3] = [9094, 9096, 9098];
 
+/// The ports that are assumed to be Kafka's in a capture without a readable request: those of Strimzi and Amazon MSK.
+pub(crate) const ASSUMED_PORTS: RangeInclusive<u16> = 9090..=9098;
+
+/// The lowest port that Linux gives to clients.
+pub(crate) const FIRST_EPHEMERAL_PORT: u16 = 32_768;
+
 /// ZooKeeper's client port.
 pub(crate) const ZOOKEEPER: u16 = 2181;
 
@@ -83,4 +89,15 @@ pub(crate) const fn resembles_default_port(port: u16) -> bool {
 pub(crate) fn may_be_typo_of(port: u16, controller_port: u16) -> bool {
     const MAX_DISTANCE: u16 = 10;
     port.abs_diff(controller_port) <= MAX_DISTANCE && !is_common_broker_port(port)
+}
+
+/// Whether `port` is well known for another protocol: a system port, or that of a service which often runs beside Kafka.
+pub(crate) const fn is_well_known_port(port: u16) -> bool {
+    let is_https = matches!(port, 8080..=8083 | 8200 | 8443 | 9443);
+    let is_database = matches!(port, 3306 | 5432 | 6379 | 9200 | 9300 | 27_017);
+    let is_messaging = matches!(port, 5671 | 8883);
+    let is_monitoring = matches!(port, 4317 | 4318 | 9100 | 9404);
+    let is_kubernetes = matches!(port, 2379 | 2380 | 6443 | 10_250);
+    let is_zookeeper = matches!(port, ZOOKEEPER | 2182 | 2281 | 2888 | 3888);
+    port < 1024 || is_https || is_database || is_messaging || is_monitoring || is_kubernetes || is_zookeeper
 }

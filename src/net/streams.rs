@@ -93,6 +93,8 @@ pub(crate) struct TcpStream {
     pub(crate) tcp: TcpTracker,
     /// The connection in the analysis. `None` until the payload is dissected.
     pub(crate) connection: Option<ConnectionId>,
+    /// Whether the survey knows what the connection carries, and needs no further segments.
+    pub(crate) is_surveyed: bool,
     /// The last frame that was no duplicate.
     pub(crate) last_frame: FrameRef,
     /// The address of each side.
@@ -109,6 +111,7 @@ impl TcpStream {
         TcpStream {
             tcp: TcpTracker::default(),
             connection: None,
+            is_surveyed: false,
             last_frame: frame,
             addresses: match sender {
                 Side::A => [header.source, header.destination],
@@ -251,7 +254,8 @@ impl TcpStreams {
         self.streams.iter()
     }
 
-    fn stream_mut(&mut self, index: u32) -> &mut TcpStream {
+    /// The connection of the current segment.
+    pub(crate) fn stream_mut(&mut self, index: u32) -> &mut TcpStream {
         self.streams
             .get_mut(index)
             .expect("a stream is not evicted during one of its segments")

@@ -176,6 +176,19 @@ pub(crate) fn starts_with_record(bytes: &[u8]) -> bool {
     content_type::is_valid(content_type) && length <= TlsRecord::MAX_LENGTH
 }
 
+/// Whether `bytes` start with a ClientHello.
+pub(crate) fn starts_with_client_hello(bytes: &[u8]) -> bool {
+    matches!(
+        bytes,
+        [content_type::HANDSHAKE, _, _, _, _, handshake_type::CLIENT_HELLO, ..]
+    ) && starts_with_record(bytes)
+}
+
+/// Whether `bytes` start with a record of application data.
+pub(crate) fn starts_with_application_data(bytes: &[u8]) -> bool {
+    bytes.starts_with(&[content_type::APPLICATION_DATA, 3, 3]) && starts_with_record(bytes)
+}
+
 /// Whether a segment has application data, not counting encrypted alerts. A segment without a complete record counts.
 pub(crate) fn has_application_data(segment: &Segment) -> bool {
     let mut records = TlsRecord::iter(segment).peekable();

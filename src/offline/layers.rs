@@ -79,7 +79,7 @@ pub(super) struct IpFragment<'a> {
 pub(super) enum Innermost<'a> {
     /// A TCP segment, whose header is not checked yet.
     Tcp(IpPayload<'a>),
-    /// The payload of a UDP datagram from a DNS server.
+    /// The payload of a UDP datagram to or from a DNS server.
     Dns(IpPayload<'a>),
     Fragment(IpFragment<'a>),
     /// An ICMP message. Unlike a tunnel, it only quotes another packet.
@@ -366,6 +366,7 @@ fn after_udp(datagram: IpPayload<'_>) -> NextLayer<'_> {
     }
     let bytes = payload.captured;
     match u16_at(datagram.captured, 2)? {
+        DNS_PORT => Err(Innermost::Dns(payload)),
         VXLAN_PORT | LINUX_VXLAN_PORT => ethernet_after(bytes, 8),
         GENEVE_PORT => {
             let option_words = usize::from(u8_at(bytes, 0)? & 0x3f);

@@ -27,8 +27,8 @@ const MAX_TUNNEL_OVERHEAD: usize = 192;
 pub(super) enum Transport {
     /// A TCP segment with this header.
     Tcp(TcpHeader),
-    /// A UDP datagram from a DNS server to this host.
-    Dns(IpAddr),
+    /// A UDP datagram to or from a DNS server, with its sender and its receiver.
+    Dns([IpAddr; 2]),
     /// Any other protocol, a fragment that completes no datagram, or a packet that cannot be read.
     Other,
 }
@@ -105,7 +105,7 @@ impl PacketParser {
             },
             Innermost::Dns(payload) => {
                 return PacketPayload {
-                    transport: Transport::Dns(payload.destination),
+                    transport: Transport::Dns([payload.source, payload.destination]),
                     captured: payload.captured,
                 };
             }

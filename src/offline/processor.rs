@@ -146,7 +146,7 @@ impl<O: PduObserver> FrameProcessor<O> {
 fn dispatch(payload: PacketPayload, frame: FrameRef, streams: &mut StreamTable, sink: &mut PduSink<impl PduObserver>) {
     match payload.transport {
         Transport::Tcp(header) => streams.on_segment(&header, payload.captured, frame, sink),
-        Transport::Dns(receiver) => sink.analysis.on_dns_message(payload.captured, Some(receiver), frame),
+        Transport::Dns(hosts) => sink.analysis.on_dns_message(payload.captured, Some(hosts), frame),
         Transport::Other => {}
     }
 }

@@ -80,6 +80,7 @@ impl StreamTable {
         sink: &mut PduSink<impl PduObserver>,
     ) {
         let tracked = sink.analysis.on_tcp_segment(header, frame);
+        sink.analysis.survey_segment(captured);
         let stream = self
             .streams
             .entry(tracked.stream)

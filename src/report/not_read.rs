@@ -7,6 +7,7 @@ use crate::diagnosis::sentence::{Sentence, say};
 use crate::schema;
 use crate::state::State;
 use crate::state::coverage::{ByteAccount, UnreadBytes, UnreadExample, UnreadReason};
+use crate::state::unidentified::{TlsHint, tls_servers};
 
 /// The entries of [`Report::not_read`](super::Report::not_read).
 pub(crate) fn collect(analysis: &Analysis) -> Vec<NotRead> {
@@ -97,6 +98,7 @@ impl NotReadList<'_> {
         for (reason, unread) in list.account.unread.clone() {
             list.add_unread_bytes(reason, unread);
         }
+        list.add_unidentified_tls();
         list.add_late_segments();
         list.add_oversized_batches();
         list.add_evictions("connections at a time", state.coverage.evicted_connections);
@@ -317,8 +319,44 @@ impl NotReadList<'_> {
         }
     }
 
+    /// Adds the TLS on assumed ports, and on unknown ports of a broker's host. Each of the busiest ports gets an entry.
+    fn add_unidentified_tls(&mut self) {
+        const MAX_PORTS: usize = 5;
+
+        let mut servers = tls_servers(self.state);
+        servers.retain(|server| server.is_unread);
+        for _ in 0..MAX_PORTS {
+            let Some(&busiest) = servers.first() else { return };
+            let port = busiest.address.port();
+            let on_port = servers.iter().filter(|server| server.address.port() == port);
+            let count = on_port.map(|server| u64::from(server.tls.connections())).sum();
+            servers.retain(|server| server.address.port() != port);
+
+            let reason = match busiest.hint {
+                TlsHint::BrokerHost => "A broker runs on that host, and no client was served in readable traffic",
+                _ => "No Kafka message could be read, so ports 9090 to 9098 are assumed to be Kafka's",
+            };
+            let text = say!(
+                "The traffic to {server} is encrypted. {reason}",
+                server = busiest.by_name(self.state),
+                reason
+            );
+            let remedy = format!(
+                "To check these connections, use --port {port}, or kraft.tls.port in Wireshark. To decrypt them, see docs/tls.md"
+            );
+            self.push(NotReadReason::Encrypted, count, text, &remedy);
+        }
+    }
+
     /// Adds the steps back of the clock, and the offset between two clocks.
     fn add_clock_faults(&mut self) {
+        // Without messages and failed connections, no duration is judged.
+        let state = self.state;
+        let has_failures = state.servers.all.values().any(|server| server.down_since.is_some());
+        if self.entries.is_empty() && !state.coverage.has_requests && !has_failures {
+            return;
+        }
+
         let clock = self.state.clock;
         if let Some(steps) = clock.steps_back {
             let how_often = match steps.count {

@@ -3,6 +3,8 @@
 //! The TCP headers say how many bytes were sent, and each message is subtracted when it is read. Whatever remains needs
 //! an explanation, and counts as unrecognized if it has none. So no host can skip bytes unnoticed.
 
+use std::net::SocketAddr;
+
 use super::State;
 use super::connection::Connection;
 use super::coverage::{ByteAccount, ReadProgress, UnreadExample, UnreadReason};
@@ -90,21 +92,25 @@ impl State {
         let mut candidates = [Side::B, Side::A]
             .into_iter()
             .filter(|side| initiator != Some(side.other()));
-        candidates.find(|client| {
-            let address = stream.addresses[client.other() as usize];
-            let port = address.port();
-            let server = self.names.known_host(address.ip()).map(|host| Endpoint { host, port });
-            self.ports.builtin.contains(&port) || server.is_some_and(|server| self.is_known_server(server))
-        })
+        candidates.find(|client| self.is_known_server(stream.addresses[client.other() as usize]))
     }
 
-    /// Whether a server has responded to a Kafka request, or a broker advertises its address.
-    fn is_known_server(&self, server: Endpoint) -> bool {
-        self.servers.get(server).is_kafka
-            || self
-                .advertised
-                .find(server, &self.names)
-                .is_some_and(|broker| broker.is_certain)
+    /// Whether a server has responded to a Kafka request, is advertised by a broker, or is Kafka's according to the user.
+    fn is_known_server(&self, address: SocketAddr) -> bool {
+        let port = address.port();
+        if self.ports.builtin.contains(&port) {
+            return true;
+        }
+        let Some(host) = self.names.known_host(address.ip()) else {
+            return false;
+        };
+        let server = Endpoint { host, port };
+        let is_advertised = self
+            .advertised
+            .find(server, &self.names)
+            .is_some_and(|broker| broker.is_certain);
+        // TLS at an advertised address is reported from the survey.
+        self.servers.get(server).is_kafka || (is_advertised && self.survey.tls.get(&address).is_none())
     }
 
     /// Counts a connection, and each of its defects that may cost any of its bytes. Returns the gravest defect.

@@ -17,6 +17,7 @@ pub(crate) mod group;
 pub(crate) mod latency;
 pub mod occurrences;
 pub(crate) mod partition;
+pub(crate) mod unidentified;
 pub(crate) mod update;
 
 use std::net::SocketAddr;
@@ -45,8 +46,10 @@ use crate::state::cluster::{Cluster, Controllers};
 use crate::state::connection::advertised::AdvertisedListeners;
 use crate::state::connection::copies::{Copies, CopyStatus, SuspectedPdu};
 use crate::state::connection::encrypted::EncryptedClients;
+use crate::state::connection::lookups::Lookups;
 use crate::state::connection::request_ids::RequestIds;
 use crate::state::connection::server::Servers;
+use crate::state::connection::survey::Survey;
 use crate::state::connection::{Activity, Connection, Connections, Requester};
 use crate::state::coverage::Coverage;
 use crate::state::group::rebalance::Rebalances;
@@ -131,6 +134,10 @@ pub struct State {
     pub(crate) clients: Clients,
     /// The clients whose connections cannot be decrypted.
     pub(crate) encrypted: EncryptedClients,
+    /// The connections on which no Kafka message was read.
+    pub(crate) survey: Survey,
+    /// The DNS lookups that fail, until a Kafka request is read.
+    pub(crate) lookups: Lookups,
     /// The consumer groups.
     pub(crate) groups: Groups,
     /// The rebalances of all groups.

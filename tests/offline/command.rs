@@ -368,3 +368,10 @@ fn a_tshark_that_fails_or_stops_early_does_not_replace_the_report() {
         assert!(printed.not_read[0].remedy.contains(expected_text), "{printed}");
     }
 }
+
+#[test]
+fn a_warning_does_not_pass_the_check_without_kafka_messages() {
+    let outcome = wait_for(start(&["--check", "captures/cases/own-service-not-ready.pcap"]));
+    assert!(outcome.stdout.contains("there are warnings"), "{}", outcome.stdout);
+    assert_eq!(outcome.status, 3);
+}

@@ -39,3 +39,4 @@ mod topics;
 mod traffic;
 mod transport;
 mod tshark;
+mod unidentified;

@@ -30,6 +30,8 @@ pub fn frames_in(capture: &[u8]) -> Vec<Frame> {
             DataLink::ETHERNET => packet.data.into_owned(),
             // The header has 20 bytes, and starts with the EtherType.
             DataLink::LINUX_SLL2 => [&[2; 12], &packet.data[..2], &packet.data[20..]].concat(),
+            // The header has 16 bytes, and ends with the EtherType.
+            DataLink::LINUX_SLL => packet.data[2..].to_vec(),
             other => panic!("unsupported link type {other:?}"),
         };
         frames.push((packet.timestamp, bytes));

@@ -69,7 +69,9 @@ fn run(action: Action) -> io::Result<ExitCode> {
     Ok(match report.verdict {
         Verdict::Problems => ExitCode::from(EXIT_PROBLEMS),
         Verdict::Warnings if check == CheckLevel::Strict => ExitCode::from(EXIT_PROBLEMS),
-        Verdict::Ok | Verdict::Warnings if report.not_read.is_empty() => ExitCode::SUCCESS,
+        Verdict::Ok | Verdict::Warnings if report.not_read.is_empty() && report.capture.messages > 0 => {
+            ExitCode::SUCCESS
+        }
         Verdict::Ok | Verdict::Warnings | Verdict::Incomplete | Verdict::NoKafka => ExitCode::from(EXIT_INCOMPLETE),
     })
 }

@@ -8,7 +8,7 @@ use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, Sentence, say};
-use crate::net::ports::{is_common_broker_port, resembles_default_port};
+use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, resembles_default_port};
 use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
 use crate::state::State;
 use crate::state::connection::advertised::AdvertisedBroker;
@@ -45,8 +45,6 @@ rules! {
 /// The minimum number of attempts in that time. Kafka retries within a second; TCP doubles its intervals.
 const REFUSALS: u32 = 8;
 const SYNS: u32 = 4;
-/// The lowest port that Linux gives to clients.
-pub(super) const FIRST_EPHEMERAL_PORT: u16 = 32_768;
 
 /// Checks the TCP handshake.
 pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {

@@ -12,6 +12,7 @@ mod relevance;
 mod suspect;
 mod tls;
 pub(crate) mod unanswered;
+mod unidentified;
 mod waiting;
 
 use crate::checks::context::{Context, EventContext};
@@ -35,6 +36,7 @@ pub(super) static RULES: &[&[&Rule]] = &[
     path::RULES,
     tls::RULES,
     unanswered::RULES,
+    unidentified::RULES,
 ];
 
 /// Checks a response. The first one after ApiVersions and SASL shows that the endpoint works.
@@ -123,4 +125,5 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     closed::at_end(state, out);
     relevance::at_end(state, out);
     unanswered::at_end(state, out);
+    unidentified::at_end(state, out);
 }

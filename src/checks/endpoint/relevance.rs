@@ -4,20 +4,21 @@ use foldhash::HashSet;
 
 use super::addresses::UNKNOWN_HOST;
 use super::closed::CLOSED_EARLY;
-use super::connect::{CANNOT_CONNECT, FIRST_EPHEMERAL_PORT, HANDSHAKE_INCOMPLETE, is_at_pace};
+use super::connect::{CANNOT_CONNECT, HANDSHAKE_INCOMPLETE, is_at_pace};
 use super::foreign::FOREIGN_RESPONSE;
 use super::path::{DATA_UNACKNOWLEDGED, IDLE_CONNECTION_LOST, REQUEST_LOST, TRANSFER_INCOMPLETE};
 use super::tls::HANDSHAKE_FAILED;
 use super::unanswered::{BROKER_HANGS, ENCRYPTED_UNANSWERED, NO_FIRST_RESPONSE};
+use super::unidentified::is_assumed;
 use crate::checks::words::NO_RESPONSE_OUTCOME;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Failure, Persistence};
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::Rule;
-use crate::net::ports::{is_common_broker_port, may_be_typo_of, resembles_default_port};
+use crate::net::ports::{FIRST_EPHEMERAL_PORT, is_common_broker_port, may_be_typo_of, resembles_default_port};
 use crate::state::State;
 use crate::state::connection::server::ServerKind;
-use crate::thresholds::{REPEATED, WRONG_ADDRESS};
+use crate::thresholds::{BRIEF, REPEATED, WRONG_ADDRESS};
 use crate::util::name::Endpoint;
 use crate::util::time::TimeDelta;
 
@@ -64,6 +65,12 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             if episode.grace < TimeDelta::MAX
                 && judge_episode(&mut episode.failure, server, served_hosts.contains(&client_host), state)
             {
+                return true;
+            }
+            if episode.grace < TimeDelta::MAX && is_assumed(server, state) {
+                // A port proves nothing, so this is a warning at most, and only if it lasts.
+                episode.failure.may_be_intended = true;
+                episode.failure.grace = BRIEF;
                 return true;
             }
             // The episode does not count, but its cause is still worth a note.

@@ -2,6 +2,7 @@
 
 use crate::checks::context::{EventContext, NetworkEvent};
 use crate::diagnosis::component::Component;
+use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
@@ -36,8 +37,7 @@ pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
             let remedy = "Compare `security.protocol` and the TLS settings of both sides";
 
             let failure = context.failure(&HANDSHAKE_FAILED).saying(text, remedy);
-            let (cause, remedy) = explain(handshake, context);
-            let cause = TLS_HANDSHAKE_FAILED.says(cause, remedy).once_per(handshake.cause);
+            let cause = cause_of(handshake, context);
             out.failure(context.endpoint(), failure.outcome("TLS failed"))
                 .because(cause);
         }
@@ -65,6 +65,12 @@ fn unreadable(context: &EventContext, has_start: bool, out: &mut Recorder) {
     };
     let finding = TLS_UNREADABLE.says(text, "To decrypt TLS, see docs/tls.md");
     out.report(finding.of(any_client).once_per(context.server));
+}
+
+/// The cause of a handshake that has failed in an event.
+pub(super) fn cause_of(failure: &TlsFailure, context: &EventContext) -> Finding {
+    let (cause, remedy) = explain(failure, context);
+    TLS_HANDSHAKE_FAILED.says(cause, remedy).once_per(failure.cause)
 }
 
 /// The cause, and what to do.

@@ -1,5 +1,5 @@
 /*
- * Reads DNS responses before Wireshark's DNS dissector does: a client that cannot resolve the name of a broker never
+ * Reads DNS messages before Wireshark's DNS dissector does: a client that cannot resolve the name of a broker never
  * connects to it.
  */
 #include "parts.h"
@@ -11,7 +11,8 @@ static dissector_handle_t dns_handle;
 static int
 dissect_dns_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    if (!PINFO_FD_VISITED(pinfo)) {
+    /* An ICMP error only quotes a message. */
+    if (!PINFO_FD_VISITED(pinfo) && !pinfo->flags.in_error_pkt) {
         const kraft_segment message = kraft_segment_of(tvb, NULL);
         const kraft_packet packet = kraft_packet_of(pinfo);
 

@@ -157,7 +157,8 @@ pub(crate) fn first_label(name: &[u8]) -> &[u8] {
     name.split(|byte| *byte == b'.').next().unwrap_or(name)
 }
 
-fn lookup_key(name: &[u8]) -> u64 {
+/// Identifies a host name, whichever search domain follows it.
+pub(super) fn lookup_key(name: &[u8]) -> u64 {
     FixedState::default().hash_one(first_label(name))
 }
 

@@ -6,8 +6,10 @@
 pub(crate) mod advertised;
 pub(crate) mod copies;
 pub(crate) mod encrypted;
+pub(crate) mod lookups;
 pub(crate) mod request_ids;
 pub(crate) mod server;
+pub(crate) mod survey;
 pub(super) mod update_session;
 
 use smallvec::SmallVec;

@@ -1,0 +1,67 @@
+//! Follows the start of a TLS connection that no host dissects, and so has to reassemble its records itself.
+
+use super::framing::{MAX_SIZE, PduLength, Segment};
+use super::recognize::Side;
+use super::tcp::TcpHeader;
+use super::tls::{TlsEvent, TlsReader, record_length, starts_with_record};
+use crate::util::time::Timestamp;
+
+/// Reads TLS records from TCP segments that are complete and in order. Arrays are indexed by the sending [`Side`].
+#[derive(Debug, Default)]
+pub(crate) struct TlsProbe {
+    /// The reader of the complete records.
+    pub(crate) reader: TlsReader,
+    /// The sequence number of the next byte.
+    next_seq: [Option<u32>; 2],
+    /// The start of a record that continues in the next segment.
+    partial: [Vec<u8>; 2],
+}
+
+impl TlsProbe {
+    /// Whether a segment continues the bytes of its sender.
+    pub(crate) fn is_next(&self, header: &TcpHeader, sender: Side) -> bool {
+        self.next_seq[sender as usize].is_none_or(|next| next == header.payload_seq())
+    }
+
+    /// Reads the payload of the next segment. Returns the event that it causes, if any.
+    pub(crate) fn read(
+        &mut self,
+        header: &TcpHeader,
+        payload: &[u8],
+        sender: Side,
+        now: Timestamp,
+    ) -> Option<TlsEvent> {
+        self.next_seq[sender as usize] = Some(header.payload_range().end);
+        let partial = &mut self.partial[sender as usize];
+        partial.extend_from_slice(payload);
+        let event = self.reader.read(&whole_segment(partial), (sender, now), None, false);
+        let rest = incomplete_record(partial);
+        if rest.len() < partial.len() {
+            *partial = rest.to_vec();
+        }
+        event.map(|(_, event)| event)
+    }
+}
+
+const fn whole_segment(captured: &[u8]) -> Segment<'_> {
+    Segment {
+        captured,
+        length: captured.len() as u32,
+        sequence: None,
+        max_size: MAX_SIZE,
+    }
+}
+
+/// The start of a record after the complete ones. It is empty if the bytes there are not TLS.
+fn incomplete_record(mut bytes: &[u8]) -> &[u8] {
+    while let PduLength::Known(length) = record_length(&whole_segment(bytes)) {
+        if !starts_with_record(bytes) {
+            return &[];
+        }
+        let Some(rest) = bytes.get(length as usize..) else {
+            break;
+        };
+        bytes = rest;
+    }
+    bytes
+}

@@ -1,0 +1,266 @@
+//! A survey of the connections on which no Kafka message is read: which fail, and which carry TLS or another protocol.
+//!
+//! Only the end of the capture shows whether they matter. Until then, they get no names and no episodes, so that other
+//! traffic cannot evict Kafka's.
+
+use std::net::{IpAddr, SocketAddr};
+
+use crate::net::ports::{ASSUMED_PORTS, FIRST_EPHEMERAL_PORT, Ports, is_well_known_port, resembles_default_port};
+use crate::net::proxy;
+use crate::net::recognize::Side;
+use crate::net::streams::{TcpStream, TrackedSegment};
+use crate::net::tcp::{TcpEvent, TcpHeader};
+use crate::net::tls::{TlsEvent, TlsFailure, starts_with_application_data, starts_with_client_hello};
+use crate::net::tls_probe::TlsProbe;
+use crate::state::occurrences::Occurrences;
+use crate::util::bounded::BoundedMap;
+use crate::util::pdu::FrameRef;
+
+/// The maximum number of servers that are stored, and of pairs of a client's host and a server.
+const MAX_SERVERS: usize = 10_000;
+/// The maximum number of TLS handshakes that are followed at a time.
+const MAX_PROBES: usize = 256;
+
+/// A client's host, and a server.
+pub(crate) type ClientAndServer = (IpAddr, SocketAddr);
+
+/// A segment, and its connection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SurveyedSegment<'a> {
+    /// The TCP header.
+    pub(crate) header: &'a TcpHeader,
+    /// The captured payload.
+    pub(crate) captured: &'a [u8],
+    /// The place of the segment in its connection.
+    pub(crate) tracked: &'a TrackedSegment,
+    /// The connection after the segment.
+    pub(crate) stream: &'a TcpStream,
+}
+
+/// The TLS connections to a server that offer no other protocol (ALPN).
+#[derive(Debug)]
+pub(crate) struct TlsServer {
+    /// The host of the first client.
+    pub(crate) client: IpAddr,
+    /// The first server name in a ClientHello (SNI).
+    pub(crate) name: Option<Box<str>>,
+    /// The first frame that shows TLS.
+    pub(crate) first: FrameRef,
+    /// The number of connections whose ClientHello was read.
+    pub(crate) handshakes: u32,
+    /// The number of connections with application data.
+    pub(crate) with_data: u32,
+}
+
+impl TlsServer {
+    /// The least number of connections.
+    pub(crate) fn connections(&self) -> u32 {
+        self.handshakes.max(self.with_data)
+    }
+}
+
+/// The TLS handshakes that have failed since the last one succeeded.
+#[derive(Debug)]
+pub(crate) struct FailedHandshakes {
+    /// The failures.
+    pub(crate) attempts: Occurrences,
+    /// The last rejection. `None` if the connection has ended without a response to its ClientHello.
+    pub(crate) rejection: Option<TlsFailure>,
+}
+
+/// The results of the survey.
+#[derive(Debug, Default)]
+pub(crate) struct Survey {
+    /// The SYNs since the last response of the server.
+    pub(crate) ignored: BoundedMap<ClientAndServer, Occurrences, MAX_SERVERS>,
+    /// The refused connections since the last accepted one.
+    pub(crate) refused: BoundedMap<ClientAndServer, Occurrences, MAX_SERVERS>,
+    /// The failed TLS handshakes.
+    pub(crate) handshakes: BoundedMap<ClientAndServer, FailedHandshakes, MAX_PROBES>,
+    /// The servers of TLS connections.
+    pub(crate) tls: BoundedMap<SocketAddr, TlsServer, MAX_SERVERS>,
+    /// The servers for which content or ALPN has shown another protocol.
+    foreign: BoundedMap<SocketAddr, (), MAX_SERVERS>,
+    /// The TLS connections that have not had application data yet, by the index of their stream.
+    probes: BoundedMap<u32, TlsProbe, MAX_PROBES>,
+    /// Whether the current frame has begun a series, and so may become the evidence of an entry.
+    pub(crate) has_new_evidence: bool,
+}
+
+impl Survey {
+    /// Whether a server speaks another protocol. Somebody may also try curl on a port that Kafka's clients use.
+    pub(crate) fn is_foreign(&self, server: SocketAddr) -> bool {
+        self.foreign.get(&server).is_some() && self.tls.get(&server).is_none_or(|tls| tls.handshakes == 0)
+    }
+
+    /// Forgets the TLS of a stream's server, because a host dissects it, and the checks know more.
+    pub(crate) fn on_dissected(&mut self, index: u32, stream: &TcpStream) {
+        self.probes.remove(&index);
+        for address in &stream.addresses {
+            self.tls.remove(address);
+        }
+    }
+
+    /// Processes a segment. Returns whether its connection can show nothing more.
+    pub(crate) fn on_segment(&mut self, segment: &SurveyedSegment, ports: &Ports) -> bool {
+        let ends = ends_of(segment.stream, ports);
+        let tracked = segment.tracked;
+        self.count_attempt(segment, ends);
+
+        let has_payload = segment.header.length > 0 && !segment.header.is_rst && !tracked.is_repeated();
+        if has_payload && self.on_payload(segment, ends) {
+            return true;
+        }
+        if tracked.analysis.event == Some(TcpEvent::Closed) {
+            self.on_close(segment, ends);
+            return true;
+        }
+        false
+    }
+
+    /// Counts the attempts to connect that fail.
+    fn count_attempt(&mut self, segment: &SurveyedSegment, ends: ClientAndServer) {
+        let series = match segment.tracked.analysis.event {
+            Some(TcpEvent::Syn | TcpEvent::SynRetransmitted) => &mut self.ignored,
+            Some(TcpEvent::Refused) => {
+                self.ignored.remove(&ends);
+                &mut self.refused
+            }
+            // In a capture of one direction, only the client's ACK shows that the server has accepted.
+            _ if segment.header.ack.is_some() && !segment.header.is_rst => {
+                self.ignored.remove(&ends);
+                self.refused.remove(&ends);
+                return;
+            }
+            _ => return,
+        };
+        let earlier = series.get(&ends).copied();
+        series.insert(ends, Occurrences::after(earlier, segment.tracked.frame));
+        self.has_new_evidence |= earlier.is_none();
+    }
+
+    /// Processes new payload. Returns whether the protocol of the connection is settled.
+    fn on_payload(&mut self, segment: &SurveyedSegment, ends: ClientAndServer) -> bool {
+        let SurveyedSegment { header, tracked, .. } = segment;
+        let payload = &segment.captured[proxy::header_length(segment.captured) as usize..];
+        let probe = match self.probes.remove(&tracked.stream) {
+            None if starts_with_client_hello(payload) => Some(TlsProbe::default()),
+            probe => probe.filter(|probe| probe.is_next(header, tracked.sender)),
+        };
+        let is_complete = segment.captured.len() == header.length as usize && !tracked.analysis.follows_gap();
+        if let (Some(probe), true) = (probe, is_complete) {
+            return self.follow_handshake(probe, payload, segment, ends);
+        }
+
+        // Without the whole handshake, a record of application data is all that can be recognized.
+        if starts_with_application_data(payload) {
+            self.tls_server(ends, tracked.frame).with_data += 1;
+            return true;
+        }
+        let is_first = segment.stream.tcp.first_byte(tracked.sender) == Some(header.payload_seq());
+        if is_first && starts_with_text(payload) {
+            let (_, server) = ends;
+            self.foreign.insert(server, ());
+        }
+        is_first && !header.is_tls && header.proxy_header == 0
+    }
+
+    /// Passes payload to the probe of its connection, and keeps the probe. Returns true instead if it is done.
+    fn follow_handshake(
+        &mut self,
+        mut probe: TlsProbe,
+        payload: &[u8],
+        segment: &SurveyedSegment,
+        ends: ClientAndServer,
+    ) -> bool {
+        let at = segment.tracked.frame;
+        let had_client_hello = probe.reader.has_started();
+        match probe.read(segment.header, payload, segment.tracked.sender, at.time) {
+            Some(TlsEvent::Established) => _ = self.handshakes.remove(&ends),
+            Some(TlsEvent::Failed(rejection)) => {
+                self.count_failed_handshake(ends, Some(rejection), at);
+                return true;
+            }
+            // The reader only stops without an event because of ALPN.
+            _ if !probe.reader.needs_more() => {
+                let (_, server) = ends;
+                self.foreign.insert(server, ());
+                return true;
+            }
+            _ => {}
+        }
+
+        if let Some(session) = probe.reader.session() {
+            let server = self.tls_server(ends, at);
+            if !had_client_hello {
+                server.handshakes += 1;
+                server.name = server.name.take().or_else(|| session.host.clone());
+            }
+            if session.may_hide_messages() {
+                server.with_data += 1;
+                return true;
+            }
+        }
+        self.probes.insert(segment.tracked.stream, probe);
+        false
+    }
+
+    fn on_close(&mut self, segment: &SurveyedSegment, ends: ClientAndServer) {
+        let Some(mut probe) = self.probes.remove(&segment.tracked.stream) else {
+            return;
+        };
+        let gaps = segment.stream.gaps();
+        if gaps.missing_places > 0 || gaps.captured_sides != [true; 2] || segment.tracked.analysis.follows_gap() {
+            return;
+        }
+        let is_unanswered = probe
+            .reader
+            .session()
+            .is_some_and(|session| session.hello_latency.is_none());
+        if let Some((_, TlsEvent::Failed(rejection))) = probe.reader.on_close() {
+            self.count_failed_handshake(ends, Some(rejection), segment.tracked.frame);
+        } else if is_unanswered {
+            self.count_failed_handshake(ends, None, segment.tracked.frame);
+        }
+    }
+
+    fn count_failed_handshake(&mut self, ends: ClientAndServer, rejection: Option<TlsFailure>, at: FrameRef) {
+        let earlier = self.handshakes.get(&ends).map(|failed| failed.attempts);
+        let attempts = Occurrences::after(earlier, at);
+        self.handshakes.insert(ends, FailedHandshakes { attempts, rejection });
+        self.has_new_evidence |= earlier.is_none();
+    }
+
+    fn tls_server(&mut self, (client, server): ClientAndServer, at: FrameRef) -> &mut TlsServer {
+        self.has_new_evidence |= self.tls.get(&server).is_none();
+        self.tls.get_or_insert_with(server, || TlsServer {
+            client,
+            name: None,
+            first: at,
+            handshakes: 0,
+            with_data: 0,
+        })
+    }
+}
+
+/// The ends of a connection. Without its handshake, the server has a port like Kafka's, or else the lower one.
+fn ends_of(stream: &TcpStream, ports: &Ports) -> ClientAndServer {
+    let route = stream.route(Side::A);
+    let [lower, higher] = route.ports;
+    let client = match route.client(ports) {
+        Some(client) => client,
+        None if ASSUMED_PORTS.contains(&higher) && !is_well_known_port(lower) => Side::A,
+        None if resembles_default_port(higher) && lower >= FIRST_EPHEMERAL_PORT => Side::A,
+        None => Side::B,
+    };
+    (
+        stream.addresses[client as usize].ip(),
+        stream.addresses[client.other() as usize],
+    )
+}
+
+/// Whether a payload starts with text, as HTTP does. Kafka's size prefix and a TLS record never do.
+fn starts_with_text(payload: &[u8]) -> bool {
+    let start = payload.first_chunk::<4>();
+    start.is_some_and(|start| start.iter().all(|byte| matches!(byte, b' '..=b'~')))
+}

@@ -1,0 +1,132 @@
+//! Which servers of the [survey](super::connection::survey) may be Kafka's, given the rest of the capture.
+
+use std::cmp::Reverse;
+use std::net::SocketAddr;
+
+use foldhash::HashSet;
+
+use crate::facts::client::is_node_client_id;
+use crate::net::ports::{ASSUMED_PORTS, is_well_known_port};
+use crate::state::State;
+use crate::state::connection::Requester;
+use crate::state::connection::survey::TlsServer;
+use crate::util::name::{Endpoint, Name, NameKind};
+
+/// The reason why the TLS of a server may carry Kafka.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TlsHint {
+    /// No Kafka request was read, and the port is one of the [`ASSUMED_PORTS`].
+    AssumedPort,
+    /// A broker runs on the same host.
+    BrokerHost,
+    /// No Kafka request was read, so any server may be the one.
+    NoKafka,
+}
+
+/// A server whose TLS no host has dissected, and may carry Kafka.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct UnidentifiedTls<'a> {
+    /// The address of the server.
+    pub(crate) address: SocketAddr,
+    /// The connections to the server.
+    pub(crate) tls: &'a TlsServer,
+    /// Why they may carry Kafka.
+    pub(crate) hint: TlsHint,
+    /// Whether they likely hide Kafka traffic, so that the capture was not read in full.
+    pub(crate) is_unread: bool,
+}
+
+impl UnidentifiedTls<'_> {
+    /// The server, by the name that its clients use if that is known.
+    pub(crate) fn by_name(&self, state: &State) -> Endpoint {
+        let mut server = state.names.endpoint(self.address);
+        if let Some(name) = &self.tls.name {
+            server.host = state.names.intern(NameKind::Host, name.as_bytes());
+        }
+        server
+    }
+}
+
+/// Whether a server is assumed to be Kafka's only because of its port, in a capture without a readable request.
+pub(crate) fn has_assumed_port(server: SocketAddr, state: &State) -> bool {
+    !state.coverage.has_requests && ASSUMED_PORTS.contains(&server.port()) && !state.survey.is_foreign(server)
+}
+
+/// Whether a server may be the one that the user looks for, in a capture without a readable request. Kafka may be
+/// behind port 443, too, but hardly if encrypted Kafka was found elsewhere.
+pub(crate) fn may_be_sought(server: SocketAddr, state: &State) -> bool {
+    let is_beside_kafka = is_well_known_port(server.port()) && !state.encrypted.servers.is_empty();
+    !state.coverage.has_requests && !is_beside_kafka && !state.survey.is_foreign(server)
+}
+
+/// The servers whose TLS may carry Kafka, starting with the one that has the most connections.
+pub(crate) fn tls_servers(state: &State) -> Vec<UnidentifiedTls<'_>> {
+    let mut servers = Vec::new();
+    if state.survey.tls.is_empty() {
+        return servers;
+    }
+    let broker_hosts = broker_hosts(state);
+    let has_clients = has_readable_clients(state);
+    for (address, tls) in state.survey.tls.iter() {
+        let Some(hint) = hint_for(address, tls, &broker_hosts, state) else {
+            continue;
+        };
+        let is_unread = match hint {
+            TlsHint::AssumedPort => tls.with_data > 0,
+            TlsHint::BrokerHost => !has_clients,
+            TlsHint::NoKafka => false,
+        };
+        servers.push(UnidentifiedTls {
+            address,
+            tls,
+            hint,
+            is_unread,
+        });
+    }
+    servers.sort_by_key(|server| (Reverse(server.tls.connections()), server.tls.first.frame));
+    servers
+}
+
+/// Why the TLS of a server may carry Kafka. Returns `None` if it does not, or if the server is known as Kafka anyway.
+fn hint_for(address: SocketAddr, tls: &TlsServer, broker_hosts: &HashSet<Name>, state: &State) -> Option<TlsHint> {
+    let host = state.names.known_host(address.ip());
+    let port = address.port();
+    let is_known = host.is_some_and(|host| state.servers.get(Endpoint { host, port }).is_kafka);
+    if is_known || tls.connections() == 0 || state.survey.is_foreign(address) {
+        None
+    } else if has_assumed_port(address, state) {
+        Some(TlsHint::AssumedPort)
+    } else if !is_well_known_port(port) && host.is_some_and(|host| broker_hosts.contains(&host)) {
+        Some(TlsHint::BrokerHost)
+    } else if may_be_sought(address, state) && (tls.handshakes > 0 || !is_well_known_port(port)) {
+        Some(TlsHint::NoKafka)
+    } else {
+        None
+    }
+}
+
+/// The hosts that serve clients, are advertised, or send the requests of a broker.
+fn broker_hosts(state: &State) -> HashSet<Name> {
+    let mut hosts = HashSet::default();
+    let serving = state.servers.all.iter().filter(|(_, server)| server.is_broker);
+    hosts.extend(serving.map(|(address, _)| address.host));
+    hosts.extend(state.advertised.all().map(|(address, _)| address.host));
+    hosts.extend(state.processes.newest().map(|(_, process)| process.listener.host));
+    for connection in state.connections() {
+        let Some(client) = connection.client else { continue };
+        if matches!(connection.requesters.last(), Some(Requester::Broker(_))) || connection.is_follower(&state.names) {
+            hosts.insert(connection.endpoints[client as usize].host);
+        }
+    }
+    hosts
+}
+
+/// Whether readable messages show a client at work that is neither a broker nor a controller.
+fn has_readable_clients(state: &State) -> bool {
+    let is_node = |id| {
+        let id = state.names.bytes(id);
+        !id.is_empty() && is_node_client_id(&id)
+    };
+    let mut clients = state.clients.all.iter().filter(|(key, _)| !key.id.is_some_and(is_node));
+    clients.any(|(_, client)| client.is_served || state.activity_of(client).next().is_some())
+}
