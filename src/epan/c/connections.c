@@ -213,6 +213,8 @@ kraft_report_frame(packet_info *pinfo)
     kraft_on_frame(kraft_frame_of(pinfo), kraft_nanoseconds(&pinfo->abs_ts), kraft_nanoseconds(&pinfo->rel_ts));
 }
 
+static kraft_reclaimer reclaim_conversation;
+
 /* Passes a segment to Rust. `ip` is what the IP dissector passes to the protocol above it, or NULL. */
 static void
 report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, void *ip)
@@ -232,7 +234,7 @@ report_tcp_segment(tvbuff_t *tvb, packet_info *pinfo, void *ip)
     if (hint == KRAFT_MAY_OPEN)
         kraft_enable_postdissector();
     else if (hint == KRAFT_RESUMES)
-        kraft_reclaim_conversation(pinfo, tvb_get_ntohs(tvb, 0), tvb_get_ntohs(tvb, 2));
+        reclaim_conversation(pinfo, tvb_get_ntohs(tvb, 0), tvb_get_ntohs(tvb, 2));
 }
 
 /* Wireshark's TCP dissector. */
@@ -251,10 +253,11 @@ dissect_tcp_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data
 
 /* Called in the handoff, after TCP has registered itself. */
 void
-kraft_register_tcp(dissector_t postdissector)
+kraft_register_tcp(dissector_t postdissector, kraft_reclaimer reclaimer)
 {
     dissector_table_t protocols = find_dissector_table("ip.proto");
 
+    reclaim_conversation = reclaimer;
     postdissector_handle = create_dissector_handle(postdissector, proto_kraft_gate);
     tcp_handle = protocols ? dissector_get_uint_handle(protocols, IP_PROTO_TCP) : NULL;
     if (tcp_handle)

@@ -107,7 +107,8 @@ void kraft_fill_connection(kraft_pdu *pdu);
 void kraft_enable_postdissector(void);
 void kraft_clear_connection_cache(void);
 void kraft_report_frame(packet_info *pinfo);
-void kraft_register_tcp(dissector_t postdissector);
+typedef void (*kraft_reclaimer)(packet_info *pinfo, guint16 source_port, guint16 destination_port);
+void kraft_register_tcp(dissector_t postdissector, kraft_reclaimer reclaimer);
 
 /* tls.c: finds out why TLS handshakes fail */
 void kraft_register_tls(void);

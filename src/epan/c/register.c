@@ -39,7 +39,7 @@ kraft_register_handoff(void)
     kraft_register_dissectors();
     kraft_register_tls();
     kraft_register_dns();
-    kraft_register_tcp(kraft_postdissect_frame);
+    kraft_register_tcp(kraft_postdissect_frame, kraft_reclaim_conversation);
     kraft_register_formats();
     register_init_routine(on_file_open);
     stats_tree_register_plugin("kraft", "kraft", "Kafka KRaft", TL_REQUIRES_NOTHING, kraft_tree_packet, kraft_tree_init,
