@@ -35,7 +35,7 @@ impl CorrelationIdPrefix {
 }
 
 /// A request and the data that is needed to interpret its response.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Exchange<F> {
     /// The PDU of the request.
     pub(crate) request: PduId,
@@ -70,8 +70,11 @@ struct LastResponse {
 /// The requests on one connection that have no response yet.
 #[derive(Debug)]
 pub(crate) struct InFlightRequests<F> {
-    /// Sorted by correlation id, then in capture order.
-    pending: BTreeMap<(i32, PduId), Exchange<F>>,
+    /// Sorted by correlation id, then in capture order. The values are boxed, because a node has room for eleven, and
+    /// most connections have one.
+    pending: BTreeMap<(i32, PduId), Box<Exchange<F>>>,
+    /// The memory of the last request that has got its response, for the next one.
+    spare: Option<Box<Exchange<F>>>,
     last_response: Option<LastResponse>,
 }
 
@@ -79,15 +82,18 @@ impl<F> Default for InFlightRequests<F> {
     fn default() -> Self {
         InFlightRequests {
             pending: BTreeMap::new(),
+            spare: None,
             last_response: None,
         }
     }
 }
 
-impl<F> InFlightRequests<F> {
+impl<F: Default> InFlightRequests<F> {
     /// Adds a request that expects a response.
     pub(crate) fn add_request(&mut self, correlation_id: i32, exchange: Exchange<F>) {
-        self.pending.insert((correlation_id, exchange.request), exchange);
+        let mut stored = self.spare.take().unwrap_or_default();
+        *stored = exchange;
+        self.pending.insert((correlation_id, stored.request), stored);
     }
 
     /// The pending requests with this correlation id, in capture order, starting at `first`.
@@ -120,7 +126,9 @@ impl<F> InFlightRequests<F> {
         time: Timestamp,
     ) -> Option<Exchange<F>> {
         let newest_request = self.last_response.map_or(PduId(0), |last| last.newest_request);
-        let exchange = self.remove_request(correlation_id, newest_request)?;
+        let mut stored = self.remove_request(correlation_id, newest_request)?;
+        let exchange = std::mem::take(&mut *stored);
+        self.spare = Some(stored);
         self.last_response = Some(LastResponse {
             correlation_id,
             newest_request: newest_request.max(exchange.request),
@@ -131,7 +139,7 @@ impl<F> InFlightRequests<F> {
     }
 
     /// Removes the first request with this correlation id from `first` on, or else the last one before `first`.
-    fn remove_request(&mut self, correlation_id: i32, first: PduId) -> Option<Exchange<F>> {
+    fn remove_request(&mut self, correlation_id: i32, first: PduId) -> Option<Box<Exchange<F>>> {
         // Fast path: nearly always, the response belongs to the first entry.
         let entry = self.pending.first_entry()?;
         let (entry_id, entry_request) = *entry.key();
@@ -162,7 +170,7 @@ impl<F> InFlightRequests<F> {
     /// `None` if no request is pending, apart from skipped ones and those with a repeated id.
     pub(crate) fn next_expected(&self) -> Option<&Exchange<F>> {
         let Some(last) = self.last_response else {
-            return self.pending.values().next();
+            return self.first();
         };
 
         let mut higher_ids = self.pending.range((last.correlation_id, PduId(u32::MAX))..);
@@ -194,7 +202,7 @@ impl<F> InFlightRequests<F> {
 
     /// The pending request with the lowest correlation id. Clients count upwards, so it is usually the oldest one.
     pub(crate) fn first(&self) -> Option<&Exchange<F>> {
-        self.pending.values().next()
+        self.pending.values().next().map(Box::as_ref)
     }
 
     /// The correlation id of the last response that matched a request, if there was one.
@@ -241,8 +249,9 @@ impl<F> InFlightRequests<F> {
         }
     }
 
-    /// Frees the node that an empty map keeps for the next request.
+    /// Frees the memory that is kept for the next request.
     pub(crate) fn shrink(&mut self) {
+        self.spare = None;
         if self.is_empty() {
             self.pending = BTreeMap::new();
         }

@@ -170,7 +170,7 @@ pub(crate) fn is_kerberos_token(captured: &[u8]) -> bool {
     const KERBEROS_OID: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
     // The size prefix, the tag, and the length in one of the forms of DER.
     match captured.get(4..) {
-        Some([0x60, 0..0x80, rest @ ..] | [0x60, 0x81, _, rest @ ..] | [0x60, 0x82, _, _, rest @ ..]) => {
+        Some([0x60, 0..=0x7f, rest @ ..] | [0x60, 0x81, _, rest @ ..] | [0x60, 0x82, _, _, rest @ ..]) => {
             rest.starts_with(KERBEROS_OID)
         }
         _ => false,

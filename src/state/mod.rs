@@ -208,7 +208,7 @@ impl State {
             }
             None => Connection::new([Endpoint::UNKNOWN; 2], false),
         };
-        ConnectionId(self.connections.all.push(connection))
+        ConnectionId(self.connections.all.push(Box::new(connection)))
     }
 
     /// The connection with this id. For an evicted connection, this is a closed stand-in.
@@ -238,7 +238,8 @@ impl State {
 
     /// All connections that were not evicted, except copies.
     pub(crate) fn connections(&self) -> impl Iterator<Item = &Connection> {
-        self.connections.all.values().filter(|connection| !connection.is_copy())
+        let all = self.connections.all.values().map(Box::as_ref);
+        all.filter(|connection| !connection.is_copy())
     }
 
     /// Returns `server` with the host name from the client's SNI, or unchanged if there is none.
@@ -274,7 +275,7 @@ impl State {
 
         let client = self.clients.all.entry(key);
         if client.connections.len() == client::MAX_CONNECTIONS {
-            let is_closed = |id: &ConnectionId| self.connections.all.get(id.0).is_none_or(Connection::is_closed);
+            let is_closed = |id: &ConnectionId| self.connections.get(*id).is_closed();
             let oldest_closed = client.connections.iter().rposition(is_closed);
             let oldest = client.connections.len() - 1;
             client.connections.remove(oldest_closed.unwrap_or(oldest));
@@ -417,7 +418,7 @@ impl State {
                 repeats.is_duplicate = true;
                 repeats.client = original.client;
                 repeats.expected_client = original.expected_client;
-                ConnectionId(self.connections.all.push(repeats))
+                ConnectionId(self.connections.all.push(Box::new(repeats)))
             }
         };
         self.connection_mut(id).repeats = Some(repeats);

@@ -79,7 +79,7 @@ impl<T> NumberedList<T> {
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(u32, &mut T) -> bool) {
         let next_number = self.next_number();
         self.retained.retain_mut(|(number, value)| keep(*number, value));
-        // Doubling the capacity would waste too much memory: a connection has more than a kilobyte.
+        // Doubling the capacity would waste too much memory: a TCP stream has some hundred bytes.
         self.retained.reserve_exact(self.recent.len().min(MAX_RESERVED));
         for (number, mut value) in (self.first_recent..).zip(self.recent.drain(..)) {
             if keep(number, &mut value) {

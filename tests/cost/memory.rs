@@ -159,12 +159,13 @@ fn the_number_of_pending_requests_is_limited() {
 fn incomplete_large_messages_are_evicted_and_the_report_says_so() {
     const SEGMENT: usize = 60_000;
     const SEGMENTS: u32 = 150;
-    let mut connections: Vec<Connection> = (0..40)
-        .map(|index| Connection::midstream(40_000 + index, 9092))
-        .collect();
+    let mut connections = Vec::new();
     let mut first = [&(SEGMENT as u32 * SEGMENTS - 4).to_be_bytes(), &request(1)[4..]].concat();
     first.resize(SEGMENT, 0);
     let (report, megabytes) = measure_rounds(40 * SEGMENTS, |capture, number| {
+        if number < 40 {
+            connections.push(capture.open(40_000 + number as u16, 9092));
+        }
         let bytes = if number < 40 { &first[..] } else { &[0; SEGMENT] };
         capture.send(&mut connections[number as usize % 40], End::Client, bytes);
     });

@@ -203,7 +203,7 @@ fn a_configured_port_is_treated_as_a_kafka_port() {
             .map(|entry| entry.rule.to_string())
             .collect()
     };
-    assert_eq!(rules(Reader::new()), [""; 0]);
+    assert_eq!(rules(Reader::new()), ["cannot_connect"]);
     assert_eq!(rules(Reader::new().port(7000)), ["no_broker_found"]);
     assert_eq!(rules(Reader::new().controller_port(7000)).len(), 1);
 }

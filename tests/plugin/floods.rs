@@ -5,6 +5,7 @@ use std::time::Duration;
 use etherparse::PacketBuilder;
 use pcap_file::pcap::{PcapPacket, PcapWriter};
 
+use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::floods::{BEFORE_LISTENERS_V4, FLOODS, SIZE, flood, with_size_prefix};
 use crate::support::tshark::tshark;
 
@@ -47,14 +48,12 @@ fn messages_full_of_values_do_not_trigger_dissector_bugs() {
 #[test]
 fn a_message_of_100_mib_is_reassembled_and_shown() {
     let payload = flood(BEFORE_LISTENERS_V4, "01 01 0000 0000 02 00 00 01 00", SIZE);
-    let mut file = PcapWriter::new(Vec::new()).expect("writing to a Vec cannot fail");
-    let mut next = 1;
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(50_000, 9093);
     for part in payload.chunks(SEGMENT_LEN) {
-        file.write_packet(&segment((50_000, 9093), (next, 1), part))
-            .expect("writing to a Vec cannot fail");
-        next += part.len() as u32;
+        writer.send(&mut connection, End::Client, part);
     }
-    let file = tshark().write("flood.pcap", &file.into_writer());
+    let file = tshark().write("flood.pcap", &writer.finish());
     let options = [
         "-Y",
         "kraft",

@@ -317,6 +317,9 @@ fn is_in_plugin(line: &str) -> bool {
 }
 
 /// Sums the bytes that the plugin allocated and that were not freed at exit, according to valgrind's output.
+///
+/// Decoding plans do not count. Each is made once for the process, and the search for a message after a reset tries
+/// message types that the capture does not have.
 fn unfreed_bytes(stderr: &str) -> u64 {
     let lines: Vec<&str> = stderr
         .lines()
@@ -325,6 +328,7 @@ fn unfreed_bytes(stderr: &str) -> u64 {
     let records = lines.split(|line| line.trim().is_empty() || line.starts_with("=="));
     let plugin_records = records.filter(|record| record.iter().any(|line| is_in_plugin(line)));
     plugin_records
+        .filter(|record| !record.iter().any(|line| line.contains("kraft::decode::plan::")))
         .filter_map(|record| {
             let head = record
                 .iter()

@@ -619,8 +619,8 @@ impl Connection {
 /// All connections.
 #[derive(Debug)]
 pub(crate) struct Connections {
-    /// The connections, by id.
-    pub(crate) all: NumberedList<Connection>,
+    /// The connections, by id. Each has more than a kilobyte, so the spare capacity of the list must not.
+    pub(crate) all: NumberedList<Box<Connection>>,
     /// The stand-in for any evicted connection: closed, and with nothing else known.
     pub(crate) evicted: Connection,
 }
@@ -628,7 +628,7 @@ pub(crate) struct Connections {
 impl Connections {
     /// The connection with this id, or the stand-in if it was evicted.
     pub(super) fn get(&self, id: ConnectionId) -> &Connection {
-        self.all.get(id.0).unwrap_or(&self.evicted)
+        self.all.get(id.0).map_or(&self.evicted, Box::as_ref)
     }
 }
 
