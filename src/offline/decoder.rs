@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use super::guess::{self, PREFIX_LENGTH};
 use crate::analysis::{Analysis, Pass, Pdu, Summary};
 use crate::bytes::expert::Severity;
-use crate::bytes::tape::{ByteRange, Tape, TapeEvent};
+use crate::bytes::tape::{ByteRange, FieldValue, Tape, TapeEvent, payload};
 use crate::decode::message::RecordsWanted;
 use crate::decode::sasl;
 use crate::diagnosis::engine::Engine;
@@ -16,10 +16,15 @@ use crate::net::recognize::Side;
 use crate::schema::{self, APIS, header};
 use crate::util::name::{Endpoint, NameKind};
 use crate::util::pdu::{ConnectionId, FrameRef};
+use crate::util::text::is_plausible_name;
 use crate::util::time::Timestamp;
 
 const CLIENT: Side = Side::A;
 const SERVER: Side = Side::B;
+
+/// The memory in bytes that the trees may take for each byte of the input, and for the smallest input.
+const TREE_BYTES_PER_BYTE: usize = 24;
+const MIN_TREE_BUDGET: usize = 24 << 20;
 
 /// Decodes and checks requests, and the responses that follow them, with or without their size prefixes. For a response
 /// without its request, use a [`Decoder`].
@@ -101,8 +106,8 @@ impl Decoder {
 
     /// Decodes and checks all messages in `bytes`, including the checksums and the records of their batches.
     ///
-    /// The trees have at most about a million fields. Messages after that limit are not decoded, and the result is
-    /// then [`Incomplete`](crate::Validity::Incomplete).
+    /// The trees have at most about 100,000 fields for each megabyte of the input, and a million in total. Messages after
+    /// that limit are not decoded, and the result is then [`Incomplete`](crate::Validity::Incomplete).
     pub fn decode(&self, bytes: &[u8]) -> Decoded {
         let mut conversation = PastedConversation::new(*self, bytes);
         let mut messages = Vec::new();
@@ -176,7 +181,10 @@ impl PastedConversation {
             tape: Tape::new(),
             frame: 0,
             expects_tokens: false,
-            budget: TREE_BUDGET,
+            budget: input
+                .len()
+                .saturating_mul(TREE_BYTES_PER_BYTE)
+                .clamp(MIN_TREE_BUDGET, TREE_BUDGET),
         }
     }
 
@@ -297,7 +305,7 @@ impl PastedConversation {
         self.analysis.engine = Engine::default();
         self.analysis.engine.skips_report = true;
         let summary = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
-        hide_undecoded(&mut self.tape);
+        hide_foreign_bytes(&mut self.tape, bytes);
 
         if let (NextMessage::Request, Some((key, version))) = (next, summary.api) {
             self.expects_tokens = schema::api(key).is_some_and(|api| api.quirks.raw_tokens_follow.contains(version));
@@ -387,19 +395,30 @@ impl PastedConversation {
     }
 }
 
-/// Hides the bytes that were not decoded. If the start or the size of a message is wrong, they are those of another
-/// message, which may have a password.
-fn hide_undecoded(tape: &mut Tape) {
-    for position in 0..tape.len() {
-        if matches!(
-            tape.events()[position],
+/// Hides the bytes that were not decoded, and in a damaged message also the strings that extend over binary data. If the
+/// start or the size of a message is wrong, they are those of another message, which may have a password.
+fn hide_foreign_bytes(tape: &mut Tape, pdu: &[u8]) {
+    let is_damaged = tape.stop().is_some() || tape.faults().next().is_some();
+    let mut position = 0;
+    while let Some(&event) = tape.events().get(position) {
+        match event {
             TapeEvent::Leaf {
                 field: header::UNDECODED,
                 ..
+            } => tape.hide(position),
+            TapeEvent::Leaf {
+                at,
+                len,
+                value: FieldValue::Text { prefix },
+                ..
+            } if is_damaged && !is_plausible_name(payload(pdu, at, len, prefix)) => tape.hide(position),
+            // Batches hide their own secrets, and their offsets may refer to a buffer.
+            TapeEvent::Open { field, events, .. } if header::is_record_structure(field.message) => {
+                position += events as usize - 1;
             }
-        ) {
-            tape.hide(position);
+            _ => {}
         }
+        position += 1;
     }
 }
 

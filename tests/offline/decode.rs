@@ -8,7 +8,7 @@ use kraft::{DecodedKind, Decoder, Reader, Validity};
 
 use super::command::{Outcome, start, wait_for};
 use crate::decoder::specification::{REQUEST, RESPONSE, bytes, request_tree, response_tree};
-use crate::support::batches::{batch, batch_with_payload, record};
+use crate::support::batches::{batch, batch_with_payload, keyed_record, record};
 use crate::support::captured::captured_pdus;
 use crate::support::floods::with_size_prefix;
 
@@ -101,7 +101,36 @@ fn a_star_in_a_dump_repeats_a_row() {
             .starts_with("ApiVersionsRequest message v0 [0x0000, 64B]"),
         "{outcome:?}"
     );
-    assert_eq!(run(&[], format!("{dump}ffffffffffffff00\n")).status, 2);
+    for end in ["ffffffffffffff00", "20000000"] {
+        let outcome = run(&[], format!("{dump}{end}\n"));
+        assert!(
+            outcome.status == 2 && outcome.stderr.contains("hexdump -C -v"),
+            "{outcome:?}"
+        );
+    }
+}
+
+#[test]
+fn a_comment_hides_nothing_after_its_end() {
+    let twice = run(&[], format!("{SMALL} {SMALL}"));
+    for separator in ["/* second */", "/* a # b // c\n # 00 */ /**/", "// /*\n", "# /*\n"] {
+        let outcome = run(&[], format!("{SMALL} {separator} {SMALL}"));
+        assert_eq!((outcome.status, &outcome.stdout), (0, &twice.stdout), "{separator}");
+    }
+    assert_eq!(run(&[], format!("{SMALL} /* {SMALL}")).status, 2);
+}
+
+#[test]
+fn a_password_of_kafka_connect_is_hidden_wherever_the_input_begins() {
+    let config = keyed_record(b"connector-db", br#"{"properties":{"password":"hunter2"}}"#);
+    let whole = produce(&batch(0, 0, &[config]));
+    for at in 0..whole.len() {
+        let text = kraft::decode(&whole[at..]).to_string();
+        assert!(
+            !text.contains("hunter2") && !text.contains(&HEXLOWER.encode(b"hunter2")),
+            "{text}"
+        );
+    }
 }
 
 #[test]

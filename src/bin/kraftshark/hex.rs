@@ -5,6 +5,9 @@
 /// The maximum size of an input in bytes. The dump of Kafka's largest request by `xxd` fits.
 pub const MAX_INPUT_BYTES: usize = 512 << 20;
 
+/// The maximum number of bytes that the lines `*` of a dump may stand for. Three lines can ask for any amount.
+const MAX_REPEATED_BYTES: usize = 4 << 20;
+
 const FORMATS: &str = "Give pairs of hex digits, or the output of xxd, hexdump -C or Wireshark";
 /// The beginnings of the lines that `tshark -z follow` prints around the data, and `xxd -i` after it.
 const TITLES: [&str; 5] = ["=====", "Follow: ", "Filter: ", "Node ", "unsigned int "];
@@ -15,23 +18,28 @@ const TITLES: [&str; 5] = ["=====", "Follow: ", "Filter: ", "Node ", "unsigned i
 /// If the text is not hex, or lines of a dump are missing. The error has the line and the remedy.
 pub fn parse(text: &str) -> Result<Vec<Vec<u8>>, String> {
     let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines());
-    let lines = lines.filter(|(_, line): &(usize, &str)| has_data(line));
-    let mut first_lines = lines.clone().map(|(_, line)| line);
+    let mut first_lines = lines.clone().map(|(_, line)| line).filter(|line| has_data(line));
     let is_dump = first_lines
         .next()
         .is_some_and(|first| starts_dump(first, first_lines.next()));
 
     let mut dump = Dump::default();
-    let mut plain = Vec::new();
+    let mut plain = PlainHex::default();
     for (number, line) in lines {
+        if !has_data(line) && !plain.is_in_comment {
+            continue;
+        }
         let result = if is_dump {
             dump.add_line(line)
         } else {
-            add_plain_line(line, &mut plain)
+            plain.add_line(line)
         };
         result.map_err(|error| format!("line {number} {error}"))?;
     }
-    Ok(if is_dump { dump.blocks } else { vec![plain] })
+    if plain.is_in_comment {
+        return Err("the last /* has no */".to_owned());
+    }
+    Ok(if is_dump { dump.blocks } else { vec![plain.bytes] })
 }
 
 fn has_data(line: &str) -> bool {
@@ -40,12 +48,42 @@ fn has_data(line: &str) -> bool {
     !line.is_empty() && !is_comment && !TITLES.iter().any(|title| line.starts_with(title))
 }
 
-/// Appends the bytes of a line without an offset: `0a1b 2c`, `0a:1b`, `{0x0a, 0x1b}` or `"\x0a\x1b"`.
-fn add_plain_line(line: &str, bytes: &mut Vec<u8>) -> Result<(), String> {
-    let mut line = line;
-    for comment in ["#", "//", "/*"] {
-        line = line.split_once(comment).map_or(line, |(code, _)| code);
+/// The state while lines without offsets are read.
+#[derive(Default)]
+struct PlainHex {
+    bytes: Vec<u8>,
+    /// Whether a `/*` has not been closed yet.
+    is_in_comment: bool,
+}
+
+impl PlainHex {
+    /// Appends the bytes of a line, without its comments.
+    fn add_line(&mut self, line: &str) -> Result<(), String> {
+        let mut rest = line;
+        loop {
+            if self.is_in_comment {
+                let Some((_, after)) = rest.split_once("*/") else {
+                    return Ok(());
+                };
+                rest = after;
+            }
+            let (code, comment) = rest.split_at(rest.find(['#', '/']).unwrap_or(rest.len()));
+            add_literals(code, &mut self.bytes)?;
+            self.is_in_comment = comment.starts_with("/*");
+            if self.is_in_comment {
+                rest = &comment["/*".len()..];
+            } else if comment.starts_with('/') && !comment.starts_with("//") {
+                return Err(format!("has the character '/'. {FORMATS}"));
+            } else {
+                return Ok(());
+            }
+        }
     }
+}
+
+/// Appends bytes in one of these forms: `0a1b 2c`, `0a:1b`, `{0x0a, 0x1b}` or `"\x0a\x1b"`.
+fn add_literals(code: &str, bytes: &mut Vec<u8>) -> Result<(), String> {
+    let mut line = code;
     line = line.split_once("= {").map_or(line, |(_declaration, values)| values);
     line = line.trim_start();
     line = line.strip_prefix("b'").or(line.strip_prefix("b\"")).unwrap_or(line);
@@ -127,7 +165,7 @@ fn starts_dump(first: &str, second: Option<&str>) -> bool {
         .and_then(parse_row)
         .is_some_and(|next| next.offset == next_offset);
     let has_wide_gap = rest.starts_with(char::is_whitespace);
-    let is_plain = add_plain_line(first, &mut Vec::new()).is_ok();
+    let is_plain = PlainHex::default().add_line(first).is_ok();
     is_continued || second == Some("*") || (has_wide_gap && (row.offset == 0 || !is_plain))
 }
 
@@ -175,7 +213,13 @@ impl Dump {
 
     fn repeat_last_row(&mut self, length: usize) -> Result<(), String> {
         self.repeated_bytes = self.repeated_bytes.saturating_add(length);
-        if self.repeated_bytes > MAX_INPUT_BYTES || length.checked_rem(self.last_row.len()) != Some(0) {
+        if self.repeated_bytes > MAX_REPEATED_BYTES {
+            return Err(format!(
+                "repeats more than {} MiB with *. Make the dump with hexdump -C -v",
+                MAX_REPEATED_BYTES >> 20
+            ));
+        }
+        if length.checked_rem(self.last_row.len()) != Some(0) {
             return Err("has an impossible offset after *. Make the dump with hexdump -C -v".to_owned());
         }
         if let Some(block) = self.blocks.last_mut() {
