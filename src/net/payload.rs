@@ -2,7 +2,7 @@
 
 use super::half_stream::{PayloadAnalysis, PayloadKind};
 use super::tcp::TcpHeader;
-use crate::thresholds::TRANSIT;
+use crate::thresholds::{PATIENCE, TRANSIT};
 use crate::util::time::Timestamp;
 
 /// The payload of one direction. Each byte counts once, and also if only the sequence numbers show it.
@@ -16,8 +16,11 @@ pub(crate) struct SentPayload {
     pub(crate) last_at: Timestamp,
     /// The number of bytes within [`TRANSIT`] of the first one.
     pub(crate) early_bytes: u32,
-    /// The number of those bytes before the first segment that is one whole message.
-    pub(crate) early_tail: u32,
+    /// The number of first bytes that may be the end of one message: they came without a long pause and within
+    /// [`PATIENCE`], and no segment was a whole message.
+    pub(crate) first_run: u32,
+    /// The time of the last segment that was one whole message.
+    pub(crate) last_whole_at: Timestamp,
     /// The length in bytes of the PROXY protocol header at the start, or 0.
     pub(crate) proxy_header: u32,
     /// Whether the receiver advertises a zero window.
@@ -48,13 +51,16 @@ impl SentPayload {
             self.first_at = time;
             self.proxy_header = header.proxy_header;
         }
+        let is_pause = before > 0 && time - self.last_at > TRANSIT;
+        let continues_run = before == u64::from(self.first_run) && !is_pause && time - self.first_at <= PATIENCE;
         self.last_at = time;
         if time - self.first_at <= TRANSIT {
-            let is_tail = self.early_tail == self.early_bytes && !header.is_size_prefixed;
             self.early_bytes = self.early_bytes.saturating_add(extension);
-            if is_tail {
-                self.early_tail = self.early_bytes;
-            }
+        }
+        if header.is_size_prefixed {
+            self.last_whole_at = time;
+        } else if continues_run {
+            self.first_run = self.first_run.saturating_add(extension);
         }
     }
 }

@@ -60,7 +60,7 @@ pub(crate) struct TcpTracker {
     /// The side that has opened the connection. `None` if the handshake was not captured.
     pub(super) client: Option<Side>,
     /// Whether the client's first data was TLS.
-    pub(super) is_tls: bool,
+    pub(crate) is_tls: bool,
     /// Whether the client's first data was a PROXY protocol header.
     pub(super) has_proxy_header: bool,
     /// The sequence numbers of each direction.

@@ -74,6 +74,7 @@ impl State {
             let is_out_of_order = stream.tcp.sent.iter().any(|sent| sent.is_out_of_order);
             let reason = match connection {
                 None if self.ports.builtin.contains(&example.server.port) => UnreadReason::BuiltinDissector,
+                None if stream.tcp.is_tls => UnreadReason::Encrypted,
                 Some(_) if is_out_of_order => UnreadReason::OutOfOrder,
                 _ => UnreadReason::Unrecognized,
             };
@@ -113,6 +114,23 @@ impl State {
         self.servers.get(server).is_kafka || (is_advertised && self.survey.tls.get(&address).is_none())
     }
 
+    /// Whether only the requests of a connection were decrypted, because the key log lacks the secret of the server.
+    fn has_encrypted_responses(&self, connection: &Connection) -> bool {
+        /// A client waits for its first response. Only a session ticket would follow one or two requests in vain.
+        const MIN_REQUESTS: usize = 3;
+
+        if !connection.inside_tls || connection.has_server_data || connection.exchanges.len() < MIN_REQUESTS {
+            return false;
+        }
+        let Some(stream) = connection.stream.and_then(|index| self.streams.get(index)) else {
+            return false;
+        };
+        let from_server = &stream.tcp.sent[client_of(connection).other() as usize];
+        connection
+            .first_request_at
+            .is_some_and(|first| from_server.last_at > first)
+    }
+
     /// Counts a connection, and each of its defects that may cost any of its bytes. Returns the gravest defect.
     fn add_defects(&self, connection: &Connection, account: &mut ByteAccount) -> Option<UnreadReason> {
         let gaps = connection.gaps;
@@ -138,7 +156,10 @@ impl State {
 
         let has_fragments = gaps.holes > 0 || !connection.flows.iter().all(Framer::is_between_messages);
         let counts = [
-            (UnreadReason::Encrypted, session.is_some().into()),
+            (
+                UnreadReason::Encrypted,
+                (session.is_some() || self.has_encrypted_responses(connection)).into(),
+            ),
             (
                 UnreadReason::DecryptionStopped,
                 connection.has_stopped_decrypting().into(),
@@ -227,10 +248,15 @@ impl HalfAccount<'_> {
             return 0;
         }
         let sent = &self.stream.tcp.sent[self.sender as usize];
+        // A slow message is only credible if the messages after it were found.
+        let tail = match self.read.before_first_message {
+            Some(_) => sent.first_run,
+            None => sent.first_run.min(sent.early_bytes),
+        };
         let limit = if !self.is_from_client {
-            sent.early_bytes
+            tail.max(sent.early_bytes)
         } else if sent.first_at - self.state.coverage.start <= TRANSIT {
-            sent.early_tail
+            tail
         } else {
             // A keep-alive may repeat the last byte (RFC 9293, 3.8.4).
             1
@@ -251,7 +277,8 @@ impl HalfAccount<'_> {
         };
         // A wrong size prefix swallows later messages, which would look like progress for ever.
         let is_flowing = end - sent.last_at <= TRANSIT && end - self.read.message_started_at <= PATIENCE;
-        let is_in_transit = is_flowing || sent.is_blocked;
+        let has_swallowed_message = sent.last_whole_at > self.read.message_started_at;
+        let is_in_transit = (is_flowing || sent.is_blocked) && !has_swallowed_message;
         let has_worked = connection.read.iter().any(|read| read.before_first_message.is_some());
 
         if is_in_transit && !connection.is_closed() {

@@ -164,6 +164,38 @@ fn a_message_that_stays_incomplete_is_reported_unless_a_close_has_aborted_it() {
 }
 
 #[test]
+fn a_slow_response_at_the_start_is_cut_off() {
+    let file = before_healthy_client("slow-start", 9092, |writer| {
+        let mut connection = Connection::midstream(50_002, 9092);
+        for _ in 0..12 {
+            writer.send(&mut connection, Server, &[0xee; 1400]);
+            writer.pause(Duration::from_secs(1));
+        }
+        exchange(writer, &mut connection, 8);
+    });
+    assert_eq!(not_read(&file), [""; 0]);
+    assert_eq!(account_of(&file).cut_off, 12 * 1400);
+}
+
+#[test]
+fn a_wrong_size_that_swallows_whole_messages_is_not_in_transit() {
+    let file = before_healthy_client("swallowed", 9092, |writer| {
+        let mut connection = writer.open(50_002, 9092);
+        exchange(writer, &mut connection, 1);
+        writer.send(
+            &mut connection,
+            Client,
+            &[&900_000_u32.to_be_bytes(), &request(2)[4..]].concat(),
+        );
+        writer.send(&mut connection, Client, &request(3));
+    });
+    assert_eq!(
+        not_read(&file),
+        ["A message on a connection to 10.20.0.2:9092 was never completed"]
+    );
+}
+
+#[test]
 fn a_port_of_the_builtin_dissector_is_reported() {
     for port in [9092, 29_092] {
         let file = before_healthy_client(&format!("builtin-{port}"), port, |_| {});

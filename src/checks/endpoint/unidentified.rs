@@ -262,7 +262,7 @@ fn cannot_connect(observation: &Observation, (client, server): ClientAndServer, 
         say!("{server} refused a connection from {host} {often}", server, host, often)
     } else {
         say!(
-            "{host} tried to connect to {server} {often}, and the capture has no response",
+            "{host} tried to connect to {server} {often}, and the capture has no TCP response",
             host,
             server,
             often
