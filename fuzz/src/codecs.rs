@@ -1,7 +1,8 @@
 //! Fuzzes decompression. An input consists of one byte, which selects the codec and the surrounding message, and the compressed
 //! bytes.
 
-use kraft::internals::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
+use kraft::internals::bytes::budget::WorkBudget;
+use kraft::internals::decode::compression::{Codec, DecompressOutcome, decompress};
 
 use super::batches;
 
@@ -14,19 +15,14 @@ pub const MAGIC_1: u8 = 8;
 /// Flag: the payload is from the metadata log.
 pub const METADATA: u8 = 16;
 
-/// Limits that inputs reach.
-const SMALL: DecompressLimits = DecompressLimits {
-    size: 1000,
-    ratio: 256,
-    ratio_exempt: DecompressLimits::DEFAULT_RATIO_EXEMPT,
+/// A size that inputs exceed.
+const SMALL: usize = 1000;
+/// A size that many inputs do not exceed.
+const LARGE: usize = 1 << 16;
+const BUDGET: WorkBudget = WorkBudget {
+    bytes: LARGE,
     parts: 1000,
-};
-/// Limits that many inputs do not reach.
-const LARGE: DecompressLimits = DecompressLimits {
-    size: 1 << 16,
-    ratio: 256,
-    ratio_exempt: DecompressLimits::DEFAULT_RATIO_EXEMPT,
-    parts: 1000,
+    values: 0,
 };
 
 /// Decompresses the bytes, then dissects the batch or message that holds them.
@@ -61,17 +57,17 @@ pub fn run(input: &[u8], should_render: bool) {
 fn check_limits(codec: Codec, payload: &[u8], legacy: bool) {
     let mut small_output = vec![0xaa; 100];
     let mut large_output = Vec::new();
-    let large = decompress(codec, payload, legacy, &mut LARGE.clone(), &mut large_output);
-    let small = decompress(codec, payload, legacy, &mut SMALL.clone(), &mut small_output);
+    let large = decompress(codec, payload, legacy, LARGE, &mut { BUDGET }, &mut large_output);
+    let small = decompress(codec, payload, legacy, SMALL, &mut { BUDGET }, &mut small_output);
     assert!(
-        large_output.len() <= LARGE.size && small_output.len() <= SMALL.size,
+        large_output.len() <= LARGE && small_output.len() <= SMALL,
         "the output exceeds its limit"
     );
     assert!(large_output.starts_with(&small_output), "a limit changes the output");
     match small {
-        DecompressOutcome::LimitReached(_) => {
+        DecompressOutcome::LimitReached => {
             assert!(
-                large != DecompressOutcome::Complete || large_output.len() > SMALL.size,
+                large != DecompressOutcome::Complete || large_output.len() > SMALL,
                 "{large:?} fits into the small limit, which was reported as reached"
             );
         }
@@ -82,7 +78,7 @@ fn check_limits(codec: Codec, payload: &[u8], legacy: bool) {
         ),
     }
     let mut second_output = Vec::new();
-    let second = decompress(codec, payload, legacy, &mut LARGE.clone(), &mut second_output);
+    let second = decompress(codec, payload, legacy, LARGE, &mut { BUDGET }, &mut second_output);
     assert_eq!(
         (second, &second_output),
         (large, &large_output),

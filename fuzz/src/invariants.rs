@@ -4,9 +4,9 @@ use std::borrow::Cow;
 
 use kraft::DecodedMessage;
 use kraft::internals::analysis::{Analysis, Pdu, Summary};
+use kraft::internals::bytes::budget::WorkBudget;
 use kraft::internals::bytes::fault::StopReason;
-use kraft::internals::bytes::tape::BASE_EVENT_LIMIT;
-use kraft::internals::bytes::tape::{Tape, TapeEvent};
+use kraft::internals::bytes::tape::{BASE_EVENT_LIMIT, BASE_MESSAGE_LENGTH, Tape, TapeEvent};
 use kraft::internals::report::statistics::PduStats;
 use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS, PRODUCE_REQUEST};
 
@@ -42,8 +42,10 @@ pub fn check_tape(pdu: &Pdu, tape: &Tape) {
     }
     let limit = EVENTS_PER_PDU + EVENTS_PER_BYTE * (captured as usize + tape.buffered_bytes());
     let faults = tape.faults().count();
-    // Large messages may have as many events as bytes, and twice as many in records.
-    let max_events = BASE_EVENT_LIMIT.max(2 * captured as usize) + EVENTS_OVER_LIMIT;
+    // Records and the other fields have separate limits.
+    let in_records = WorkBudget::of_message(captured as usize).values;
+    let in_records = in_records.min(BASE_MESSAGE_LENGTH.max(captured as usize));
+    let max_events = in_records + BASE_EVENT_LIMIT.max(captured as usize) + EVENTS_OVER_LIMIT;
     assert!(
         faults <= MAX_FAULTS && events.len() <= max_events,
         "{faults} faults, {} events",

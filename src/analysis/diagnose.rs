@@ -34,6 +34,7 @@ use crate::schema::{self, Direction, MessageSpec};
 use crate::state::State;
 use crate::state::cluster::raft;
 use crate::state::connection::{PendingRequest, ThrottleDoubt};
+use crate::state::coverage::count_with_example;
 use crate::state::latency::tracker::MessageTimes;
 use crate::state::latency::update_latency;
 use crate::state::partition::update_accounts;
@@ -90,9 +91,6 @@ pub(crate) fn diagnose(
     }
 
     count_header(summary, new_pdu.id, pdu, state);
-    state
-        .coverage
-        .count_oversized_batches(tape.oversized_batches(), pdu.frame.frame);
     if let Some(message) = message {
         message.process_all(&mut pending, expects_response, state, engine);
     } else if summary.kind == PduKind::Stray && !is_request {
@@ -102,8 +100,9 @@ pub(crate) fn diagnose(
     }
 
     decoded.check(&mut pending, state, engine);
-    if !engine.skips_report {
-        decoded.check_batches(batches, &mut pending, state, engine);
+    let has_unchecked_records = !engine.skips_report && decoded.check_batches(batches, &mut pending, state, engine);
+    if has_unchecked_records || decoded.exceeds_limits() {
+        count_with_example(&mut state.coverage.oversized_messages, pdu.frame.frame);
     }
     settle(&decoded, pending.is_doubtful, state);
     track_exchange(summary, new_pdu, pdu, pending, expects_response, state);

@@ -78,7 +78,7 @@ impl Analysis {
     /// Dissects one PDU in three steps: places it in its conversation, decodes its bytes onto `tape`, and applies the
     /// rules. The first pass records the PDU; later passes only decode it.
     pub fn dissect(&mut self, pdu: &Pdu, pass: Pass, tape: &mut Tape) -> Summary {
-        tape.clear();
+        tape.begin_message(pdu.captured.len());
         let (mut summary, new_pdu) = conversation::identify(pdu, pass, &mut self.state);
         read::decode_pdu(&mut summary, pdu, pass, self.is_reassembly_off, &mut self.state, tape);
         if let Some(new_pdu) = new_pdu {

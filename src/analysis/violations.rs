@@ -2,13 +2,13 @@
 
 use super::conversation::NewPdu;
 use super::pdu::{Pdu, Summary, first_fatal_fault};
-use crate::bytes::fault::Fault;
-use crate::bytes::tape::{StructView, Tape};
+use crate::bytes::fault::{Fault, StopReason};
+use crate::bytes::tape::{DecodeStop, StructView, Tape};
 use crate::checks::protocol::batches::BatchChecker;
 use crate::checks::protocol::context::CheckedPdu;
 use crate::checks::protocol::versions;
 use crate::checks::protocol::{self, encoding, metadata, order, partitions, values};
-use crate::decode::records::BatchOrigin;
+use crate::decode::records::{BatchOrigin, RecordSample};
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::rule::PeerReaction;
@@ -21,10 +21,6 @@ use crate::schema::messages::{
 use crate::state::State;
 use crate::state::connection::{LastViolation, PendingRequest, RequestedPartitions};
 use crate::util::pdu::{FindingId, PduRef};
-
-/// By default, the records are checked in this many bytes of batches on each connection. A bug shows in the first
-/// batches, and checking all would take longer than the rest of the analysis.
-const SAMPLE_BYTES: u32 = 256 << 10;
 
 /// A PDU that the first pass has just decoded.
 #[derive(Clone, Copy)]
@@ -189,37 +185,38 @@ impl DecodedPdu<'_> {
         }
     }
 
-    /// Checks the batches in the message, if it has any. Only a report needs this.
+    /// Checks the batches in the message, if it has any. Only a report needs this. Returns whether records that should
+    /// have been checked exceed the budget of the message.
     pub(super) fn check_batches(
         &self,
         checker: &mut BatchChecker,
         pending: &mut PendingRequest,
         state: &mut State,
         engine: &mut Engine,
-    ) {
+    ) -> bool {
+        if self.partitions.is_empty() {
+            return false;
+        }
         let Some((message, _)) = self.complete_body() else {
-            return;
+            return false;
         };
         if message == PRODUCE_RESPONSE.id {
             // The next batches may have the mistake that the error is about.
             if self.partitions.iter().any(PartitionEntry::has_error) {
-                state.connection_mut(self.pdu.connection).sampled_bytes = 0;
+                state.connection_mut(self.pdu.connection).sample = RecordSample::FIRST_BATCHES;
             }
-            return;
+            return false;
         }
 
         let origin = BatchOrigin::of(message, self.summary.body_version);
+        let mut sample = state.connection(self.pdu.connection).sample;
+        checker.begin_message(self.pdu.captured.len());
         for partition in self.partitions {
-            let size = partition.batches().len() as u32;
-            if size == 0 {
+            if partition.batches().is_empty() {
                 continue;
             }
-            let sampled_bytes = &mut state.connection_mut(self.pdu.connection).sampled_bytes;
-            let in_sample = *sampled_bytes < SAMPLE_BYTES;
-            *sampled_bytes = sampled_bytes.saturating_add(size);
-
             let checked = self.context(state);
-            let verdict = checker.check(&checked, origin, partition, in_sample);
+            let verdict = checker.check(&checked, origin, partition, &mut sample);
             match verdict.violation {
                 Some(violation) if checked.connection.gaps.is_in_step() => {
                     pending
@@ -228,7 +225,7 @@ impl DecodedPdu<'_> {
                 }
                 Some(_) => {
                     pending.is_doubtful = true;
-                    return;
+                    break;
                 }
                 None => {}
             }
@@ -238,13 +235,15 @@ impl DecodedPdu<'_> {
                     .pdus
                     .add_dropped_partition(self.new_pdu.id, partition.view.range().at);
             }
-            // Those that the tape of the PDU has are already counted.
-            if self.tape.oversized_batches() == 0 {
-                state
-                    .coverage
-                    .count_oversized_batches(verdict.oversized_batches, self.pdu.frame.frame);
-            }
         }
+        state.connection_mut(self.pdu.connection).sample = sample;
+        checker.has_skipped_records()
+    }
+
+    /// Whether a limit has kept fields or metadata records from being decoded, which the analysis would have read.
+    pub(super) fn exceeds_limits(&self) -> bool {
+        let is_limit = |stop: DecodeStop| matches!(stop.reason, StopReason::Fault(fault) if fault.is_limit());
+        self.tape.lacks_metadata_records || self.tape.stop().is_some_and(is_limit)
     }
 
     /// The id of the message type and the fields of the body. Returns `None` unless it was decoded to its end.

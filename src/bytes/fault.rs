@@ -453,6 +453,16 @@ impl Fault {
         self.expert_info().severity == Error || matches!(self, Fault::Compression { .. } | Fault::UnknownMagic { .. })
     }
 
+    /// Whether the fault is a limit of this decoder, and says nothing about the bytes.
+    pub(crate) const fn is_limit(self) -> bool {
+        matches!(
+            self,
+            Fault::CompressionBound { .. }
+                | Fault::TooManyValues { .. }
+                | Fault::CoordinatorRecord(RecordMismatch::TooManyValues)
+        )
+    }
+
     /// The expert item under which Wireshark shows this fault.
     pub fn expert_info(self) -> &'static ExpertInfo {
         &FAULT_EXPERT_INFOS[self.index()]

@@ -4,6 +4,7 @@
 //! from the first byte of the size prefix. A range covers exactly the bytes that encode the value, including length
 //! prefixes.
 
+use crate::bytes::budget::WorkBudget;
 use crate::bytes::expert::Severity;
 use crate::bytes::fault::{Fault, StopReason};
 
@@ -159,23 +160,35 @@ pub struct Tape {
     buffers_in_use: usize,
     /// The total length of the buffers in use.
     buffered_bytes: usize,
-    /// The number of batches that exceed the limits of decompression.
-    oversized_batches: u32,
-    /// The number of compressed parts that were read, see [`Tape::compressed_parts`].
-    compressed_parts: usize,
-    /// The number of events at which the tape is full, see [`Tape::raise_event_limit`].
+    /// The budget for records. Decompression is subtracted from it, but values are not: the tape counts them.
+    pub(crate) budget: WorkBudget,
+    /// The number of events that were removed again.
+    discarded_events: usize,
+    /// The number of events that only another pass has, see [`Tape::reserve_event`].
+    reserved_events: usize,
+    /// The memory in bytes that records may fill the tape up to.
+    max_memory: usize,
+    /// The number of events outside of records at which the tape is full, see [`Tape::raise_event_limit`].
     event_limit: usize,
+    /// The number of events that belong to records.
+    record_events: usize,
+    /// Whether a limit has kept anything from being decoded.
+    is_limited: bool,
+    /// Whether a limit has kept records of the metadata log from being decoded, which the analysis reads.
+    pub(crate) lacks_metadata_records: bool,
 }
 
 /// The number of events that every message may have. Larger messages may have more, see [`Tape::raise_event_limit`].
 pub const BASE_EVENT_LIMIT: usize = 400_000;
 /// No message may have more events than this. It is enough to list 300,000 partitions.
 pub const MAX_EVENT_LIMIT: usize = 8_000_000;
+/// The records of a smaller message may take as much memory as those of a message of this many bytes.
+pub const BASE_MESSAGE_LENGTH: usize = 1_000_000;
 
 /// The capacity in bytes to which a buffer shrinks between PDUs.
 const MAX_BUFFER_CAPACITY_KEPT: usize = 1 << 20;
 /// The capacity to which the list of events shrinks between PDUs.
-const MAX_EVENT_CAPACITY_KEPT: usize = BASE_EVENT_LIMIT;
+const MAX_EVENT_CAPACITY_KEPT: usize = 1 << 17;
 /// The number of buffers that are kept for the next PDU.
 const MAX_BUFFERS_KEPT: usize = 16;
 
@@ -206,14 +219,37 @@ impl Tape {
             buffers: Vec::new(),
             buffers_in_use: 0,
             buffered_bytes: 0,
-            oversized_batches: 0,
-            compressed_parts: 0,
+            budget: WorkBudget::of_message(BASE_MESSAGE_LENGTH),
+            max_memory: BASE_MESSAGE_LENGTH * size_of::<TapeEvent>(),
             event_limit: BASE_EVENT_LIMIT,
+            record_events: 0,
+            discarded_events: 0,
+            reserved_events: 0,
+            is_limited: false,
+            lacks_metadata_records: false,
         }
     }
 
     /// Removes all events. Keeps the allocated memory, up to a limit.
     pub fn clear(&mut self) {
+        self.begin_message(BASE_MESSAGE_LENGTH);
+    }
+
+    /// Clears the tape, and sets the limits for a message of `length` bytes.
+    pub(crate) fn begin_message(&mut self, length: usize) {
+        self.discard_content();
+        self.budget = WorkBudget::of_message(length);
+        self.max_memory = length.clamp(BASE_MESSAGE_LENGTH, MAX_EVENT_LIMIT) * size_of::<TapeEvent>();
+        self.event_limit = BASE_EVENT_LIMIT;
+        self.discarded_events = 0;
+        self.reserved_events = 0;
+        self.is_limited = false;
+        self.lacks_metadata_records = false;
+    }
+
+    /// Removes all events and buffers within a message. The work for them stays spent.
+    pub(crate) fn discard_content(&mut self) {
+        self.discarded_events += self.events.len();
         self.events.clear();
         self.events.shrink_to(MAX_EVENT_CAPACITY_KEPT);
         self.body_start = 0;
@@ -226,9 +262,7 @@ impl Tape {
         }
         self.buffers_in_use = 0;
         self.buffered_bytes = 0;
-        self.oversized_batches = 0;
-        self.compressed_parts = 0;
-        self.event_limit = BASE_EVENT_LIMIT;
+        self.record_events = 0;
     }
 
     /// Returns an empty buffer for decompressed bytes. Pass it to [`store_buffer`](Tape::store_buffer) afterwards.
@@ -259,25 +293,53 @@ impl Tape {
         self.buffered_bytes
     }
 
-    /// The number of batches whose records are needed, but exceed the limits of decompression.
-    pub(crate) fn oversized_batches(&self) -> u32 {
-        self.oversized_batches
+    /// Empties the buffer that was stored last, and removes the last event, which must be the only one that refers to it.
+    pub(crate) fn discard_last_buffer(&mut self) {
+        self.events.pop();
+        self.buffers_in_use -= 1;
+        let buffer = &mut self.buffers[self.buffers_in_use];
+        self.buffered_bytes -= buffer.len();
+        buffer.clear();
+        buffer.shrink_to(MAX_BUFFER_CAPACITY_KEPT);
     }
 
-    /// Increments [`oversized_batches`](Tape::oversized_batches).
-    pub(crate) fn count_oversized_batch(&mut self) {
-        self.oversized_batches += 1;
+    /// The memory in bytes that remains for records. Buffers count twice, because Wireshark gets a copy of them.
+    #[inline]
+    fn free_memory(&self) -> usize {
+        let used = (self.events.len() + self.reserved_events) * size_of::<TapeEvent>() + 2 * self.buffered_bytes;
+        self.max_memory.saturating_sub(used)
     }
 
-    /// The number of gzip members, frames and blocks that were decompressed. It is limited, because even empty ones
-    /// cost time.
-    pub(crate) fn compressed_parts(&self) -> usize {
-        self.compressed_parts
+    /// The number of bytes that a further buffer may have. This leaves a third of the memory for its events.
+    pub(crate) fn room_for_buffer(&self) -> usize {
+        self.free_memory() / 3
     }
 
-    /// Adds to [`compressed_parts`](Tape::compressed_parts).
-    pub(crate) fn add_compressed_parts(&mut self, count: usize) {
-        self.compressed_parts += count;
+    /// Counts an event that depends on later messages as if it were there, so that all passes stop at the same record.
+    pub(crate) fn reserve_event(&mut self) {
+        self.reserved_events += 1;
+    }
+
+    #[inline]
+    fn decoded_values(&self) -> usize {
+        self.events.len() + self.reserved_events + self.discarded_events
+    }
+
+    /// Whether records have used up the budget or the memory of the message.
+    #[inline]
+    pub(crate) fn is_full_of_records(&self) -> bool {
+        self.decoded_values() >= self.budget.values || self.free_memory() == 0
+    }
+
+    /// Records that the events from `first_event` on belong to records. They do not count toward the limit of the
+    /// other fields, so those are the same whichever records are wanted.
+    pub(crate) fn end_records(&mut self, first_event: usize) {
+        self.record_events += self.events.len() - first_event;
+    }
+
+    /// Whether a limit has kept any part of the message from being decoded.
+    pub(crate) fn is_limited(&self) -> bool {
+        self.is_limited
     }
 
     /// The bytes of a buffer; empty if there is no buffer with this number.
@@ -426,6 +488,7 @@ impl Tape {
     /// Appends a fault. The number of faults is limited, with a higher limit for warnings and errors. The fault that
     /// stopped decoding is always added.
     pub(crate) fn add_fault(&mut self, field: FieldId, at: u32, len: u32, fault: Fault) {
+        self.is_limited |= fault.is_limit();
         let limit = if fault.expert_info().severity > Severity::Note {
             MAX_ERRORS
         } else {
@@ -450,16 +513,23 @@ impl Tape {
         self.event_limit = self.event_limit.max(new_limit);
     }
 
-    /// Whether the number of events has reached the limit.
+    /// Whether the number of events outside of records has reached the limit.
     #[inline]
     pub(crate) fn is_full(&self) -> bool {
-        self.events.len() >= self.event_limit
+        self.events.len() >= self.event_limit + self.record_events
     }
 
     /// The fault to report when the tape [is full](Tape::is_full).
     pub(crate) fn limit_fault(&self) -> Fault {
         Fault::TooManyValues {
             limit: self.event_limit as u32,
+        }
+    }
+
+    /// The fault to report when the tape [is full of records](Tape::is_full_of_records).
+    pub(crate) fn record_limit_fault(&self) -> Fault {
+        Fault::TooManyValues {
+            limit: self.decoded_values() as u32,
         }
     }
 
@@ -478,6 +548,7 @@ impl Tape {
                 .filter(|event| matches!(event, TapeEvent::Fault { .. }))
                 .count();
         }
+        self.discarded_events += self.events.len().saturating_sub(len);
         self.events.truncate(len);
         self.stop = None;
     }

@@ -4,7 +4,7 @@
 //! byte with gzip, whole blocks with the other codecs.
 //!
 //! The input is not trusted. Declared sizes do not determine how much memory is allocated, and the output never exceeds
-//! the [`DecompressLimits`]. The number of compressed parts is also limited, because even empty ones take time.
+//! the [`WorkBudget`]. The number of compressed parts is also limited, because even empty ones take time.
 
 use std::hash::Hasher;
 use std::io::{ErrorKind, Read};
@@ -12,6 +12,8 @@ use std::io::{ErrorKind, Read};
 use twox_hash::XxHash32;
 use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode;
 use zstd::zstd_safe::{self, DCtx, DParameter, InBuffer, OutBuffer};
+
+use crate::bytes::budget::WorkBudget;
 
 /// A compression codec. The attributes of a batch contain its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,68 +51,12 @@ impl Codec {
     }
 }
 
-/// Limits for decompression.
-#[derive(Clone, Copy, Debug)]
-pub struct DecompressLimits {
-    /// The maximum size of the output in bytes.
-    pub size: usize,
-    /// The maximum number of output bytes per input byte. It does not apply to the first `ratio_exempt` bytes.
-    pub ratio: usize,
-    /// This much output is allowed with any ratio.
-    pub ratio_exempt: usize,
-    /// The number of gzip members and zstd frames and blocks that may still be read. Each takes microseconds, even if
-    /// it is empty.
-    pub parts: usize,
-}
+/// The maximum size of a decompressed batch in bytes: 16 times Kafka's default for `message.max.bytes`.
+pub const MAX_BATCH_SIZE: usize = 16 << 20;
 
-impl DecompressLimits {
-    /// The default of `ratio_exempt`. It is generous, because small batches of equal records compress very well.
-    pub const DEFAULT_RATIO_EXEMPT: usize = 1 << 20;
-
-    /// The limits for a batch of `input_len` bytes that may never be displayed. The work is proportional to its size,
-    /// so that the cost of a connection is proportional to the bytes on it, whatever they contain.
-    pub(crate) fn proportional_to(input_len: usize) -> DecompressLimits {
-        DecompressLimits {
-            size: 16 << 20,
-            ratio: 8,
-            ratio_exempt: 1 << 10,
-            parts: 2 + input_len / 1024,
-        }
-    }
-
-    /// The maximum output for `input_len` bytes, and the limit that determines it.
-    fn max_output(&self, input_len: usize) -> (usize, LimitKind) {
-        let by_ratio = input_len.saturating_mul(self.ratio).max(self.ratio_exempt);
-        if by_ratio < self.size {
-            (by_ratio, LimitKind::Ratio)
-        } else {
-            (self.size, LimitKind::Size)
-        }
-    }
-}
-
-impl Default for DecompressLimits {
-    /// Size: 16 MiB, 16 times the default maximum of a batch in Kafka. Ratio: 256, more than lz4 can reach (255).
-    /// Parts: 32,768. Kafka writes one member or frame per batch, and a zstd block per 128 KiB.
-    fn default() -> Self {
-        DecompressLimits {
-            size: 16 << 20,
-            ratio: 256,
-            ratio_exempt: DecompressLimits::DEFAULT_RATIO_EXEMPT,
-            parts: 1 << 15,
-        }
-    }
-}
-
-/// The limit that stopped decompression.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LimitKind {
-    /// [`DecompressLimits::size`]
-    Size,
-    /// [`DecompressLimits::ratio`]
-    Ratio,
-    /// [`DecompressLimits::parts`]
-    Parts,
+/// A lower limit for `input_len` compressed bytes, if the analysis reads their records although nobody has asked for them.
+pub(crate) fn max_size_for_analysis(input_len: usize) -> usize {
+    input_len.saturating_mul(8).clamp(1 << 10, MAX_BATCH_SIZE)
 }
 
 /// The result of decompression.
@@ -119,14 +65,14 @@ pub enum DecompressOutcome {
     /// Everything was decompressed.
     Complete,
     /// A limit was reached.
-    LimitReached(LimitKind),
+    LimitReached,
     /// The input is invalid at about this offset (for codecs with blocks, the start of the block).
     Corrupt(usize),
     /// The input ends too early.
     Truncated,
 }
 
-/// Decompresses `input` into `out`, and subtracts the parts that were read from `limits`.
+/// Decompresses `input` into at most `max_len` bytes of `out`, and subtracts the work from `budget`.
 ///
 /// Set `legacy_lz4` for messages of magic 0 or 1: old clients computed the checksum of the lz4 header over the wrong
 /// bytes (KAFKA-3160), so it is not checked.
@@ -134,16 +80,16 @@ pub fn decompress(
     codec: Codec,
     input: &[u8],
     legacy_lz4: bool,
-    limits: &mut DecompressLimits,
+    max_len: usize,
+    budget: &mut WorkBudget,
     out: &mut Vec<u8>,
 ) -> DecompressOutcome {
     out.clear();
-    let (max_len, limit_kind) = limits.max_output(input.len());
     let mut output = BoundedOutput {
         bytes: out,
-        max_len,
-        limit_kind,
-        parts_left: &mut limits.parts,
+        max_len: max_len.min(budget.bytes),
+        parts_left: &mut budget.parts,
+        unused_room: 0,
     };
     let result = match codec {
         Codec::Gzip => decompress_gzip(input, &mut output),
@@ -151,6 +97,9 @@ pub fn decompress(
         Codec::Lz4 => decompress_lz4(input, legacy_lz4, &mut output),
         Codec::Zstd => decompress_zstd(input, &mut output),
     };
+    // Making room takes less than a quarter of the time that filling it may take.
+    let work = output.bytes.len() + output.unused_room / 4;
+    budget.bytes = budget.bytes.saturating_sub(work);
     match result {
         Ok(()) => DecompressOutcome::Complete,
         Err(outcome) => outcome,
@@ -161,9 +110,9 @@ pub fn decompress(
 struct BoundedOutput<'a> {
     bytes: &'a mut Vec<u8>,
     max_len: usize,
-    /// The limit that `max_len` results from.
-    limit_kind: LimitKind,
     parts_left: &'a mut usize,
+    /// The number of bytes for which room was made in vain, beyond what real encoders cause.
+    unused_room: usize,
 }
 
 impl BoundedOutput<'_> {
@@ -171,14 +120,10 @@ impl BoundedOutput<'_> {
         self.max_len - self.bytes.len()
     }
 
-    fn limit_reached(&self) -> DecompressOutcome {
-        DecompressOutcome::LimitReached(self.limit_kind)
-    }
-
     /// Subtracts from the number of parts that may still be read.
     fn spend_parts(&mut self, count: usize) -> Result<(), DecompressOutcome> {
         if count > *self.parts_left {
-            return Err(DecompressOutcome::LimitReached(LimitKind::Parts));
+            return Err(DecompressOutcome::LimitReached);
         }
         *self.parts_left -= count;
         Ok(())
@@ -189,7 +134,7 @@ impl BoundedOutput<'_> {
         let len = bytes.len().min(self.remaining());
         self.bytes.extend_from_slice(&bytes[..len]);
         if len < bytes.len() {
-            return Err(self.limit_reached());
+            return Err(DecompressOutcome::LimitReached);
         }
         Ok(())
     }
@@ -277,7 +222,7 @@ fn decompress_snappy_block(block: &[u8], at: usize, output: &mut BoundedOutput) 
         return Err(DecompressOutcome::Corrupt(at));
     }
     if length > output.remaining() {
-        return Err(output.limit_reached());
+        return Err(DecompressOutcome::LimitReached);
     }
 
     let start = output.bytes.len();
@@ -423,7 +368,7 @@ fn decompress_lz4_block(
             output.bytes.truncate(start);
             let is_too_large = matches!(error, lz4_flex::block::DecompressError::OutputTooSmall { .. });
             if is_too_large && is_capped_by_limit {
-                return Err(output.limit_reached());
+                return Err(DecompressOutcome::LimitReached);
             }
             Err(DecompressOutcome::Corrupt(at))
         }
@@ -511,12 +456,14 @@ fn decompress_zstd_frame(input: &[u8], at: usize, output: &mut BoundedOutput) ->
     let result = read_zstd_frame(frame, &mut target);
     let end = start + target.pos();
     output.bytes.truncate(end);
+    // An encoder fills all blocks but the last two.
+    output.unused_room += (start + capacity - end).saturating_sub(2 * MAX_BLOCK_SIZE);
 
     match result {
         Ok(frame_len) => Ok(at + frame_len),
         Err(ZstdFailure::Truncated) => Err(DecompressOutcome::Truncated),
         Err(ZstdFailure::Invalid(block_at)) => Err(DecompressOutcome::Corrupt(at + block_at)),
-        Err(ZstdFailure::TargetFull) if capacity < max_frame_size => Err(output.limit_reached()),
+        Err(ZstdFailure::TargetFull) if capacity < max_frame_size => Err(DecompressOutcome::LimitReached),
         // The header declares the size of blocks that are missing.
         Err(ZstdFailure::TargetFull) if zstd_safe::find_frame_compressed_size(frame).is_err() => {
             Err(DecompressOutcome::Truncated)
@@ -606,6 +553,17 @@ mod tests {
         }
     }
 
+    fn decompress_a_mib(codec: Codec, input: &[u8], legacy_lz4: bool, out: &mut Vec<u8>) -> DecompressOutcome {
+        decompress(
+            codec,
+            input,
+            legacy_lz4,
+            1 << 20,
+            &mut WorkBudget::of_message(1 << 20),
+            out,
+        )
+    }
+
     fn text() -> Vec<u8> {
         (0..60)
             .flat_map(|n| format!("broker {n} of {} is fenced; ", n * 7919 % 61).into_bytes())
@@ -616,18 +574,12 @@ mod tests {
     fn each_codec_round_trips() {
         let mut out = Vec::new();
         for codec in CODECS {
-            let outcome = decompress(
-                codec,
-                &compress(codec, &text()),
-                false,
-                &mut DecompressLimits::default(),
-                &mut out,
-            );
+            let outcome = decompress_a_mib(codec, &compress(codec, &text()), false, &mut out);
             assert_eq!((outcome, &out), (DecompressOutcome::Complete, &text()), "{codec:?}");
         }
         let raw = snap::raw::Encoder::new().compress_vec(&text()).unwrap();
         assert_eq!(
-            decompress(Codec::Snappy, &raw, false, &mut DecompressLimits::default(), &mut out),
+            decompress_a_mib(Codec::Snappy, &raw, false, &mut out),
             DecompressOutcome::Complete
         );
         assert_eq!(out, text());
@@ -638,12 +590,12 @@ mod tests {
         let old = lz4_frame(&text(), &[4, 0x22, 0x4D, 0x18]);
         let mut out = Vec::new();
         assert_eq!(
-            decompress(Codec::Lz4, &old, true, &mut DecompressLimits::default(), &mut out),
+            decompress_a_mib(Codec::Lz4, &old, true, &mut out),
             DecompressOutcome::Complete
         );
         assert_eq!(out, text());
         assert_eq!(
-            decompress(Codec::Lz4, &old, false, &mut DecompressLimits::default(), &mut out),
+            decompress_a_mib(Codec::Lz4, &old, false, &mut out),
             DecompressOutcome::Corrupt(6)
         );
     }
@@ -655,13 +607,7 @@ mod tests {
         for codec in CODECS {
             let compressed = compress(codec, &plain);
             for end in 0..compressed.len() {
-                let outcome = decompress(
-                    codec,
-                    &compressed[..end],
-                    false,
-                    &mut DecompressLimits::default(),
-                    &mut out,
-                );
+                let outcome = decompress_a_mib(codec, &compressed[..end], false, &mut out);
                 assert!(plain.starts_with(&out), "{codec:?} {end}");
                 let between_blocks = codec == Codec::Snappy && end == XERIAL_HEADER_LEN;
                 assert_eq!(
@@ -674,8 +620,8 @@ mod tests {
                 for flip in [1, 0x80, 0xFF] {
                     let mut damaged = compressed.clone();
                     damaged[at] ^= flip;
-                    decompress(codec, &damaged, at % 2 == 0, &mut DecompressLimits::default(), &mut out);
-                    assert!(out.len() <= DecompressLimits::DEFAULT_RATIO_EXEMPT);
+                    decompress_a_mib(codec, &damaged, at % 2 == 0, &mut out);
+                    assert!(out.len() <= 1 << 20);
                 }
             }
         }
@@ -688,16 +634,12 @@ mod tests {
             let bomb = compress(codec, &zeros);
             let mut outcome = DecompressOutcome::Complete;
             let mut length = 0;
-            let mut limit = DecompressLimits {
-                size: 1 << 20,
-                ..DecompressLimits::default()
-            };
             let cost = allocation_counter::measure(|| {
                 let mut out = Vec::new();
-                outcome = decompress(codec, &bomb, false, &mut limit, &mut out);
+                outcome = decompress_a_mib(codec, &bomb, false, &mut out);
                 length = out.len();
             });
-            assert_eq!(outcome, DecompressOutcome::LimitReached(LimitKind::Size), "{codec:?}");
+            assert_eq!(outcome, DecompressOutcome::LimitReached, "{codec:?}");
             assert!(length <= 1 << 20, "{codec:?}: {length}");
             assert!(cost.bytes_max < 4 << 20, "{codec:?}: {}", cost.bytes_max);
         }

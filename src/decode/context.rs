@@ -26,7 +26,7 @@ pub struct DecodeContext<'n> {
     pub records_wanted: fn() -> RecordsWanted,
     /// Whether the message is nested in another one. If so, an Envelope inside it is not decoded.
     pub is_nested: bool,
-    /// Whether the message is a record. Its batch determines how many events there may be.
+    /// Whether the message is a record, so that the limits for records apply.
     pub is_record: bool,
     /// For a response with a snapshot chunk: what is at the start of the chunk.
     pub chunk: Option<ChunkStart>,

@@ -93,7 +93,7 @@ impl CoordinatorDecoder<'_> {
         };
         let first_event = self.tape.len();
         let result = (self.decode_message)(&mut context, message, version, reader, self.tape);
-        if self.tape.is_full() {
+        if self.tape.is_full_of_records() {
             return Err(RecordMismatch::TooManyValues);
         }
         if result.is_err() || reader.remaining() > 0 || !is_sound(&self.tape.events()[first_event..]) {

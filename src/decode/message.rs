@@ -8,11 +8,11 @@ pub use super::context::{AssignedOffset, ChunkStart, DecodeContext, ForwardedMes
 use super::coordinator::CoordinatorDecoder;
 use super::nested::NestedMessage;
 use super::plan::{DecodeStep, Encoding, LengthEncoding, plan};
-use super::records::{BatchDecoder, BatchDepth, BatchOrigin, RecordOffsets, recognize_topic};
+use super::records::{BatchDecoder, BatchOrigin, RecordOffsets, RecordSample, recognize_topic};
 use super::{connect, secrets};
 use crate::bytes::fault::{BatchPart, Fault, StopReason};
 use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
-use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, is_sound};
+use crate::bytes::tape::{FieldId, FieldValue, Tape, is_sound};
 use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE;
 use crate::schema::{CoordinatorTopic, FieldContent, MessageSpec, header};
 
@@ -85,22 +85,17 @@ pub fn decode_with_context(
 }
 
 /// Checks the content of a `records` field, and returns its first fault for which Kafka or a consumer rejects it.
-/// `tape` is scratch space.
-pub(crate) fn check_batches(batches: &[u8], origin: BatchOrigin, depth: BatchDepth, tape: &mut Tape) -> Option<Fault> {
-    tape.clear();
+/// `tape` is scratch space, and has the budget of the message.
+pub(crate) fn check_batches(
+    batches: &[u8],
+    origin: BatchOrigin,
+    sample: &mut RecordSample,
+    tape: &mut Tape,
+) -> Option<Fault> {
     let reader = ByteReader::new(batches, batches.len() as u32);
     let mut decoder = BatchDecoder::new(reader, tape, RecordsWanted::Faults, false, decode_with_context);
     decoder.origin = origin;
-    decoder.depth = depth;
-    decoder.decode_batches();
-
-    // The content of a control record may be newer than the schema.
-    tape.faults().find_map(|event| match *event {
-        TapeEvent::Fault { field, fault, .. } if header::is_record_structure(field.message) && fault.is_rejected() => {
-            Some(fault)
-        }
-        _ => None,
-    })
+    decoder.find_rejected_fault(sample)
 }
 
 /// The length of a string or bytes, or the count of an array.
@@ -360,6 +355,7 @@ impl MessageDecoder<'_, '_, '_> {
         }
         let end = batches.pos();
         self.tape.close(node, end);
+        self.tape.end_records(first_event);
 
         // In the other cases, keys and values are not displayed, or are hidden anyway.
         if wanted == RecordsWanted::All && !self.is_metadata_log {
@@ -770,13 +766,17 @@ impl MessageDecoder<'_, '_, '_> {
         }
     }
 
-    /// Stops decoding if the tape is full. Within a record, the batch decoder raises the limit instead.
+    /// Stops decoding if the tape is full.
     fn check_event_limit(&mut self, id: FieldId) -> Result<(), Stopped> {
-        if self.tape.is_full() && !self.context.is_record {
+        if self.context.is_record {
+            if self.tape.is_full_of_records() {
+                return self.stop(id, StopReason::Fault(self.tape.record_limit_fault()));
+            }
+        } else if self.tape.is_full() {
             self.tape.raise_event_limit(self.reader.pos());
-        }
-        if self.tape.is_full() {
-            return self.stop(id, StopReason::Fault(self.tape.limit_fault()));
+            if self.tape.is_full() {
+                return self.stop(id, StopReason::Fault(self.tape.limit_fault()));
+            }
         }
         Ok(())
     }

@@ -18,8 +18,9 @@ use crate::util::time::TimeDelta;
 
 /// The maximum number of components that are remembered as working.
 const MAX_WORKING: usize = 50_000;
-/// The maximum number of episodes. Those with one key that have ended count as one.
-const MAX_EPISODES: usize = 12_000;
+/// The maximum number of episodes. Those with one key that have ended count as one. With its finding, each takes about
+/// 4 kB while a report is made.
+const MAX_EPISODES: usize = 8_000;
 /// The number of open episodes of a component that are evicted last. They suffice to show that all its partitions fail.
 const LEADING: usize = 4;
 /// The maximum number of open episodes for one detail of a component. Each success of that detail looks at all of them.

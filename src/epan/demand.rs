@@ -44,6 +44,20 @@ pub(super) fn count_session() -> u64 {
     }
 }
 
+/// Whether this process is tshark, and prints no fields with `-e`.
+pub(super) fn is_tshark_without_printed_fields() -> bool {
+    TSHARK.as_ref().is_some_and(|options| options.printed_fields.is_empty())
+}
+
+/// Prints a line on standard error if this process is tshark. Wireshark would open a dialog.
+pub(super) fn warn_in_tshark(message: &str) {
+    if TSHARK.is_some() {
+        let text = CString::new(message.replace(char::is_control, "\u{fffd}")).unwrap_or_default();
+        // SAFETY: the shim does not keep the text, and tshark's handler does not throw.
+        unsafe { sys::kraft_report_failure(text.as_ptr()) };
+    }
+}
+
 fn field_id_of(name: &str) -> Option<c_int> {
     let name = CString::new(name).ok()?;
     // SAFETY: all dissectors are registered before a packet is dissected. Registered fields are never freed.

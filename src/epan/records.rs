@@ -10,8 +10,36 @@ use super::sys;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::Tape;
 use crate::export::records::export::RecordExport;
+use crate::export::records::record::RecordDirection;
 use crate::export::records::transfer::{RecordFilter, Transfer};
 use crate::report::not_read;
+
+/// Takes `,topic=NAME` and `,direction=DIRECTION` from the start of `arguments`, which follow the name of the option.
+/// Returns `None` if a direction is neither `produce` nor `fetch`.
+pub(super) fn take_record_filter(arguments: &mut &str) -> Option<RecordFilter> {
+    let mut filter = RecordFilter::default();
+    loop {
+        if let Some(topic) = take_argument(arguments, ",topic=") {
+            filter.topics.push(topic.to_owned());
+        } else if let Some(direction) = take_argument(arguments, ",direction=") {
+            filter.direction = Some(match direction {
+                "produce" => RecordDirection::Produce,
+                "fetch" => RecordDirection::Fetch,
+                _ => return None,
+            });
+        } else {
+            return Some(filter);
+        }
+    }
+}
+
+/// If `arguments` start with `prefix`, takes it and the value up to the next comma, and returns that value.
+fn take_argument<'a>(arguments: &mut &'a str, prefix: &str) -> Option<&'a str> {
+    let rest = arguments.strip_prefix(prefix)?;
+    let (value, rest) = rest.split_at(rest.find(',').unwrap_or(rest.len()));
+    *arguments = rest;
+    Some(value)
+}
 
 /// The state of the option.
 #[derive(Debug)]
@@ -24,10 +52,10 @@ pub(super) struct RecordPrinter {
 }
 
 impl RecordPrinter {
-    /// Starts an export, which decodes Avro if there is a folder with schemas.
-    pub(super) fn new(schema_folder: Option<&Path>) -> RecordPrinter {
+    /// Starts an export of the records that pass `filter`, which decodes Avro if there is a folder with schemas.
+    pub(super) fn new(filter: RecordFilter, schema_folder: Option<&Path>) -> RecordPrinter {
         RecordPrinter {
-            export: RecordExport::new(RecordFilter::default(), schema_folder),
+            export: RecordExport::new(filter, schema_folder),
             transfers: Vec::new(),
             failure: None,
         }
@@ -65,16 +93,13 @@ impl RecordPrinter {
     }
 
     fn try_print(&mut self) -> io::Result<()> {
-        let Some(first) = self.export.next_record() else {
+        if !self.export.has_records() {
             return Ok(());
-        };
+        }
         // SAFETY: the function only flushes a stream of the C library.
         unsafe { sys::kraft_flush_stdout() };
         let mut out = BufWriter::new(io::stdout().lock());
-        first.write_json(&mut out)?;
-        while let Some(record) = self.export.next_record() {
-            record.write_json(&mut out)?;
-        }
+        self.export.write_records(&mut out)?;
         out.flush()
     }
 

@@ -6,16 +6,17 @@
 //!
 //! As in `tap.rs`, the epan functions that are called here never throw.
 
-use std::ffi::{CString, c_char, c_int};
+use std::ffi::{CStr, CString, c_char, c_int};
 use std::io::{self, BufWriter, ErrorKind, Write};
 
 use super::narrow::fit_window;
 use super::panics::catch_panic;
 use super::plugin::with_plugin;
-use super::records::RecordPrinter;
+use super::records::{RecordPrinter, take_record_filter};
 use super::registry::INTERNAL_ERROR;
-use super::sys;
+use super::{demand, sys};
 use crate::analysis::Analysis;
+use crate::bytes::tape::Tape;
 use crate::decode::avro::AvroDecoder;
 use crate::report::Report;
 use crate::report::mask::NameMasker;
@@ -205,6 +206,8 @@ fn message_row(section: &TableSection, message: String) -> Vec<Cell> {
 extern "C" fn kraft_print_report(tap: u32, is_masked: c_int) -> c_int {
     let number = tap as usize;
     let result = with_plugin(|plugin| {
+        // The report can use the memory of the last message.
+        plugin.tape = Tape::new();
         let mut tap = plugin.taps.close(number).unwrap_or_else(|| Tap::new(number));
         let mut report = tap.report(&plugin.analysis);
         drop(tap);
@@ -287,13 +290,20 @@ fn show_text(row: &sys::kraft_row, column: u32, text: &str) {
     unsafe { sys::kraft_show_text(row, column, text.as_ptr().cast()) };
 }
 
-/// Starts `-z kraft,records`. tshark has opened the file, but has not read a frame.
+/// Starts `-z kraft,records`. tshark has opened the file, but has not read a frame. `arguments` follow the name of the
+/// option. Returns the length of those that precede the display filter, or -1 if one is invalid.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_records_start() {
-    with_plugin(|plugin| {
+extern "C" fn kraft_records_start(arguments: *const c_char) -> c_int {
+    let length = with_plugin(|plugin| {
+        // SAFETY: the shim passes the end of an argument of tshark, which ends with NUL.
+        let arguments = unsafe { CStr::from_ptr(arguments) }.to_str().ok()?;
+        let mut rest = arguments;
+        let filter = take_record_filter(&mut rest)?;
         let schema_folder = plugin.avro.as_ref().map(AvroDecoder::folder);
-        plugin.records = Some(RecordPrinter::new(schema_folder));
+        plugin.records = Some(RecordPrinter::new(filter, schema_folder));
+        c_int::try_from(arguments.len() - rest.len()).ok()
     });
+    length.flatten().unwrap_or(-1)
 }
 
 /// Exports the records in a frame that has matched the filter.
@@ -315,8 +325,6 @@ extern "C" fn kraft_records_finish() {
         None => vec!["The records after the first reset of -M are missing. Use kraftshark records".to_owned()],
     });
     for message in messages.unwrap_or_else(|| vec![INTERNAL_ERROR.summary.to_owned()]) {
-        let text = CString::new(message.replace(char::is_control, "\u{fffd}")).unwrap_or_default();
-        // SAFETY: the shim does not keep the text.
-        unsafe { sys::kraft_report_unread_records(text.as_ptr()) };
+        demand::warn_in_tshark(&format!("-z kraft,records: {message}"));
     }
 }

@@ -16,6 +16,8 @@ use crate::util::text::kafka_uuid;
 /// The maximum size in bytes of a value that is converted, because its JSON takes many times as much memory. This is
 /// twice Kafka's default for `message.max.bytes`.
 const MAX_VALUE_SIZE: usize = 2 << 20;
+/// The maximum number of events for a key and its value. A group of 5,000 members has fewer.
+const MAX_EVENTS: usize = 100_000;
 
 /// The key and the value of a coordinator's record.
 #[derive(Debug, PartialEq)]
@@ -30,8 +32,10 @@ pub struct CoordinatorJson {
 /// Converts a record of the topic with this name. If the name is unknown, the content of the record decides. Returns
 /// `None` if the record is not a coordinator's, or if its key cannot be decoded.
 pub fn coordinator_json(topic: Option<&[u8]>, key: &[u8], value: Option<&[u8]>) -> Option<CoordinatorJson> {
+    let mut tape = Tape::new();
+    tape.budget.values = MAX_EVENTS;
     let mut decoder = CoordinatorDecoder {
-        tape: &mut Tape::new(),
+        tape: &mut tape,
         decode_message: decode_with_context,
     };
     let topic = match topic {

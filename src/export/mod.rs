@@ -2,6 +2,7 @@
 
 pub mod coordinator_json;
 pub(crate) mod decoded;
+mod escape;
 pub mod message;
 pub(crate) mod object_tree;
 pub(crate) mod records;

@@ -13,8 +13,10 @@ use crate::decode::message::RecordsWanted;
 use crate::export::message::Message;
 use crate::net::recognize::expects_no_response;
 use crate::report::NotRead;
+use crate::report::not_read::describe_oversized_messages;
 use crate::state::State;
 use crate::state::connection::copies::OriginalsOnly;
+use crate::state::coverage::count_with_example;
 use crate::util::pdu::{ConnectionId, Direction, PduId};
 
 /// The memory in bytes that the messages behind a request may take while it waits for its response.
@@ -52,7 +54,11 @@ impl<'a> Messages<'a> {
 
     /// The parts of the captures that could not be read. The list is complete after the last message.
     pub fn not_read(&self) -> Vec<NotRead> {
-        self.pipeline.not_read()
+        let mut entries = self.pipeline.not_read();
+        entries.extend(describe_oversized_messages(
+            self.pipeline.processor.sink.observer.oversized_messages,
+        ));
+        entries
     }
 
     /// Reads until the next message can be returned. Returns false if there is none.
@@ -110,6 +116,8 @@ pub(super) struct MessageQueue {
     /// The number of messages that were returned.
     returned: usize,
     open_requests: HashMap<PduId, OpenRequest>,
+    /// The number of messages that exceed the limits of the decoder, and the frame of the first one.
+    oversized_messages: Option<(u64, u32)>,
 }
 
 impl MessageQueue {
@@ -163,6 +171,9 @@ impl PduObserver for MessageQueue {
         let (Some(id), false) = (summary.id, pdu.is_stray) else {
             return;
         };
+        if tape.is_limited() {
+            count_with_example(&mut self.oversized_messages, pdu.frame.frame);
+        }
         let body = summary.body.zip(summary.evidence(pdu.captured, tape));
         let is_one_way = body.is_some_and(|(kind, view)| expects_no_response(kind, || view));
         let to_queued = || QueuedMessage {

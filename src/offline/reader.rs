@@ -284,6 +284,8 @@ impl IncrementalReader<'_> {
     pub fn report(mut self) -> Report {
         self.pipeline.processor.finish();
         let sink = &mut self.pipeline.processor.sink;
+        // The report can use the memory of the last message.
+        sink.tape = Tape::new();
         let mut report = sink.observer.report(&sink.analysis);
         for entry in self.pipeline.unread_packets() {
             report.add_not_read(entry);

@@ -72,6 +72,25 @@ impl<'a> RecordReader<'a> {
         self.pipeline.processor.sink.observer.next_record()
     }
 
+    /// Whether [`next_record`](RecordReader::next_record) may return a record without another step.
+    pub fn has_records(&self) -> bool {
+        self.pipeline.processor.sink.observer.has_records()
+    }
+
+    /// Takes all records whose outcome is known, writes them like [`Record::write_json`], and returns their number. This
+    /// needs far less memory for Avro.
+    ///
+    /// # Errors
+    /// If `out` cannot be written.
+    pub fn write_records(&mut self, out: &mut impl io::Write) -> io::Result<u64> {
+        self.pipeline.processor.sink.observer.write_records(out)
+    }
+
+    /// Whether a capture has contained TLS keys so far. Only Wireshark can use them.
+    pub fn has_secrets(&self) -> bool {
+        self.pipeline.captures.has_secrets
+    }
+
     /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
     pub fn progress(&self) -> (u64, Option<u64>) {
         self.pipeline.progress()

@@ -183,6 +183,17 @@ impl Tally {
     }
 }
 
+/// The maximum number of entries in a report, with those that are folded under others. Each takes some kilobytes.
+pub(super) const MAX_ENTRIES: usize = 2_000;
+
+/// Counts the entries of a report.
+pub(crate) struct EntryRoom {
+    /// The number of entries that may still be written.
+    pub(super) left: usize,
+    /// The number of entries for which there was no room.
+    pub(super) omitted: u64,
+}
+
 /// Writes the entries of one report.
 pub(crate) struct EntryBuilder<'a> {
     state: &'a State,
@@ -199,7 +210,19 @@ impl<'a> EntryBuilder<'a> {
         }
     }
 
-    /// The entry for the problems of a group, without its evidence.
+    /// The entries for a list of groups, and for those that are folded under them, as far as they fit into `room`.
+    pub(crate) fn entries(&self, groups: &[EntryGroup], room: &mut EntryRoom) -> Vec<Entry> {
+        let (listed, omitted) = groups.split_at(groups.len().min(room.left));
+        room.left -= listed.len();
+        room.omitted += omitted.iter().map(|group| 1 + group.related.len() as u64).sum::<u64>();
+        let with_related = |group: &EntryGroup| Entry {
+            related: self.entries(&group.related, room),
+            ..self.entry(group)
+        };
+        listed.iter().map(with_related).collect()
+    }
+
+    /// The entry for the problems of a group, without its evidence and without related entries.
     pub(crate) fn entry(&self, group: &EntryGroup) -> Entry {
         let names = &self.state.names;
         let main = group.main();
@@ -253,7 +276,7 @@ impl<'a> EntryBuilder<'a> {
                 None => filter::of_component(main.component, [tally.first.frame, tally.last.frame], names),
             },
             proof: Vec::new(),
-            related: group.related.iter().map(|related| self.entry(related)).collect(),
+            related: Vec::new(),
         }
     }
 
@@ -363,7 +386,7 @@ fn to_cell(argument: &Argument, names: &NameTable) -> Cell {
 pub(crate) fn build_text(write: impl FnOnce(&mut RedactableText)) -> RedactableText {
     let mut text = RedactableText::default();
     write(&mut text);
-    text
+    text.compact()
 }
 
 /// Writes `Broker 3: ` or `Node 3: `, unless the finding already names that node or is about the metadata log.

@@ -25,7 +25,7 @@ pub(crate) mod updates;
 use std::collections::BTreeMap;
 use std::{fmt, io};
 
-use self::entry::{Entry, EntryBuilder, MAX_ENTRIES_SHOWN};
+use self::entry::{Entry, EntryBuilder, EntryRoom, MAX_ENTRIES, MAX_ENTRIES_SHOWN};
 use self::events::{Event, EventList};
 use self::evidence::EvidenceLog;
 use self::rows::{Cells, TableContext};
@@ -175,7 +175,11 @@ impl Report {
         let judged = selection.judge(analysis);
         let components = judged.count_components();
         let diagnosis = Diagnosis::new(&judged, &analysis.state);
-        let (lists, timeline) = entries_and_timeline(&diagnosis, analysis, details);
+        let mut room = EntryRoom {
+            left: MAX_ENTRIES,
+            omitted: 0,
+        };
+        let (lists, timeline) = entries_and_timeline(&diagnosis, analysis, details, &mut room);
         let [problems, warnings, resolved, notes] = lists;
         let verdict = if !problems.is_empty() {
             Verdict::Problems
@@ -206,7 +210,7 @@ impl Report {
             rows_omitted,
             timeline,
         };
-        for entry in not_read::collect(analysis) {
+        for entry in not_read::collect(analysis, room.omitted) {
             report.add_not_read(entry);
         }
         report
@@ -280,12 +284,13 @@ fn entries_and_timeline(
     diagnosis: &Diagnosis,
     analysis: &Analysis,
     details: Option<&DetailCollectors>,
+    room: &mut EntryRoom,
 ) -> ([Vec<Entry>; 4], Timeline) {
     let state = &analysis.state;
     let builder = EntryBuilder::new(state);
 
     let lists = diagnosis.sections().map(|groups| {
-        let mut entries: Vec<Entry> = groups.iter().map(|group| builder.entry(group)).collect();
+        let mut entries = builder.entries(groups, room);
         if let Some(details) = details {
             for (entry, group) in entries.iter_mut().zip(groups).take(MAX_ENTRIES_SHOWN) {
                 entry.proof = details.evidence.evidence_for(group.main(), state);

@@ -1,6 +1,6 @@
 //! Describes what could not be read: encrypted connections, gaps in the capture, unknown APIs, and evicted state.
 
-use super::entry::build_text;
+use super::entry::{MAX_ENTRIES, build_text};
 use super::{NotRead, NotReadReason};
 use crate::analysis::Analysis;
 use crate::diagnosis::sentence::{Sentence, say};
@@ -9,9 +9,15 @@ use crate::state::State;
 use crate::state::coverage::{ByteAccount, UnreadBytes, UnreadExample, UnreadReason};
 use crate::state::unidentified::{TlsHint, tls_servers};
 
-/// The entries of [`Report::not_read`](super::Report::not_read).
-pub(crate) fn collect(analysis: &Analysis) -> Vec<NotRead> {
+/// The remedy for a capture that has too much of something.
+const SPLIT_CAPTURE: &str = "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)";
+
+/// The entries of [`Report::not_read`](super::Report::not_read). `omitted_entries` is the number of problems,
+/// warnings and notes for which the report has no room.
+pub(crate) fn collect(analysis: &Analysis, omitted_entries: u64) -> Vec<NotRead> {
     let mut list = NotReadList::of_traffic(&analysis.state);
+    list.entries
+        .extend(describe_oversized_messages(analysis.state.coverage.oversized_messages));
     list.add_missing_tcp();
     list.add_clock_faults();
     for (what, count) in analysis.state.evictions() {
@@ -20,6 +26,7 @@ pub(crate) fn collect(analysis: &Analysis) -> Vec<NotRead> {
     for (what, count) in analysis.engine.evictions() {
         list.add_evictions(what, count);
     }
+    list.add_omitted_entries(omitted_entries);
 
     list.entries
 }
@@ -67,15 +74,15 @@ impl CountedItems {
     }
 }
 
-/// The entry for a number of batches that are too large, and the frame of the first one; `None` if there are none.
-pub(crate) fn describe_oversized_batches(count_and_frame: Option<(u64, u32)>) -> Option<NotRead> {
-    let batches = CountedItems {
+/// The entry for a number of messages that exceed their limits, and the frame of the first one; `None` if there are none.
+pub(crate) fn describe_oversized_messages(count_and_frame: Option<(u64, u32)>) -> Option<NotRead> {
+    let messages = CountedItems {
         count_and_frame,
-        nouns: ["A record batch", "record batches"],
+        nouns: ["A message", "messages"],
     };
-    batches.describe(
+    messages.describe(
         NotReadReason::Limit,
-        "exceeded the limits of decompression, so not all records were read",
+        "exceeded the limits of decompression or decoding, so some records or fields were not read",
         "Read the records on the broker, with kafka-dump-log.sh. For the limits, see docs/performance.md",
     )
 }
@@ -100,7 +107,6 @@ impl NotReadList<'_> {
         }
         list.add_unidentified_tls();
         list.add_late_segments();
-        list.add_oversized_batches();
         list.add_evictions("connections at a time", state.coverage.evicted_connections);
         list.add_evictions("outstanding requests", state.coverage.evicted_requests);
 
@@ -405,10 +411,16 @@ impl NotReadList<'_> {
         self.push(NotReadReason::Clock, count, text, remedy);
     }
 
-    /// Adds the batches whose records were needed, but exceed the limits of decompression.
-    fn add_oversized_batches(&mut self) {
-        self.entries
-            .extend(describe_oversized_batches(self.state.coverage.oversized_batches));
+    /// Adds the entries that the report leaves out, unless there are none.
+    fn add_omitted_entries(&mut self, count: u64) {
+        if count > 0 {
+            let text = say!(
+                "The report lists only its first {limit} entries, and leaves out {count}",
+                limit = MAX_ENTRIES,
+                count = count as i64
+            );
+            self.push(NotReadReason::Limit, count, text, SPLIT_CAPTURE);
+        }
     }
 
     /// Adds evictions of one kind, unless there were none. `what` is a plural noun.
@@ -421,8 +433,7 @@ impl NotReadList<'_> {
             what,
             count = count as i64
         );
-        let remedy = "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)";
-        self.push(NotReadReason::Limit, count, text, remedy);
+        self.push(NotReadReason::Limit, count, text, SPLIT_CAPTURE);
     }
 }
 

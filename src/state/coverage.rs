@@ -18,8 +18,8 @@ pub(crate) struct Coverage {
     pub(crate) settled: ByteAccount,
     /// The number of times that tshark has discarded the analysis of earlier frames (`-M`).
     pub(crate) session_resets: u64,
-    /// The number of batches that exceed the limits of decompression, and the frame of the first one.
-    pub(crate) oversized_batches: Option<(u64, u32)>,
+    /// The number of messages of which the analysis lacks a part because of a limit, and the frame of the first one.
+    pub(crate) oversized_messages: Option<(u64, u32)>,
 
     /// The number of segments that were captured after their acknowledgment, and the frame of the first one.
     pub(crate) late_segments: Option<(u64, u32)>,
@@ -153,13 +153,6 @@ pub(crate) struct ReadProgress {
 }
 
 impl Coverage {
-    /// Counts the batches of a message that exceed the limits of decompression.
-    pub(crate) fn count_oversized_batches(&mut self, count: u32, frame: u32) {
-        for _ in 0..count {
-            count_with_example(&mut self.oversized_batches, frame);
-        }
-    }
-
     /// Counts a segment that was captured after its acknowledgment.
     pub(crate) fn count_late_segment(&mut self, frame: u32) {
         count_with_example(&mut self.late_segments, frame);

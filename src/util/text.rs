@@ -30,7 +30,12 @@ pub(crate) fn write_text(bytes: &[u8], out: &mut String) {
 
 /// Whether [`write_text`] leaves a text as it is.
 pub(crate) fn is_safe_to_print(text: &str) -> bool {
-    is_printable_ascii(text) || text.chars().all(|c| escape_char(c) == c)
+    is_printable_ascii(text) || !text.contains(is_display_control)
+}
+
+/// Whether a character controls how text is shown, or is invisible.
+pub(crate) fn is_display_control(c: char) -> bool {
+    escape_char(c) != c
 }
 
 fn is_printable_ascii(text: &str) -> bool {

@@ -8,14 +8,23 @@ use serde_json::json;
 use crate::support::corpus::sample;
 use crate::support::instructions::{INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, instructions_in, require_valgrind};
 use crate::support::tshark::{Tshark, statistics, tshark};
-use crate::support::worst_cases::{ALL, FULL_LAST_FRAME, SIZE, TREES, TrafficWriter};
+use crate::support::worst_cases::{ALL, FULL_LAST_FRAME, RECORDS, SIZE, TREES, TrafficWriter};
 
 /// The memory that the plugin may add to that of tshark for a capture of [`SIZE`], in KiB.
-const MAX_MEMORY: u64 = 88 << 10;
+const MAX_MEMORY: u64 = 64 << 10;
 /// The instructions that one pass of tshark may need for a capture of [`SIZE`], with its start and all tables.
 const MAX_INSTRUCTIONS: u64 = 2 * MAX_INSTRUCTIONS_PER_BYTE * SIZE as u64;
 /// The instructions that each line of a printed protocol tree may add.
 const MAX_INSTRUCTIONS_PER_LINE: u64 = 100_000;
+
+/// The options with which tshark reads the records of coordinators, or those of all topics.
+const READERS_OF_RECORDS: [[&str; 2]; 5] = [
+    ["-Y", "kraft.record_header.key == \"x\""],
+    ["-Y", "kraft.group_id == \"x\""],
+    ["-Y", "kraft.record.value == \"x\""],
+    ["-z", "expert"],
+    ["-z", "kraft,records"],
+];
 
 #[test]
 fn no_hostile_capture_exceeds_the_memory_bound() {
@@ -36,6 +45,49 @@ fn no_hostile_capture_exceeds_the_memory_bound() {
                 "{} ({passes}): {} MB",
                 worst.description,
                 added >> 10
+            );
+        }
+    }
+}
+
+#[test]
+fn no_hostile_records_exceed_the_memory_bound_under_a_filter_or_in_an_export() {
+    for worst in RECORDS {
+        let capture = TrafficWriter::capture(worst.write);
+        assert!(capture.len() <= SIZE, "{}: {} bytes", worst.description, capture.len());
+        let file = tshark().write("hostile-records-memory.pcap", &capture);
+        let baseline = baseline_memory(tshark(), &["-n", "-r", &file, "-c", "1"]);
+        for options in READERS_OF_RECORDS {
+            let peak = tshark().peak_memory(&[&["-n", "-q", "-r", &file], &options[..]].concat());
+            let added = peak.saturating_sub(baseline);
+            println!("{added:6} KiB: {} {options:?}", worst.description);
+            assert!(
+                added <= MAX_MEMORY,
+                "{} {options:?}: {} MB",
+                worst.description,
+                added >> 10
+            );
+        }
+    }
+}
+
+#[test]
+#[ignore = "tshark needs minutes for these under valgrind; .ci/run all runs it"]
+fn no_hostile_records_exceed_the_instruction_bound_under_a_filter_or_in_an_export() {
+    require_valgrind();
+    for worst in RECORDS {
+        let file = tshark().write(
+            "hostile-records-instructions.pcap",
+            &TrafficWriter::capture(worst.write),
+        );
+        for options in READERS_OF_RECORDS {
+            let arguments = [&["-n", "-q", "-r", &file], &options[..]].concat();
+            let instructions = instructions_in(&tshark().output_under(&INSTRUCTION_COUNTER, &arguments).1);
+            println!("{instructions:12} instructions: {} {options:?}", worst.description);
+            assert!(
+                instructions < MAX_INSTRUCTIONS,
+                "{} {options:?}: {instructions}",
+                worst.description
             );
         }
     }
@@ -65,7 +117,7 @@ fn a_table_in_the_gui_draws_its_rows_once() {
     ];
     let ([_, report], stderr) = tshark().sharkd_under(&INSTRUCTION_COUNTER, requests);
 
-    assert_eq!(report["taps"][0]["tables"][0]["i"].as_array().map(Vec::len), Some(9600));
+    assert_eq!(report["taps"][0]["tables"][0]["i"].as_array().map(Vec::len), Some(2000));
     let instructions = instructions_in(&stderr);
     assert!(instructions < MAX_INSTRUCTIONS, "{instructions} instructions");
 }

@@ -337,11 +337,12 @@ fn broken_values_do_not_use_up_the_limit_of_faults() {
 
 #[test]
 fn a_value_with_more_fields_than_the_tape_takes_is_not_called_broken() {
-    const TOPIC_COUNT: [u8; 3] = [0x81, 0x80, 0x20];
+    const TOPIC_COUNT: [u8; 3] = [0x81, 0x80, 0x40];
     let regular_expression = b"\0\x10\0\x01g\0\x01.";
-    let empty_names = vec![1; 1 << 19];
+    let empty_names = vec![1; 1 << 20];
     let value = [&[0, 0][..], &TOPIC_COUNT, &empty_names, &[0; 17]].concat();
-    let shown = show_record(regular_expression, &value);
+    let compressed = gzip(&keyed_record(regular_expression, &value), flate2::Compression::fast());
+    let shown = show(&fetch_response(OFFSETS, &batch_with_payload(0, 1, 1, &compressed)));
     assert_eq!(shown.faults, [Fault::CoordinatorRecord(RecordMismatch::TooManyValues)]);
 }
 
@@ -355,7 +356,8 @@ fn a_compressed_subscription_does_not_raise_the_limit_of_the_tape() {
     let compressed = gzip(&keyed_record(b"\0\x02\0\x01g", &value), flate2::Compression::fast());
 
     let shown = show(&fetch_response(OFFSETS, &batch_with_payload(0, 1, 1, &compressed)));
-    assert_eq!(shown.labels, ["GroupMetadata: group g, generation 1, 1 member"]);
+    assert_eq!(shown.labels, ["GroupMetadata: group g, value not decoded"]);
+    assert_eq!(shown.faults, [Fault::CoordinatorRecord(RecordMismatch::TooManyValues)]);
     assert!(shown.event_count < 100, "{} events", shown.event_count);
 }
 

@@ -2,11 +2,11 @@
 //! framing. Each fault must be reported, its cost must be limited, and the next batch and message must not be affected.
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
+use kraft::internals::bytes::budget::WorkBudget;
 use kraft::internals::bytes::expert::Severity;
 use kraft::internals::bytes::fault::{BatchDefect, Fault};
-use kraft::internals::bytes::tape::BASE_EVENT_LIMIT;
 use kraft::internals::bytes::tape::{FieldId, Tape, TapeEvent};
-use kraft::internals::decode::compression::{Codec, DecompressLimits, DecompressOutcome, LimitKind, decompress};
+use kraft::internals::decode::compression::{Codec, DecompressOutcome, decompress};
 use kraft::internals::decode::records::RECORD_BATCH;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::Direction;
@@ -30,7 +30,8 @@ fn decompressed(framing: Framing, payload: &[u8]) -> (DecompressOutcome, usize) 
         framing.codec(),
         payload,
         framing == Framing::OldLz4,
-        &mut DecompressLimits::default(),
+        SIZE,
+        &mut WorkBudget::of_message(SIZE),
         &mut out,
     );
     (outcome, out.len())
@@ -45,7 +46,7 @@ fn a_batch_decompresses_up_to_the_size_limit() {
             "{framing:?}"
         );
         let (outcome, size) = decompressed(framing, &framing.zeros(SIZE + 1));
-        assert_eq!(outcome, DecompressOutcome::LimitReached(LimitKind::Size), "{framing:?}");
+        assert_eq!(outcome, DecompressOutcome::LimitReached, "{framing:?}");
         // A raw block is all or nothing.
         let min_size = if framing == Framing::SnappyRaw {
             0
@@ -57,40 +58,18 @@ fn a_batch_decompresses_up_to_the_size_limit() {
 }
 
 #[test]
-fn the_compression_ratio_is_limited_to_256_above_one_mib() {
-    const EXEMPT: usize = DecompressLimits::DEFAULT_RATIO_EXEMPT;
-    assert_eq!(
-        decompressed(Framing::Zstd, &bombs::zstd_zeros(EXEMPT)),
-        (DecompressOutcome::Complete, EXEMPT)
-    );
-    assert_eq!(
-        decompressed(Framing::Zstd, &bombs::zstd_zeros(EXEMPT + 1)),
-        (DecompressOutcome::LimitReached(LimitKind::Ratio), EXEMPT)
-    );
-    let best = |zeros| bombs::gzip(&vec![0; zeros], flate2::Compression::best());
-    assert_eq!(
-        decompressed(Framing::Gzip, &best(EXEMPT)),
-        (DecompressOutcome::Complete, EXEMPT)
-    );
-    assert_eq!(
-        decompressed(Framing::Gzip, &best(EXEMPT + 1)),
-        (DecompressOutcome::LimitReached(LimitKind::Ratio), EXEMPT)
-    );
-    let padded_to = |len: usize| {
-        let frame = bombs::zstd_zeros(2 * EXEMPT);
-        [bombs::zstd_skippable_frame(len - frame.len() - 8), frame].concat()
-    };
-    assert_eq!(
-        decompressed(Framing::Zstd, &padded_to(2 * EXEMPT / 256)),
-        (DecompressOutcome::Complete, 2 * EXEMPT)
-    );
-    assert_eq!(
-        decompressed(Framing::Zstd, &padded_to(2 * EXEMPT / 256 - 1)),
-        (
-            DecompressOutcome::LimitReached(LimitKind::Ratio),
-            2 * EXEMPT - bombs::ZSTD_BLOCK
-        )
-    );
+fn the_batches_of_a_message_share_256_times_its_size() {
+    let bomb = batch_with_payload(0, 1, 1, &bombs::gzip(&vec![0; 100_000], flate2::Compression::best()));
+    for count in [1, 2, 30] {
+        let message = batches::fetch_response(b"t", &bomb.repeat(count));
+        let tape = dissected(&message.bytes, message.response_to);
+        assert_eq!(tape.buffered_bytes(), 256 * message.bytes.len(), "{count}");
+        assert!(
+            faults(&tape)
+                .iter()
+                .any(|fault| matches!(fault, Fault::CompressionBound { .. }))
+        );
+    }
 }
 
 /// At its highest level, Kafka's producer asks for a window of 128 MiB, however small the batch is.
@@ -139,10 +118,11 @@ fn expensive_parts_of_a_payload_are_limited_in_number() {
             codec,
             &payload,
             false,
-            &mut DecompressLimits::default(),
+            SIZE,
+            &mut WorkBudget::of_message(PAYLOAD / 4),
             &mut Vec::new(),
         );
-        outcome == DecompressOutcome::LimitReached(LimitKind::Parts)
+        outcome == DecompressOutcome::LimitReached
     };
 
     // These parts take microseconds each, so they are counted.
@@ -340,41 +320,29 @@ fn a_truncated_batch_is_not_an_error_wherever_it_ends() {
 }
 
 #[test]
-fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
+fn the_buffers_of_a_message_are_limited() {
     for framing in FRAMINGS {
         let bomb = match framing {
             Framing::OldLz4 => continue,
             framing => framing.zeros(SIZE),
         };
         let one = batch_with_payload(0, framing.codec_id().into(), 1, &bomb);
-        // Four of these batches exhaust the decompression limit of a message.
-        let records = [
-            one.repeat(4),
-            batch_with_payload(0, framing.codec_id().into(), 1, &framing.compress(&record(0, b"v"))),
-        ]
-        .concat();
+        let records = one.repeat(4);
         let mut tape = Tape::new();
-        let mut peak = 0;
-        let cost = allocation_counter::measure(|| {
-            tape = fetched(batches::FETCHED, &records);
-            peak = tape.buffered_bytes();
-        });
-        assert_eq!(peak, 4 * SIZE, "{framing:?}");
-        let last = *each_batch(&tape).last().expect("the tape should have batches");
-        let has_reached_limit = last.iter().any(|event| {
-            matches!(
-                event,
-                TapeEvent::Fault {
-                    fault: Fault::CompressionBound { bytes: 0 },
-                    ..
-                }
-            )
-        });
-        assert!(has_reached_limit, "{framing:?}: {last:?}");
-        // The buffers, which may grow to twice their size, and the events.
-        let max_bytes =
-            (2 * 4 * SIZE + 3 * BASE_EVENT_LIMIT * size_of::<TapeEvent>()) as u64 + 2 * records.len() as u64;
-        assert!(cost.bytes_max < max_bytes, "{framing:?}: {} bytes", cost.bytes_max);
+        let cost = allocation_counter::measure(|| tape = fetched(batches::FETCHED, &records));
+        // The tape has 32 bytes for each byte of the message, and Wireshark needs half of them for its copy.
+        let max_memory = 32 * records.len().clamp(1_000_000, 8_000_000);
+        assert!(tape.buffered_bytes() <= max_memory / 2, "{framing:?}");
+        // The allocator counts a growing buffer with its old and its doubled size, and the message is copied.
+        assert!(
+            cost.bytes_max < (3 * max_memory / 2 + 2 * records.len()) as u64,
+            "{framing:?}: {} bytes",
+            cost.bytes_max
+        );
+        let is_limited = faults(&tape)
+            .iter()
+            .any(|fault| matches!(fault, Fault::CompressionBound { .. }));
+        assert_eq!(is_limited, tape.buffered_bytes() < 4 * SIZE, "{framing:?}");
     }
 }
 
@@ -392,19 +360,17 @@ fn a_batch_keeps_only_the_memory_that_its_records_need() {
 }
 
 #[test]
-fn the_gzip_members_of_a_message_are_limited() {
-    let member = bombs::gzip(b"", flate2::Compression::best()).repeat(1000);
-    let records = batch_with_payload(0, 1, 1, &member).repeat(70);
-    let tape = fetched(batches::FETCHED, &records);
+fn the_zstd_frames_of_a_message_are_limited() {
+    const FRAMES: usize = 100;
+    let frames = [&bombs::ZSTD_HEADER[..], &[1, 0, 0]].concat().repeat(FRAMES);
+    let message = batches::fetch_response(b"t", &batch_with_payload(0, 4, 0, &frames).repeat(70));
+    let tape = dissected(&message.bytes, message.response_to);
     let bounded = faults(&tape)
         .iter()
         .filter(|fault| matches!(fault, Fault::CompressionBound { .. }))
         .count();
-    assert_eq!(
-        bounded,
-        70 - (1 << 15) / 1000,
-        "the other batches should be decompressed completely"
-    );
+    // A frame and its block are two parts.
+    assert_eq!(bounded, 70 - message.bytes.len() / 16 / (2 * FRAMES));
 }
 
 #[test]

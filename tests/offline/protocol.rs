@@ -11,11 +11,13 @@ use kraft::{ComponentKind, Entry, NotReadReason, Reader, Report, Severity, Verdi
 use pcap_file::pcap::{PcapPacket, PcapWriter};
 
 use super::command::{Outcome, start, wait_for};
-use crate::support::batches::{batch_at_time, record, varint};
+use crate::support::batches::{batch_at_time, batch_with_payload, record, varint};
+use crate::support::bombs::{Framing, log_batch};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::floods::{from_hex, with_size_prefix};
 use crate::support::frames::{Frame, frames, pcap};
 use crate::support::produce;
+use crate::support::worst_cases::TrafficWriter;
 
 /// A recording with one mistake.
 pub(crate) struct Mistake {
@@ -722,4 +724,64 @@ fn a_bare_token_is_recognized_and_never_shown() {
         assert_only_problem(&report, "wrong_sasl_framing", "Client app");
         assert!(!to_json(&report).contains(PASSWORD), "{report}");
     }
+}
+
+/// The report of one Fetch response with these batches for each partition.
+fn report_of_fetch(partitions: usize, records: &[u8], configure: fn(Reader) -> Reader) -> Report {
+    let capture = TrafficWriter::capture(|traffic| traffic.consume("logs", partitions, records));
+    let reader = configure(Reader::new().stream("", std::io::Cursor::new(capture)));
+    reader.report().expect("it is a capture")
+}
+
+fn has_invalid_batch(report: &Report) -> bool {
+    let mut entries = report.problems.iter().flat_map(Entry::with_related);
+    entries.any(|entry| entry.rule == "invalid_batch_fetched")
+}
+
+#[test]
+fn the_first_batch_is_checked_however_well_it_is_compressed() {
+    let report = report_of_fetch(1, &log_batch(1_000_000, 30_000, 30_001), |reader| reader);
+    assert!(has_invalid_batch(&report), "{report}");
+}
+
+#[test]
+fn verify_reads_all_of_a_large_response_of_logs_and_the_sample_skips_the_rest_silently() {
+    const COUNT: i32 = 5000;
+    const BATCHES: i64 = 90;
+    let at = |number| 1_000_000 + number * i64::from(COUNT);
+    let mut records: Vec<u8> = (0..BATCHES)
+        .flat_map(|number| log_batch(at(number), COUNT, COUNT))
+        .collect();
+    records.extend(log_batch(at(BATCHES), COUNT, COUNT + 1));
+
+    let verified = report_of_fetch(1, &records, |reader| reader.verify());
+    assert!(
+        has_invalid_batch(&verified) && verified.not_read.is_empty(),
+        "{verified}"
+    );
+    let sampled = report_of_fetch(1, &records, |reader| reader);
+    assert!(!has_invalid_batch(&sampled) && sampled.not_read.is_empty(), "{sampled}");
+}
+
+#[test]
+fn partitions_share_one_budget_whose_end_only_verify_reports() {
+    let compressed = Framing::Zstd.compress(&record(0, &[0; 100_000]));
+    let bomb = batch_with_payload(1_000_000, 4, 1, &compressed);
+    let verified = report_of_fetch(100, &bomb, |reader| reader.verify());
+    let reasons: Vec<_> = verified
+        .not_read
+        .iter()
+        .map(|entry| (entry.reason, entry.count))
+        .collect();
+    assert_eq!(reasons, [(NotReadReason::Limit, 1)], "{verified}");
+    assert!(report_of_fetch(100, &bomb, |reader| reader).not_read.is_empty());
+}
+
+#[test]
+fn checksums_are_still_checked_after_the_budget_is_spent() {
+    let empty_records = Framing::Zstd.compress(&record(0, b"").repeat(4000));
+    let mut damaged = batch_with_payload(2_000_000, 0, 1, &record(0, b"a"));
+    *damaged.last_mut().expect("it has a record") ^= 1;
+    let records = [batch_with_payload(1_000_000, 4, 4000, &empty_records), damaged].concat();
+    assert!(has_invalid_batch(&report_of_fetch(1, &records, |reader| reader)));
 }

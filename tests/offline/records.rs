@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use super::command::{read_line, start, wait_for};
 use crate::support::batches::{METADATA_TOPIC, batch, batch_with_payload, fetch_response, keyed_record, record};
-use crate::support::bombs::zstd_zeros;
+use crate::support::bombs::{self, zstd_zeros};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::frames::{frames, pcap};
 use crate::support::produce::{self, framed};
@@ -337,9 +337,38 @@ fn unreadable_batches_are_reported_and_the_next_one_is_right() {
     assert_eq!(export.lines(), ["0 a ok", "4 b ok"]);
     let expected = [
         "2 record batches, the first one in frame 5, could not be decoded, so records are missing",
-        "A record batch in frame 5 exceeded the limits of decompression, so not all records were read",
+        "A message in frame 5 exceeded the limits of decompression or decoding, so some records or fields were not read",
     ];
     assert_eq!(export.not_read, expected);
+}
+
+#[test]
+fn a_compression_bomb_costs_the_next_message_nothing() {
+    let mut session = Session::new();
+    session.fetch(0, batch_with_payload(0, 4, 1, &zstd_zeros(1 << 20)).repeat(1000));
+    session.fetch(0, bombs::log_batch(0, 5000, 5000));
+    let export = session.export();
+    assert_eq!(export.lines().len(), 5000);
+    assert_eq!(export.not_read.len(), 2, "{:?}", export.not_read);
+}
+
+#[test]
+fn characters_that_control_a_terminal_are_escaped() {
+    const VALUE: &str = "é\u{9b}2J\u{202e}\u{1b}\u{e0041}ü";
+    let mut session = Session::new();
+    session.fetch(0, batch(0, 0, &[record(0, VALUE.as_bytes())]));
+    let capture = session.capture.finish();
+    let mut records = Reader::new()
+        .stream("", &capture[..])
+        .records()
+        .expect("it is a capture");
+    let mut line = Vec::new();
+    let record = records.next().expect("there is a record");
+    record.write_json(&mut line).expect("memory can be written");
+
+    let line = String::from_utf8(line).expect("JSON is text");
+    assert!(line.contains(r#""é\u009b2J\u202e\u001b\udb40\udc41ü""#), "{line}");
+    assert_eq!(parse_lines(&line)[0]["payload"], VALUE);
 }
 
 #[test]
@@ -450,7 +479,7 @@ fn a_test_cannot_miss_records_by_mistake() {
         .err()
         .expect("nothing is readable");
     assert_eq!(error.kind(), ErrorKind::InvalidData);
-    assert!(error.to_string().contains("-z kraft,records"), "{error}");
+    assert!(error.to_string().contains("are encrypted"), "{error}");
 
     let capture = fs::read(SHOP).expect("readable");
     let truncated = || Reader::new().stream("The file", &capture[..capture.len() / 2]);
@@ -467,7 +496,7 @@ fn unread_traffic_is_explained_on_standard_error_with_status_3() {
     let outcome = wait_for(start(&["records", "captures/cases/tls-healthy.pcap"]));
     assert_eq!((outcome.status, &*outcome.stdout), (3, ""));
     assert!(
-        outcome.stderr.contains("are encrypted") && outcome.stderr.contains("-z kraft,records"),
+        outcome.stderr.contains("are encrypted") && outcome.stderr.contains("TLS key logging"),
         "{outcome:?}"
     );
 

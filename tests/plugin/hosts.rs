@@ -92,15 +92,12 @@ fn a_batch_that_is_needed_but_too_large_is_listed_as_not_read() {
     let offline = kraft::report_from(&capture[..]).expect("it is a capture");
     for report in [offline, report_of_tshark(Path::new(&file))] {
         let entry = &report.not_read[0];
-        assert_eq!((entry.reason, entry.count), (NotReadReason::Limit, 2), "{report}");
+        assert_eq!((entry.reason, entry.count), (NotReadReason::Limit, 1), "{report}");
     }
 
-    // The records of other topics are only needed if they are shown.
+    // The report does not need the records of other topics, even if they are shown.
     let printed = tshark().run(&["-r", &file, "-O", "kraft", "-z", "kraft,report"]);
-    assert!(
-        printed.contains("3 record batches, the first one in frame 5, exceed"),
-        "{printed}"
-    );
+    assert!(printed.contains("A message in frame 7 exceeded"), "{printed}");
 }
 
 /// The connection rules depend on sent, retransmitted and lost bytes, and on how each host reassembles messages.

@@ -1,10 +1,17 @@
 //! Tests `tshark -z kraft,records`.
 
+use std::fs;
 use std::path::Path;
 
+use crate::support::batches::{batch, record};
+use crate::support::bombs::log_batch;
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::produce;
 use crate::support::tshark::tshark;
+use crate::support::worst_cases::TrafficWriter;
+
+/// From `kraftshark capture`: a Java client produces 50 records, and consumes them.
+const WITH_SECRETS: &str = "records/tls-java-with-keys.pcapng";
 
 fn readable(capture: &str) -> String {
     tshark().readable_copy(&Path::new("captures").join(capture))
@@ -50,6 +57,140 @@ fn records_are_decrypted_with_keys_and_reported_as_missing_without() {
     let (printed, errors) = tshark().output(&["-q", "-r", &readable("cases/tls-healthy.pcap"), "-z", "kraft,records"]);
     assert_eq!(printed, "");
     assert!(errors.contains("are encrypted"), "{errors}");
+}
+
+/// The exit status, the output and the messages of `kraftshark records`.
+fn run_records(arguments: &[&str]) -> (Option<i32>, String, String) {
+    let output = tshark().try_run_command(&[&["records"], arguments].concat());
+    let text = |bytes| String::from_utf8(bytes).expect("the output is text");
+    (output.status.code(), text(output.stdout), text(output.stderr))
+}
+
+#[test]
+fn the_command_decrypts_with_the_secrets_in_the_file_or_with_a_key_log() {
+    let with_secrets = readable(WITH_SECRETS);
+    let (status, lines, messages) = run_records(&[&with_secrets]);
+    assert_eq!((status, lines.lines().count(), &*messages), (Some(0), 100, ""));
+
+    let capture = fs::read(Path::new("captures").join(WITH_SECRETS)).expect("the capture is readable");
+    let (stripped, key_log) = split_off_secrets(&capture);
+    let file = tshark().write("records-without-secrets.pcapng", &stripped);
+    let keys = tshark().write("records.keys", &key_log);
+    assert_eq!(run_records(&["--keys", &keys, &file]), (Some(0), lines, String::new()));
+
+    let key_log = String::from_utf8(key_log).expect("a key log is text");
+    let last_line = key_log.lines().last().expect("there are secrets");
+    let last_session = last_line.split(' ').nth(1).expect("a line has the client random");
+    for left_out in ["", "SERVER_TRAFFIC_SECRET_0", last_session] {
+        let kept: Vec<&str> = key_log.lines().filter(|line| !line.contains(left_out)).collect();
+        let keys = tshark().write("records-wrong.keys", (kept.join("\n") + "\n").as_bytes());
+        let (status, _, messages) = run_records(&["--keys", &keys, &file]);
+        assert_eq!(status, Some(3), "{left_out}");
+        assert!(messages.contains("The secrets do not match"), "{left_out}: {messages}");
+    }
+    assert_eq!(run_records(&["--keys", "/dev/null", &file]).0, Some(2));
+}
+
+/// A little-endian pcapng file without its Decryption Secrets Blocks, and their key log.
+fn split_off_secrets(mut capture: &[u8]) -> (Vec<u8>, Vec<u8>) {
+    const SECRETS_BLOCK: usize = 10;
+    let number = |bytes: &[u8]| u32::from_le_bytes(*bytes.first_chunk().expect("a whole block")) as usize;
+    let mut stripped = Vec::new();
+    let mut key_log = Vec::new();
+    while !capture.is_empty() {
+        let (block, rest) = capture.split_at(number(&capture[4..]));
+        if number(block) == SECRETS_BLOCK {
+            key_log.extend(&block[16..][..number(&block[12..])]);
+        } else {
+            stripped.extend(block);
+        }
+        capture = rest;
+    }
+    (stripped, key_log)
+}
+
+#[test]
+fn the_command_says_that_it_cannot_use_the_secrets_of_several_files() {
+    let (status, _, messages) = run_records(&[&readable(WITH_SECRETS), &readable("records/shop.pcap")]);
+    assert_eq!(status, Some(3));
+    assert!(messages.contains("which reads one file"), "{messages}");
+}
+
+#[test]
+fn both_passes_stop_at_the_same_record() {
+    let records: Vec<Vec<u8>> = (0..95_000).map(|delta| record(delta, b"")).collect();
+    let request = produce::request_with_batches(9, 1, "app", batch(0, 0, &records));
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    for segment in request.chunks(60_000) {
+        writer.send(&mut connection, End::Client, segment);
+    }
+    writer.send(&mut connection, End::Server, &produce::result(9, 1, 0, 7));
+    let file = tshark().write("records-in-both-passes.pcap", &writer.finish());
+
+    let [first, second] = ["-n", "-2"].map(|passes| {
+        let options = [
+            passes,
+            "-r",
+            &file,
+            "-Tfields",
+            "-Eoccurrence=l",
+            "-ekraft.record.offset_delta",
+        ];
+        tshark()
+            .output(&options)
+            .0
+            .trim()
+            .parse::<u32>()
+            .expect("one frame has records")
+    });
+    assert!(
+        first == second && (80_000..94_999).contains(&first),
+        "{first} and {second}"
+    );
+}
+
+#[test]
+fn the_command_says_where_decryption_has_stopped() {
+    let (status, lines, messages) = run_records(&[&readable("cases/tls-keys-packet-missing.pcapng")]);
+    assert_eq!((status, lines.is_empty()), (Some(3), false));
+    assert!(
+        messages.contains("kraftshark: Decryption stopped at a gap"),
+        "{messages}"
+    );
+}
+
+#[test]
+fn topic_and_direction_select_the_same_records_as_in_the_command() {
+    let file = readable("records/shop.pcap");
+    let expected = tshark().run_command(&["records", "--topic=stock,prices", "--direction=produce", &file]);
+    let option = "kraft,records,topic=stock,direction=produce,topic=prices,tcp";
+    assert_eq!(tshark().run(&["-q", "-r", &file, "-z", option]), expected);
+    assert!(
+        !tshark()
+            .try_run(&["-q", "-r", &file, "-z", "kraft,records,direction=up"])
+            .status
+            .success()
+    );
+
+    let (_, lines, messages) = run_records(&["--topic=other", &readable(WITH_SECRETS)]);
+    assert!(lines.is_empty() && messages.contains("No record matches"), "{messages}");
+}
+
+#[test]
+fn a_filter_finds_the_last_record_of_a_large_response_or_tshark_warns() {
+    let search = |batches: i64| {
+        let records: Vec<u8> = (0..batches)
+            .flat_map(|number| log_batch(number * 5000, 5000, 5000))
+            .collect();
+        let capture = TrafficWriter::capture(|traffic| traffic.consume("logs", 1, &records));
+        let file = tshark().write(&format!("logs-{batches}.pcap"), &capture);
+        let filter = format!("kraft.record.offset == {}", batches * 5000 - 1);
+        let (frames, errors) = tshark().output(&["-r", &file, "-Y", &filter]);
+        (frames.lines().count(), errors.contains("filters and -e miss some"))
+    };
+    assert_eq!(search(8), (1, false));
+    assert_eq!(search(20), (0, true));
 }
 
 #[test]

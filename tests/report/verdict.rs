@@ -147,7 +147,7 @@ fn harmless_events_do_not_evict_problems() {
 fn the_newest_problems_are_kept_and_the_report_says_that_others_are_missing() {
     let mut scenario = Scenario::new();
     let connection = scenario.connect(HOST_1);
-    for topic in 0..12_010 {
+    for topic in 0..8_010 {
         produce(
             &mut scenario,
             connection,
@@ -157,17 +157,17 @@ fn the_newest_problems_are_kept_and_the_report_says_that_others_are_missing() {
         );
     }
     let report = report(&scenario);
-    assert!(
-        report
-            .problems
-            .iter()
-            .flat_map(kraft::Entry::with_related)
-            .any(|entry| entry.headline().ends_with("topic 12009"))
+    let count_of = |words: &str| {
+        let entry = report.not_read.iter().find(|entry| entry.text.contains(words));
+        entry.map(|entry| (entry.reason, entry.count))
+    };
+    assert_eq!(count_of("more problems"), Some((NotReadReason::Limit, 8_000 / 8)));
+
+    let listed: Vec<_> = report.problems.iter().flat_map(kraft::Entry::with_related).collect();
+    assert!(!listed.iter().any(|entry| entry.headline().ends_with("topic 500")));
+    assert_eq!(listed.len(), 2_000);
+    assert_eq!(
+        count_of("leaves out"),
+        Some((NotReadReason::Limit, 8_010 - 1_000 - 2_000))
     );
-    let limit = report
-        .not_read
-        .iter()
-        .find(|entry| entry.text.text.contains("more problems"))
-        .expect("the report should mention the limit");
-    assert_eq!((limit.reason, limit.count), (NotReadReason::Limit, 12_000 / 8));
 }

@@ -167,7 +167,7 @@ const BATCHES: &[Pair] = &[
         },
         field: "Responses[0].Partitions[0].Records.RecordBatch.Records[1]",
         evidence_frame: None,
-        text: "only the first 16777216 decompressed bytes are shown",
+        text: "only the first 10666176 decompressed bytes are shown",
     },
     Pair {
         rule: "unknown_record",

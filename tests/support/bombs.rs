@@ -2,6 +2,8 @@
 
 use std::io::Write;
 
+use super::batches::{batch_with_payload, record};
+
 use kraft::internals::decode::compression::Codec;
 
 /// A codec together with the framing of its blocks in a payload.
@@ -162,4 +164,15 @@ pub fn zstd_skippable_frame(len: usize) -> Vec<u8> {
         &vec![0; len],
     ]
     .concat()
+}
+
+/// A batch of `count` log lines in zstd, which compress better than 50:1. Its header declares `declared` records.
+pub fn log_batch(base_offset: i64, count: i32, declared: i32) -> Vec<u8> {
+    const LINE: &[u8] =
+        br#"{"level":"INFO","service":"checkout","host":"web-1","logger":"com.example.shop.CartController",
+        "message":"request completed","path":"/api/v1/cart","status":200}"#;
+    let plain: Vec<u8> = (0..count).flat_map(|delta| record(delta, LINE)).collect();
+    let compressed = Framing::Zstd.compress(&plain);
+    assert!(plain.len() > 50 * compressed.len());
+    batch_with_payload(base_offset, 4, declared, &compressed)
 }

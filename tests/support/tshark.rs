@@ -104,11 +104,16 @@ impl Tshark {
     /// # Panics
     /// If the command fails.
     pub fn run_command(&self, arguments: &[&str]) -> String {
+        stdout_and_stderr(self.try_run_command(arguments), arguments).0
+    }
+
+    /// Runs `kraftshark` as tshark's user without checking its exit status.
+    pub fn try_run_command(&self, arguments: &[&str]) -> Output {
         let program = self.commands().join("kraftshark");
         let output = self
             .with_home(&[&[&*program.to_string_lossy()], arguments].concat())
             .output();
-        stdout_and_stderr(output.expect("kraftshark should start"), arguments).0
+        output.expect("kraftshark should start")
     }
 
     /// Runs tshark without checking its exit status.

@@ -3,8 +3,13 @@
 
 use std::time::Duration;
 
-use super::batches::{METADATA_TOPIC, batch, batch_with_payload, feature_level, fence, record};
-use super::bombs;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+use kafka_protocol::messages::{FetchRequest, FetchResponse, TopicName};
+use kafka_protocol::protocol::{Encodable, StrBytes};
+
+use super::batches::{self, METADATA_TOPIC, batch, batch_with_payload, feature_level, fence, keyed_record, record};
+use super::bombs::{self, Framing};
 use super::capture_writer::{CaptureWriter, Connection, End};
 
 /// A worst-case capture.
@@ -156,6 +161,15 @@ pub const ALL: &[WorstCase] = &[
         });
     }),
     FULL_LAST_FRAME,
+    worst_case("70,000 topics that are denied to a client with a long id", |traffic| {
+        let header = [&[0, 3, 0, 1, 0, 0, 0, 1, 0, 250][..], &[b'c'; 250]].concat();
+        traffic.send(End::Client, &sized(&[&header[..], &[0xff; 4]].concat()));
+        const TOPICS: u32 = 70_000;
+        let denied = |number: u32| [&[0, 29, 0, 5][..], format!("{number:05x}").as_bytes(), &[0; 5]].concat();
+        let before_topics = [&[0, 0, 0, 1][..], &[0; 8], &TOPICS.to_be_bytes()].concat();
+        let topics: Vec<u8> = (0..TOPICS).flat_map(denied).collect();
+        traffic.send(End::Server, &sized(&[before_topics, topics].concat()));
+    }),
     worst_case("a message of nothing but nulls", |traffic| {
         traffic.request(62, 4, registration(1, b"x", &[0; 7].repeat(140_000)));
     }),
@@ -317,6 +331,48 @@ pub const TREES: &[WorstCase] = &[
     }),
 ];
 
+/// The worst cases for those who read all records. No record is exported, because the consumer asks for later offsets.
+pub const RECORDS: &[WorstCase] = &[
+    worst_case("small responses of empty records", |traffic| {
+        let bomb = repeated_record(&record(0, b""), 4000);
+        traffic.repeat(|traffic, _| traffic.consume("t", 1, &bomb));
+    }),
+    worst_case("partitions of empty records", |traffic| {
+        traffic.consume_from_many_partitions("t", &repeated_record(&record(0, b""), 100_000));
+    }),
+    worst_case("partitions of one record with a million headers", |traffic| {
+        const HEADERS: usize = 1_000_000;
+        let body = [
+            &[0, 0, 0, 1, 1][..],
+            &batches::varint(HEADERS as i32),
+            &[0; 2 * HEADERS],
+        ]
+        .concat();
+        let record = [batches::varint(body.len() as i32), body].concat();
+        traffic.consume_from_many_partitions("t", &repeated_record(&record, 1));
+    }),
+    worst_case("small responses of committed offsets", |traffic| {
+        let commit = keyed_record(b"\0\x01\0\x01g\0\x01t\0\0\0\0", &[&[0, 3][..], &[0; 22]].concat());
+        let bomb = repeated_record(&commit, 1000);
+        traffic.repeat(|traffic, _| traffic.consume("__consumer_offsets", 1, &bomb));
+    }),
+    worst_case("partitions that become 16 MB of zeros each", |traffic| {
+        traffic.consume_from_many_partitions("t", &batch_with_payload(0, 4, 1, &bombs::zstd_zeros(16_000_000)));
+    }),
+    worst_case("zstd frames that need room for 16 MiB, and are empty", |traffic| {
+        let frame = [&bombs::ZSTD_HEADER[..], &[0; 3 * 127], &[1, 0, 0]].concat();
+        traffic.consume_from_many_partitions("t", &batch_with_payload(0, 4, 0, &frame));
+    }),
+    worst_case("partitions of a topic with a name of 32 kB", |traffic| {
+        traffic.consume_from_many_partitions(&"t".repeat(32_000), &[0]);
+    }),
+];
+
+/// A batch in zstd that has the same record `count` times.
+fn repeated_record(record: &[u8], count: usize) -> Vec<u8> {
+    batch_with_payload(0, 4, count as i32, &Framing::Zstd.compress(&record.repeat(count)))
+}
+
 /// Traffic in which two things grow together, so that work for each pair of them is quadratic.
 pub struct GrowingCase {
     /// A description for failure messages.
@@ -382,6 +438,8 @@ pub const GROWING: &[GrowingCase] = &[
 pub struct TrafficWriter {
     writer: CaptureWriter,
     connection: Connection,
+    /// The size that the file may reach, in bytes.
+    size: usize,
     /// The size of the file so far in bytes, without `pending`.
     written: usize,
     /// Consecutive messages of one end, which are sent together by the next flush.
@@ -399,11 +457,17 @@ const MAX_PAYLOAD: usize = 60_000;
 impl TrafficWriter {
     /// Returns a capture with the traffic that `write` generates.
     pub fn capture(write: impl FnOnce(&mut TrafficWriter)) -> Vec<u8> {
+        TrafficWriter::capture_of_size(SIZE, write)
+    }
+
+    /// Like [`capture`](TrafficWriter::capture), but repetitions end at `size` bytes.
+    pub fn capture_of_size(size: usize, write: impl FnOnce(&mut TrafficWriter)) -> Vec<u8> {
         let mut writer = CaptureWriter::new();
         let connection = writer.open(9_999, 9093);
         let mut traffic = TrafficWriter {
             writer,
             connection,
+            size,
             written: 3 * HEADERS,
             pending: Vec::new(),
             pending_sender: End::Client,
@@ -416,7 +480,7 @@ impl TrafficWriter {
 
     /// Calls `step` with increasing numbers until the capture is full.
     fn repeat(&mut self, step: impl FnMut(&mut TrafficWriter, i32)) {
-        self.repeat_until(SIZE, step);
+        self.repeat_until(self.size, step);
     }
 
     fn repeat_until(&mut self, size: usize, mut step: impl FnMut(&mut TrafficWriter, i32)) {
@@ -513,6 +577,34 @@ impl TrafficWriter {
         );
     }
 
+    /// Writes a Fetch request for the offset 1,000,000 of this many partitions, and a response with `records` for each.
+    pub fn consume(&mut self, topic: &str, partitions: usize, records: &[u8]) {
+        let name = TopicName(StrBytes::from_string(topic.to_owned()));
+        let indexes = 0..partitions as i32;
+        let requested = indexes.clone().map(|index| {
+            FetchPartition::default()
+                .with_partition(index)
+                .with_fetch_offset(1_000_000)
+        });
+        let topic = FetchTopic::default().with_topic(name.clone());
+        let request = FetchRequest::default().with_topics(vec![topic.with_partitions(requested.collect())]);
+        self.request(1, 12, encoded(&request));
+
+        let with_records = PartitionData::default().with_records(Some(records.to_vec().into()));
+        let sent = indexes.map(|index| with_records.clone().with_partition_index(index));
+        let topic = FetchableTopicResponse::default().with_topic(name);
+        let response = FetchResponse::default().with_responses(vec![topic.with_partitions(sent.collect())]);
+        self.respond(&encoded(&response));
+    }
+
+    /// Fills the capture with one exchange, in which each partition has `records`.
+    fn consume_from_many_partitions(&mut self, topic: &str, records: &[u8]) {
+        /// The fields of a partition in the request and in the response.
+        const PARTITION_BYTES: usize = 75;
+        let room = self.size - self.size / 100 - 2 * topic.len();
+        self.consume(topic, room / (PARTITION_BYTES + records.len()), records);
+    }
+
     /// Writes an OffsetCommit request for this many partitions, and a response without errors.
     fn commit(&mut self, partitions: usize) {
         let offsets = distinct_elements(partitions, |index| [&index[..], &[0; 12], &[0, 0]].concat());
@@ -545,6 +637,13 @@ impl TrafficWriter {
         .concat();
         self.respond(&[&[0; 6][..], &header, &sent, &[0, 0]].concat());
     }
+}
+
+/// The body of a Fetch request or response in version 12.
+fn encoded(message: &impl Encodable) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    message.encode(&mut bytes, 12).expect("version 12 has these fields");
+    bytes
 }
 
 fn sized(body: &[u8]) -> Vec<u8> {

@@ -17,6 +17,7 @@ const RECORDS_EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples of records:
   kraftshark records --topic orders --direction produce kafka.pcap > orders.jsonl
   kraftshark records kafka.pcap | jq -c 'select(.key == \"order-17\")'
+  kraftshark records --keys kafka.keys kafka.pcap
   sudo tcpdump -i any -U -w - port 9092 | kraftshark records -
 
 Exit status of records:
@@ -91,7 +92,7 @@ pub enum Action {
     ///
     /// The keys are those of kcat -J, and also direction, frame, client_id and status. A produced record is printed
     /// when its response comes, with the offset that the broker has assigned, and each attempt is a line. Replication
-    /// is left out. For TLS, use tshark with the plugin and the keys: tshark -q -r FILE -z kraft,records.
+    /// is left out.
     #[command(after_help = RECORDS_EXAMPLES_AND_EXIT_STATUS)]
     Records(RecordsArguments),
 
@@ -131,9 +132,31 @@ pub struct RecordsArguments {
     #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
     pub schemas: Option<PathBuf>,
 
-    /// A broker port, in addition to 9092, for connections that were opened before the capture began
+    /// A broker port, in addition to 9092, if its traffic is not recognized
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     pub port: Vec<u16>,
+
+    /// Decrypt TLS with this key log; needs tshark with the plugin
+    ///
+    /// Decryption is done by tshark, and works on a single file. A pcapng file that contains its secrets is passed to
+    /// tshark without this option.
+    #[arg(long, value_name = "KEYLOG")]
+    pub keys: Option<PathBuf>,
+}
+
+impl RecordsArguments {
+    /// The arguments for a report that reads the same traffic.
+    pub fn for_report(&self) -> ReportArguments {
+        ReportArguments {
+            files: self.files.clone(),
+            options: ReportOptions {
+                port: self.port.clone(),
+                ..ReportOptions::default()
+            },
+            follow: false,
+            keys: self.keys.clone(),
+        }
+    }
 }
 
 /// The values of `--direction`.
@@ -208,7 +231,7 @@ pub struct ReportArguments {
 }
 
 /// The options of all subcommands that print a report.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct ReportOptions {
     /// Print the whole report as one JSON object
     #[arg(long)]
@@ -249,8 +272,8 @@ pub struct ReportOptions {
 
     /// A broker port, in addition to 9092
     ///
-    /// Unencrypted Kafka is recognized on any port by its first request. Give the port if connections were opened
-    /// before the capture began, fail, or use TLS. Separate several ports with commas.
+    /// Unencrypted Kafka is recognized on any port by its first request. Give the port if connections fail or
+    /// use TLS, or if the report asks for it. Separate several ports with commas.
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     pub port: Vec<u16>,
 

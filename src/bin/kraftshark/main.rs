@@ -15,19 +15,19 @@ mod messages;
 mod pipe;
 mod progress;
 mod records;
+mod report;
 mod tshark;
 
 use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Duration;
 
 use clap::Parser;
-use kraft::{Reader, Report, Style, Verdict};
+use kraft::{Report, Style, Verdict};
 
 use crate::arguments::{Action, CaptureArguments, CheckLevel, CommandLine, ReportArguments};
-use crate::files::{is_pipe, reader_of};
-use crate::messages::{open, print_message};
+use crate::files::is_pipe;
+use crate::messages::print_message;
 
 /// The exit status with `--check` if there is a problem, and of `decode` for a malformed message.
 const EXIT_PROBLEMS: u8 = 1;
@@ -54,7 +54,7 @@ fn run(action: Action) -> io::Result<ExitCode> {
         Action::Capture(arguments) => run_capture(arguments)?,
         Action::Decode(arguments) => return decode::run(&arguments),
     };
-    let report = build_report(&arguments)?;
+    let report = report::build(&arguments)?.report;
 
     if let Err(error) = print_report(&report, &arguments) {
         // A reader that closes the pipe, such as `head`, has all that it wants.
@@ -93,52 +93,6 @@ fn run_capture(_: CaptureArguments) -> io::Result<ReportArguments> {
     Err(io::Error::other(
         "kraftshark capture works only on Linux. Capture with Wireshark, and log the keys as described in docs/tls.md",
     ))
-}
-
-fn build_report(arguments: &ReportArguments) -> io::Result<Report> {
-    // Fail before a long capture is read.
-    if let Some(keys) = &arguments.keys {
-        open(keys)?;
-    }
-
-    let mut reader = configure_reader(arguments)?.start()?;
-    progress::read_all(&mut reader, arguments);
-    let has_secrets = reader.has_secrets() || arguments.keys.is_some();
-    let detected_ports = reader.detected_ports();
-    let was_interrupted = pipe::has_unread_input();
-    let mut report = reader.report();
-
-    if was_interrupted {
-        report.add_not_read(pipe::describe_interruption());
-    } else if has_secrets {
-        report = tshark::decrypt(report, &detected_ports, arguments);
-    }
-    Ok(report)
-}
-
-fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> {
-    let options = &arguments.options;
-    let mut reader = reader_of(&arguments.files)?;
-    if arguments.follow || arguments.files.iter().any(|file| is_pipe(file)) {
-        pipe::catch_interrupts()?;
-    }
-
-    if options.mask {
-        reader = reader.mask();
-    }
-    if options.verify {
-        reader = reader.verify();
-    }
-    for &port in &options.port {
-        reader = reader.port(port);
-    }
-    for &port in &options.controller_port {
-        reader = reader.controller_port(port);
-    }
-    if let Some(millis) = options.session_timeout {
-        reader = reader.session_timeout(Duration::from_millis(millis.into()));
-    }
-    Ok(reader)
 }
 
 fn print_report(report: &Report, arguments: &ReportArguments) -> io::Result<()> {

@@ -1,15 +1,17 @@
-//! Gets the report of an encrypted capture from tshark, because this command cannot decrypt TLS itself.
+//! Gets the report or the records of an encrypted capture from tshark, because this command cannot decrypt TLS itself.
 //!
-//! Two reports cannot be merged, so one of them is printed. That of tshark is only taken if it loses nothing.
+//! Two reports cannot be merged, so one of them is printed. That of tshark is only taken if it loses nothing. The records
+//! come from the same source as the report.
 
 use std::ffi::OsString;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Read, Write};
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
+use std::thread;
 
 use kraft::{NotRead, NotReadReason, Report, Verdict};
 
-use crate::arguments::ReportArguments;
+use crate::arguments::{DirectionArgument, RecordsArguments, ReportArguments};
 
 /// The paths to try for tshark. The installers for Windows and macOS do not add it to `PATH`.
 const TSHARK_PATHS: &[&str] = &[
@@ -21,8 +23,10 @@ const TSHARK_PATHS: &[&str] = &[
 ];
 
 const NOT_INSTALLED: &str = "Decryption needs tshark. Install it with the plugin, as described in docs/install.md";
-const NEEDS_FILE: &str = "Decryption needs tshark, which needs a file. Save the capture, and read that";
-const NEEDS_ONE_FILE: &str =
+/// The remedy if a capture with keys comes from a pipe.
+pub const NEEDS_FILE: &str = "Decryption needs tshark, which needs a file. Save the capture, and read that";
+/// The remedy if one of several captures has keys.
+pub const NEEDS_ONE_FILE: &str =
     "Decryption needs tshark, which reads one file. Merge them: mergecap -w all.pcapng FILE...";
 const WRONG_SECRETS: &str =
     "The secrets do not match. They must be from the same run, and the capture must contain the handshakes";
@@ -30,21 +34,45 @@ const OTHER_MESSAGES: &str = "tshark reads more messages, but does not report an
                               version, or see its report: tshark -q -r FILE -z kraft,report";
 const NO_KAFKA_INSIDE: &str = "With the given secrets, tshark has found no Kafka messages in the encrypted traffic";
 
+/// A report, and its source.
+pub struct ChosenReport {
+    /// The report.
+    pub report: Report,
+    /// The options with which tshark has made it; `None` if this command has.
+    pub tshark_options: Option<Vec<OsString>>,
+    /// The entries under *Not read* that this command has added to the report of tshark.
+    pub own_entries: Vec<NotRead>,
+}
+
+impl ChosenReport {
+    /// A report of this command.
+    pub fn own(report: Report) -> ChosenReport {
+        ChosenReport {
+            report,
+            tshark_options: None,
+            own_entries: Vec::new(),
+        }
+    }
+}
+
 /// Returns the report of the decrypted capture. If tshark cannot provide one, or if it misses something that this command
 /// has read, returns `undecrypted` with the reason. `detected_ports` are those on which this command has found Kafka.
-pub fn decrypt(undecrypted: Report, detected_ports: &[u16], arguments: &ReportArguments) -> Report {
+pub fn decrypt(undecrypted: Report, detected_ports: &[u16], arguments: &ReportArguments) -> ChosenReport {
     let result = match &arguments.files[..] {
         [file] if file.is_file() => most_complete_report(file, &undecrypted, detected_ports, arguments),
         [_] => Err(NEEDS_FILE.to_owned()),
         _ => Err(NEEDS_ONE_FILE.to_owned()),
     };
-    let decrypted = match result {
-        Ok(decrypted) => decrypted,
-        Err(remedy) => return explain_failure(undecrypted, remedy, arguments),
+    let (decrypted, options) = match result {
+        Ok(report_and_options) => report_and_options,
+        Err(remedy) => return ChosenReport::own(explain_failure(undecrypted, remedy, arguments)),
     };
 
-    match describe_loss(&decrypted, &undecrypted) {
-        None if adds_something(&decrypted, &undecrypted) => complete(decrypted, undecrypted),
+    let loss = describe_loss(&decrypted, &undecrypted);
+    if loss.is_none() && adds_something(&decrypted, &undecrypted) {
+        return complete(decrypted, undecrypted, options);
+    }
+    ChosenReport::own(match loss {
         Some(loss) if decrypted.capture.messages_decrypted > 0 => explain_rejection(undecrypted, &decrypted, &loss),
         Some(loss) if decrypted.capture.frames < undecrypted.capture.frames => {
             explain_failure(undecrypted, format!("Decryption needs tshark, which {loss}"), arguments)
@@ -52,32 +80,36 @@ pub fn decrypt(undecrypted: Report, detected_ports: &[u16], arguments: &ReportAr
         _ if decrypted.capture.messages > undecrypted.capture.messages => with_remedy(undecrypted, OTHER_MESSAGES),
         _ if decrypted.not_read.iter().any(is_encrypted) => with_remedy(undecrypted, WRONG_SECRETS),
         _ => with_remedy(undecrypted, NO_KAFKA_INSIDE),
-    }
+    })
 }
 
-/// Runs tshark. If it misses unencrypted messages, runs it again with Decode As for `detected_ports`: Wireshark gives a
-/// port such as 8080 to another dissector. Decode As is not the first choice, because it also takes all other traffic.
+/// Runs tshark, and returns its report with the options that gave it.
+///
+/// If tshark misses unencrypted messages, it runs again with Decode As for `detected_ports`: Wireshark gives a port such as
+/// 8080 to another dissector. Decode As is not the first choice, because it also takes all other traffic.
 fn most_complete_report(
     file: &Path,
     undecrypted: &Report,
     detected_ports: &[u16],
     arguments: &ReportArguments,
-) -> Result<Report, String> {
-    let first = report_from_tshark(file, &[], arguments)?;
+) -> Result<(Report, Vec<OsString>), String> {
+    let options = tshark_options(file, &[], arguments);
+    let first = report_from_tshark(&options, arguments)?;
     let misses_messages = unencrypted_messages(&first) < undecrypted.capture.messages;
     if !misses_messages || first.capture.messages_decrypted == 0 || detected_ports.is_empty() {
-        return Ok(first);
+        return Ok((first, options));
     }
-    let Ok(second) = report_from_tshark(file, detected_ports, arguments) else {
-        return Ok(first);
+    let with_decode_as = tshark_options(file, detected_ports, arguments);
+    let Ok(second) = report_from_tshark(&with_decode_as, arguments) else {
+        return Ok((first, options));
     };
     // More messages than expected are those of another protocol on the same port.
     let has_expected_messages = unencrypted_messages(&second) == undecrypted.capture.messages;
     let decrypts_as_much = second.capture.messages_decrypted >= first.capture.messages_decrypted;
     Ok(if has_expected_messages && decrypts_as_much {
-        second
+        (second, with_decode_as)
     } else {
-        first
+        (first, options)
     })
 }
 
@@ -88,7 +120,8 @@ fn unencrypted_messages(report: &Report) -> u64 {
         .saturating_sub(report.capture.messages_decrypted)
 }
 
-fn is_encrypted(entry: &NotRead) -> bool {
+/// Whether an entry is about traffic that was not decrypted.
+pub fn is_encrypted(entry: &NotRead) -> bool {
     entry.reason == NotReadReason::Encrypted
 }
 
@@ -119,13 +152,14 @@ fn adds_something(decrypted: &Report, undecrypted: &Report) -> bool {
 }
 
 /// Adds to tshark's report what the plugin cannot know: that there were secrets, and the defects of files and packets.
-fn complete(decrypted: Report, undecrypted: Report) -> Report {
+fn complete(decrypted: Report, undecrypted: Report, options: Vec<OsString>) -> ChosenReport {
     // tshark may know a link type or a tunnel that this command does not. Then it has found traffic that is new here.
     let saw_nothing = undecrypted.capture.messages == 0 && !undecrypted.not_read.iter().any(is_encrypted);
     let has_new_traffic = saw_nothing || unencrypted_messages(&decrypted) > undecrypted.capture.messages;
     let known_reasons: Vec<NotReadReason> = decrypted.not_read.iter().map(|entry| entry.reason).collect();
 
     let mut report = with_remedy(decrypted, WRONG_SECRETS);
+    let mut own_entries = Vec::new();
     for entry in undecrypted.not_read {
         let applies_to_tshark = match entry.reason {
             NotReadReason::Encrypted | NotReadReason::Limit => false,
@@ -133,10 +167,15 @@ fn complete(decrypted: Report, undecrypted: Report) -> Report {
             _ => true,
         };
         if applies_to_tshark && !known_reasons.contains(&entry.reason) {
-            report.add_not_read(entry);
+            report.add_not_read(entry.clone());
+            own_entries.push(entry);
         }
     }
-    report
+    ChosenReport {
+        report,
+        tshark_options: Some(options),
+        own_entries,
+    }
 }
 
 /// Replaces the remedy for the encrypted connections of a report, if it has any.
@@ -152,8 +191,8 @@ fn with_remedy(mut report: Report, remedy: &str) -> Report {
 /// Adds to a report that it lacks the messages that tshark has decrypted, and how to see them.
 fn explain_rejection(mut report: Report, decrypted: &Report, loss: &str) -> Report {
     let remedy = format!(
-        "tshark decrypts Kafka messages, but {loss}, so its report was not used. \
-         To see it: tshark -q -r FILE -z kraft,report, with -o tls.keylog_file:KEYLOG if the keys are not in the file"
+        "tshark decrypts Kafka messages, but {loss}, so its result was not used. \
+         To see it: tshark -q -r FILE -z kraft,report (or kraft,records), with -o tls.keylog_file:KEYLOG if the keys are not in the file"
     );
     if report.not_read.iter().any(is_encrypted) {
         return with_remedy(report, &remedy);
@@ -161,7 +200,7 @@ fn explain_rejection(mut report: Report, decrypted: &Report, loss: &str) -> Repo
     let count = decrypted.capture.messages_decrypted;
     report.add_not_read(NotRead {
         reason: NotReadReason::Encrypted,
-        text: format!("This report lacks {count} of the messages, which are encrypted").into(),
+        text: format!("This result lacks {count} of the messages, which are encrypted").into(),
         remedy,
         count,
     });
@@ -173,21 +212,34 @@ fn explain_failure(mut report: Report, remedy: String, arguments: &ReportArgumen
     if report.not_read.iter().any(is_encrypted) {
         return with_remedy(report, &remedy);
     }
-    if report.verdict == Verdict::NoKafka || arguments.keys.is_some() {
-        // TLS on another port may be Kafka's, or that of a browser on the same machine.
-        report.add_not_read(NotRead {
-            reason: NotReadReason::Encrypted,
-            text: "There are secrets for TLS, but nothing was decrypted".to_owned().into(),
-            remedy,
-            count: 1,
-        });
+    // TLS on another port may be Kafka's, or that of a browser on the same machine.
+    let has_tls_beside_broker = report.notes.iter().any(|note| note.rule == "unknown_tls");
+    if report.verdict == Verdict::NoKafka || has_tls_beside_broker || arguments.keys.is_some() {
+        report.add_not_read(unused_secrets(remedy));
     }
     report
 }
 
+/// The entry for a capture whose secrets could not be tried.
+pub fn unused_secrets(remedy: String) -> NotRead {
+    NotRead {
+        reason: NotReadReason::Encrypted,
+        text: "There are secrets for TLS, but nothing was decrypted".to_owned().into(),
+        remedy,
+        count: 1,
+    }
+}
+
 /// Runs tshark and parses its report. The error tells the user how to get one.
-fn report_from_tshark(file: &Path, more_ports: &[u16], arguments: &ReportArguments) -> Result<Report, String> {
-    let output = run_tshark(file, more_ports, arguments).map_err(|error| match error.kind() {
+fn report_from_tshark(options: &[OsString], arguments: &ReportArguments) -> Result<Report, String> {
+    // JSON does not mark the names in its texts, so the plugin has to mask them.
+    let statistic = if arguments.options.mask {
+        "kraft,json,mask"
+    } else {
+        "kraft,json"
+    };
+    let output = start_tshark(statistic, options).and_then(Child::wait_with_output);
+    let output = output.map_err(|error| match error.kind() {
         ErrorKind::NotFound => NOT_INSTALLED.to_owned(),
         _ => format!("Decryption needs tshark, which cannot be started: {error}"),
     })?;
@@ -211,21 +263,85 @@ fn report_from_tshark(file: &Path, more_ports: &[u16], arguments: &ReportArgumen
     })
 }
 
-/// Runs the first of [`TSHARK_PATHS`] that exists.
-fn run_tshark(file: &Path, more_ports: &[u16], arguments: &ReportArguments) -> io::Result<Output> {
-    // JSON does not mark the names in its texts, so the plugin has to mask them.
-    let statistic = if arguments.options.mask {
-        "kraft,json,mask"
-    } else {
-        "kraft,json"
+/// The result of an export of records.
+pub struct ExportSummary {
+    /// Whether any record was written.
+    pub has_records: bool,
+    /// A sentence for each part of the capture that was not read.
+    pub not_read: Vec<String>,
+}
+
+/// Lets tshark export the records to `out`. `options` are those with which it has made the [`ChosenReport`].
+///
+/// # Errors
+/// If `out` cannot be written, or tshark cannot be started.
+pub fn write_records(
+    mut options: Vec<OsString>,
+    arguments: &RecordsArguments,
+    out: &mut impl Write,
+) -> io::Result<ExportSummary> {
+    // The user's preferences may name another folder.
+    let mut schemas = OsString::from("kraft.schemas:");
+    schemas.push(arguments.schemas.as_deref().unwrap_or(Path::new("")));
+    options.extend(["-o".into(), schemas]);
+
+    let mut tshark = start_tshark(&records_statistic(arguments), &options)?;
+    let mut records = tshark.stdout.take().expect("the output is a pipe");
+    let mut messages = tshark.stderr.take().expect("standard error is a pipe");
+    // tshark would stop at a full pipe.
+    let listener = thread::spawn(move || {
+        let mut bytes = Vec::new();
+        messages.read_to_end(&mut bytes).map(|_| bytes)
+    });
+    let written = io::copy(&mut records, out);
+    if written.is_err() {
+        let _ = tshark.kill();
+    }
+    let status = tshark.wait()?;
+    let has_records = written? > 0;
+
+    let stderr = listener.join().expect("reading does not panic")?;
+    let stderr = String::from_utf8_lossy(&stderr);
+    let mut not_read = Vec::new();
+    let mut failure = "";
+    for line in stderr.lines().filter(|line| line.starts_with("tshark:")) {
+        match line.strip_prefix("tshark: -z kraft,records: ") {
+            Some(message) => not_read.push(message.to_owned()),
+            None => failure = line,
+        }
+    }
+    if !status.success() {
+        not_read.push(format!(
+            "Records may be missing, because tshark has failed ({status}). {failure}"
+        ));
+    }
+    Ok(ExportSummary { has_records, not_read })
+}
+
+/// The value of tshark's option `-z` that selects the same records as the command line.
+fn records_statistic(arguments: &RecordsArguments) -> String {
+    let mut statistic = "kraft,records".to_owned();
+    for topic in &arguments.topic {
+        statistic += &format!(",topic={topic}");
+    }
+    statistic += match arguments.direction {
+        Some(DirectionArgument::Produce) => ",direction=produce",
+        Some(DirectionArgument::Fetch) => ",direction=fetch",
+        None => "",
     };
+    statistic
+}
+
+/// Starts the first of [`TSHARK_PATHS`] that exists, with pipes for its output.
+fn start_tshark(statistic: &str, options: &[OsString]) -> io::Result<Child> {
     for path in TSHARK_PATHS {
         let result = Command::new(path)
-            .args(["-n", "-q", "-z", statistic, "-r"])
-            .arg(file)
-            .args(tshark_options(more_ports, arguments))
+            .args(["-n", "-q", "-z", statistic])
+            .args(options)
             .stdin(Stdio::null())
-            .output();
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn();
         match result {
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             result => return result,
@@ -235,11 +351,12 @@ fn run_tshark(file: &Path, more_ports: &[u16], arguments: &ReportArguments) -> i
 }
 
 /// Translates the user's options into those of tshark. `more_ports` are decoded as Kafka, like those of `--port`.
-fn tshark_options(more_ports: &[u16], arguments: &ReportArguments) -> Vec<OsString> {
+fn tshark_options(file: &Path, more_ports: &[u16], arguments: &ReportArguments) -> Vec<OsString> {
     let options = &arguments.options;
     let mut words = Vec::new();
     let mut add = |option: &str, value: OsString| words.extend([option.into(), value]);
 
+    add("-r", file.into());
     for port in options.port.iter().chain(more_ports) {
         add("-d", format!("tcp.port=={port},kraft").into());
     }

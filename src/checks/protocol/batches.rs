@@ -8,7 +8,7 @@ use super::values::{INVALID_RECORD, SERVER_ERROR};
 use crate::bytes::fault::{BatchDefect, Fault};
 use crate::bytes::tape::Tape;
 use crate::decode::message::check_batches;
-use crate::decode::records::{BatchDepth, BatchHeader, BatchOrigin, batch_headers};
+use crate::decode::records::{BatchHeader, BatchOrigin, RecordSample, batch_headers};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::rule::PeerReaction::{RespondsWith, Stalls};
 use crate::diagnosis::rule::rules;
@@ -40,29 +40,34 @@ pub(crate) struct BatchVerdict {
     pub(crate) violation: Option<Finding>,
     /// Whether Kafka drops produced records without a response that says so.
     pub(crate) is_dropped_silently: bool,
-    /// The number of batches whose records should have been checked, but exceed the limits of decompression.
-    pub(crate) oversized_batches: u32,
 }
 
 impl BatchChecker {
-    /// Checks the batches of a partition. Their records are only checked if they are `in_sample`, or if all are.
+    /// Starts a message of `length` bytes, whose partitions share one budget.
+    pub(crate) fn begin_message(&mut self, length: usize) {
+        self.tape.begin_message(length);
+    }
+
+    /// Whether all records of the current message should have been checked, but some exceed its budget.
+    pub(crate) fn has_skipped_records(&self) -> bool {
+        self.checks_all_records && self.tape.is_limited()
+    }
+
+    /// Checks the batches of a partition. Their records are only checked if they are in the `sample`, or if all are.
     pub(crate) fn check(
         &mut self,
         pdu: &CheckedPdu,
         origin: BatchOrigin,
         partition: &PartitionEntry,
-        in_sample: bool,
+        sample: &mut RecordSample,
     ) -> BatchVerdict {
-        let depth = match (self.checks_all_records, in_sample) {
-            (true, _) => BatchDepth::Full,
-            (false, true) => BatchDepth::Scan,
-            (false, false) => BatchDepth::Header,
+        let sample = if self.checks_all_records {
+            &mut RecordSample::All
+        } else {
+            sample
         };
-        let fault = check_batches(partition.batches(), origin, depth, &mut self.tape);
-        let mut verdict = BatchVerdict {
-            oversized_batches: self.tape.oversized_batches(),
-            ..BatchVerdict::default()
-        };
+        let fault = check_batches(partition.batches(), origin, sample, &mut self.tape);
+        let mut verdict = BatchVerdict::default();
         let (Some(fault), Some(target)) = (fault, fault.and_then(|_| partition.target(&pdu.state.names))) else {
             return verdict;
         };

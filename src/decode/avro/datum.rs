@@ -1,10 +1,10 @@
 //! A decoded datum: its fields with their names, values and bytes, and its JSON.
 
 use std::fmt::{self, Display};
-use std::iter::Peekable;
 
 use data_encoding::HEXLOWER;
-use serde_json::{Map, Value as Json};
+use serde::ser::{Serialize, SerializeMap, Serializer};
+use serde_json::Value as Json;
 
 use super::logical::LogicalValue;
 use super::reader::{AvroContent, AvroEvent, AvroSlot, bytes_in};
@@ -94,14 +94,16 @@ impl<'a> AvroDatum<'a> {
         })
     }
 
-    /// The datum as plain JSON. A union is its value, without the name of its branch. Bytes, logical types, NaN and
-    /// the infinities are strings, as an [`AvroValue`] displays them.
+    /// The datum as a tree of JSON. That takes some hundred bytes for each value, so serialize a datum to print it.
     pub fn to_json(self) -> Json {
-        let mut fields = self.fields().peekable();
-        match fields.next() {
-            Some(root) => json_of(root, &mut fields),
-            None => Json::Null,
-        }
+        serde_json::to_value(self).expect("all keys are strings")
+    }
+
+    /// The values directly inside this one, each with the values inside it.
+    fn children(self) -> impl Iterator<Item = AvroDatum<'a>> {
+        let depth = self.tape[0].depth + 1;
+        let values = self.tape[1..].chunk_by(move |_, next| next.depth > depth);
+        values.map(move |tape| AvroDatum { tape, ..self })
     }
 
     /// Whether two readings of the same bytes have the same names and values.
@@ -176,30 +178,27 @@ fn checked_text(bytes: &[u8]) -> &str {
     std::str::from_utf8(bytes).unwrap_or_default()
 }
 
-/// Converts a value, and takes the values inside it from `rest`.
-fn json_of<'a>(field: AvroField<'a>, rest: &mut Peekable<impl Iterator<Item = AvroField<'a>>>) -> Json {
-    let is_inside = |next: &AvroField| next.depth > field.depth;
-    match field.value {
-        AvroValue::Null => Json::Null,
-        AvroValue::Boolean(boolean) => boolean.into(),
-        AvroValue::Integer(integer) => integer.into(),
-        AvroValue::Float(float) if float.is_finite() => f64::from(float).into(),
-        AvroValue::Double(double) if double.is_finite() => double.into(),
-        AvroValue::Array(_) => {
-            let mut elements = Vec::new();
-            while let Some(element) = rest.next_if(is_inside) {
-                elements.push(json_of(element, rest));
+impl Serialize for AvroDatum<'_> {
+    /// Plain JSON. A union is its value, without the name of its branch. Bytes, logical types, NaN and the infinities are
+    /// strings, as an [`AvroValue`] displays them.
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.value_of(&self.tape[0]) {
+            AvroValue::Null => serializer.serialize_unit(),
+            AvroValue::Boolean(boolean) => serializer.serialize_bool(boolean),
+            AvroValue::Integer(integer) => serializer.serialize_i64(integer),
+            AvroValue::Float(float) if float.is_finite() => serializer.serialize_f64(float.into()),
+            AvroValue::Double(double) if double.is_finite() => serializer.serialize_f64(double),
+            AvroValue::Array(_) => serializer.collect_seq(self.children()),
+            AvroValue::Record(_) | AvroValue::Map(_) => {
+                let mut object = serializer.serialize_map(None)?;
+                for member in self.children() {
+                    let name = self.name_of(member.tape[0].slot);
+                    object.serialize_entry(&format_args!("{name}"), &member)?;
+                }
+                object.end()
             }
-            Json::Array(elements)
+            other => serializer.collect_str(&other),
         }
-        AvroValue::Record(_) | AvroValue::Map(_) => {
-            let mut object = Map::new();
-            while let Some(member) = rest.next_if(is_inside) {
-                object.insert(member.name.to_string(), json_of(member, rest));
-            }
-            Json::Object(object)
-        }
-        other => other.to_string().into(),
     }
 }
 

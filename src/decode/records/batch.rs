@@ -1,6 +1,6 @@
 //! Splits a `records` field into batches, and decodes batch headers (magic 2) and legacy messages (magic 0 and 1).
 
-use super::decoder::{BatchDecoder, BatchDepth, BatchOrigin};
+use super::decoder::{BatchDecoder, BatchOrigin};
 use super::fields;
 use super::header::starts_with_valid_batch;
 use super::layout::{
@@ -64,7 +64,7 @@ impl BatchDecoder<'_, '_> {
     /// Decodes all batches. The last one may be cut off.
     pub(crate) fn decode_batches(&mut self) {
         let mut index = 0;
-        while self.reader.remaining() > 0 {
+        while self.has_next_entry() {
             self.decode_entry(index);
             index += 1;
         }
@@ -86,7 +86,7 @@ impl BatchDecoder<'_, '_> {
             }
         }
 
-        while self.reader.remaining() > 0 {
+        while self.has_next_entry() {
             if self.is_at_incomplete_batch() {
                 self.add_partial_batch(BatchPart::Start);
                 return;
@@ -94,6 +94,19 @@ impl BatchDecoder<'_, '_> {
             self.decode_entry(index);
             index += 1;
         }
+    }
+
+    /// Whether there is another entry, and room for it on the tape. Without room, all remaining bytes are added undecoded.
+    fn has_next_entry(&mut self) -> bool {
+        if self.reader.remaining() == 0 {
+            return false;
+        }
+        let Err(fault) = self.check_event_limit() else {
+            return true;
+        };
+        self.add_fault_to_rest(fault);
+        self.add_rest(fields::REST);
+        false
     }
 
     /// Whether the next batch extends past the remaining bytes. A batch with an impossible length does not.
@@ -124,14 +137,8 @@ impl BatchDecoder<'_, '_> {
     }
 
     /// Decodes one batch or legacy message, up to its declared length or to where it was cut off. If the next entry
-    /// cannot be found or shown, all remaining bytes are added undecoded.
-    fn decode_entry(&mut self, index: u32) {
-        if let Err(fault) = self.check_event_limit() {
-            self.add_fault_to_rest(fault);
-            self.add_rest(fields::REST);
-            return;
-        }
-
+    /// cannot be found, all remaining bytes are added undecoded.
+    pub(super) fn decode_entry(&mut self, index: u32) {
         let at = self.reader.pos();
         let remaining = self.reader.remaining();
         let format = BatchFormat::detect(self.reader.rest());
@@ -329,7 +336,7 @@ impl BatchDecoder<'_, '_> {
         let mut result = Ok(());
         let mut uncompressed_size = None;
         match batch.attributes & CODEC_BITS {
-            _ if self.depth == BatchDepth::Header => self.add_rest(fields::REST),
+            _ if self.skips_records => self.add_rest(fields::REST),
             0 => result = self.decode_records(batch, count),
             codec => {
                 uncompressed_size =
@@ -367,7 +374,7 @@ impl BatchDecoder<'_, '_> {
             return Ok(());
         };
         // Only one level is decompressed.
-        let is_skipped = self.compressed_at.is_some() || self.depth == BatchDepth::Header;
+        let is_skipped = self.origin == BatchOrigin::Wrapper || self.skips_records;
         if codec == 0 || is_skipped || value.content_len > self.reader.remaining() {
             return self.decode_bytes(fields::SET_VALUE, value);
         }

@@ -1,17 +1,13 @@
 //! Decompresses the records of a batch into a buffer of the tape, within the budget of the PDU.
 
-use super::decoder::{BatchDecoder, BatchDepth};
+use super::decoder::BatchDecoder;
 use super::fields;
 use crate::bytes::fault::{BatchDefect, Fault, StopReason};
 use crate::bytes::tape::{FieldId, FieldValue};
-use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress, has_linked_lz4_blocks};
+use crate::decode::compression::{
+    Codec, DecompressOutcome, MAX_BATCH_SIZE, decompress, has_linked_lz4_blocks, max_size_for_analysis,
+};
 use crate::decode::context::RecordsWanted;
-
-/// The maximum number of decompressed bytes per PDU.
-const MAX_DECOMPRESSED: usize = 64 << 20;
-/// The maximum number of decompressed bytes per PDU that are [exempt](DecompressLimits::ratio_exempt) from the limit on
-/// the compression ratio, so that a message of many tiny batches does not become large.
-const MAX_RATIO_EXEMPT: usize = 4 << 20;
 
 impl BatchDecoder<'_, '_> {
     /// Decompresses the remaining bytes and runs `decode` on the result. `codec` is the number from the attributes, and
@@ -34,9 +30,7 @@ impl BatchDecoder<'_, '_> {
         let (buffer, outcome) = match self.decompress_to_buffer(codec, is_legacy, input) {
             Ok(decompressed) => decompressed,
             Err(fault) => {
-                // The lower limit of a scan is not worth reporting: a user who opens the packet sees more.
-                let is_scan_limit = self.is_only_scanning() && matches!(fault, Fault::CompressionBound { .. });
-                if !is_scan_limit && !self.is_cut {
+                if !self.is_cut {
                     self.tape
                         .add_fault(fields::COMPRESSED_RECORDS, at, input.len() as u32, fault);
                 }
@@ -46,15 +40,14 @@ impl BatchDecoder<'_, '_> {
             }
         };
 
-        let compressed_at = self.compressed_at.unwrap_or(at);
         let is_cut = self.is_cut;
         let is_complete = matches!(outcome, DecompressOutcome::Complete) && !is_cut;
         let decompressed_len = self.tape.buffer(buffer).len() as u32;
+        let first_event = self.tape.len();
         self.with_buffer(buffer, |decoder| {
-            decoder.compressed_at = Some(compressed_at);
             let result = decode(decoder, is_complete);
             match outcome {
-                DecompressOutcome::LimitReached(_) => {
+                DecompressOutcome::LimitReached => {
                     decoder.add_fault_to_rest(Fault::CompressionBound {
                         bytes: decompressed_len,
                     });
@@ -73,6 +66,11 @@ impl BatchDecoder<'_, '_> {
                 }
             }
         });
+
+        // A search for faults has discarded all records, and only the event of the buffer is left.
+        if self.wanted != RecordsWanted::All && self.tape.len() == first_event + 1 {
+            self.tape.discard_last_buffer();
+        }
 
         // Skip the compressed bytes, which were decoded from the buffer.
         let _ = self.reader.bytes(u64::from(self.reader.remaining()));
@@ -99,49 +97,31 @@ impl BatchDecoder<'_, '_> {
     ) -> Result<(u32, DecompressOutcome), Fault> {
         let undecodable = Fault::Compression { codec: codec as u8 };
         let codec = Codec::from_attributes(codec as u16).ok_or(undecodable)?;
-        let mut limits = self.decompress_limits(input.len());
-        let parts_allowed = limits.parts;
+        let max_len = self.max_decompressed_size(input.len());
 
         let mut output = self.tape.take_spare_buffer();
-        let outcome = decompress(codec, input, is_legacy, &mut limits, &mut output);
-        self.tape.add_compressed_parts(parts_allowed - limits.parts);
+        let outcome = decompress(codec, input, is_legacy, max_len, &mut self.tape.budget, &mut output);
         let is_empty = output.is_empty();
         let buffer = self.tape.store_buffer(output);
-        if matches!(outcome, DecompressOutcome::LimitReached(_)) && !self.is_only_scanning() {
-            self.tape.count_oversized_batch();
+        if outcome == DecompressOutcome::LimitReached && self.is_metadata_log {
+            self.tape.lacks_metadata_records = true;
         }
 
         match outcome {
-            DecompressOutcome::LimitReached(_) if is_empty || self.is_only_scanning() => {
-                Err(Fault::CompressionBound { bytes: 0 })
-            }
+            DecompressOutcome::LimitReached if is_empty => Err(Fault::CompressionBound { bytes: 0 }),
             DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated if is_empty => Err(undecodable),
             _ => Ok((buffer, outcome)),
         }
     }
 
-    /// The limits for one batch, reduced to what earlier batches have left of the budget of the PDU.
-    fn decompress_limits(&self, input_len: usize) -> DecompressLimits {
-        // Kafka never compresses the metadata log. Rules read it in every message, and their findings must not depend
-        // on whether the records are displayed.
-        let per_batch = if self.is_metadata_log || self.is_only_scanning() {
-            DecompressLimits::proportional_to(input_len)
+    /// The maximum size of the buffer for `input_len` compressed bytes.
+    fn max_decompressed_size(&self, input_len: usize) -> usize {
+        // Kafka never compresses the metadata log, and each of its records adds to the state.
+        let per_batch = if self.is_metadata_log {
+            max_size_for_analysis(input_len)
         } else {
-            DecompressLimits::default()
+            MAX_BATCH_SIZE
         };
-
-        let bytes_used = self.tape.buffered_bytes();
-        let parts_left = DecompressLimits::default().parts - self.tape.compressed_parts();
-        DecompressLimits {
-            size: per_batch.size.min(MAX_DECOMPRESSED.saturating_sub(bytes_used)),
-            ratio: per_batch.ratio,
-            ratio_exempt: per_batch.ratio_exempt.min(MAX_RATIO_EXEMPT.saturating_sub(bytes_used)),
-            parts: per_batch.parts.min(parts_left),
-        }
-    }
-
-    /// Whether the records are only scanned for faults, and neither displayed nor read by rules.
-    fn is_only_scanning(&self) -> bool {
-        self.wanted == RecordsWanted::Faults && self.depth != BatchDepth::Full && !self.is_metadata_log
+        per_batch.min(self.tape.room_for_buffer())
     }
 }

@@ -4,7 +4,8 @@
 use super::header::{BatchHeader, RecordFields, take_record};
 use super::layout::{ATTRIBUTES_AT, CODEC_BITS, LOG_APPEND_TIME_BIT, MAGIC_AT, RECORDS_AT, batch_size, bytes_at};
 use super::offsets::RecordOffsets;
-use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
+use crate::bytes::budget::WorkBudget;
+use crate::decode::compression::{Codec, DecompressOutcome, MAX_BATCH_SIZE, decompress};
 
 /// The position of the attributes in a message of magic 0 or 1.
 const LEGACY_ATTRIBUTES_AT: usize = MAGIC_AT + 1;
@@ -14,7 +15,7 @@ const LEGACY_ATTRIBUTES_AT: usize = MAGIC_AT + 1;
 pub(crate) enum BatchError {
     /// The format or the codec is unknown, or the bytes do not follow it.
     Malformed,
-    /// The records exceed the limits of decompression.
+    /// The records exceed the budget of their message, or the size of a batch.
     TooLarge,
 }
 
@@ -68,27 +69,28 @@ pub(crate) struct RecordCursor {
 }
 
 impl RecordCursor {
-    /// Moves to the first record of a complete batch, or of a message of magic 0 or 1.
+    /// Moves to the first record of a complete batch, or of a message of magic 0 or 1. Decompression is subtracted
+    /// from `budget`.
     ///
     /// # Errors
     /// If the batch cannot be decompressed or has an unknown format. The cursor then has no records.
-    pub(crate) fn open(&mut self, batch: &[u8]) -> Result<(), BatchError> {
+    pub(crate) fn open(&mut self, batch: &[u8], budget: &mut WorkBudget) -> Result<(), BatchError> {
         self.encoding = None;
         self.position = 0;
         let encoding = match batch.get(MAGIC_AT) {
-            Some(0 | 1) => self.open_legacy(batch)?,
-            Some(2) => self.open_v2(batch)?,
+            Some(0 | 1) => self.open_legacy(batch, budget)?,
+            Some(2) => self.open_v2(batch, budget)?,
             _ => return Err(BatchError::Malformed),
         };
         self.encoding = Some(encoding);
         Ok(())
     }
 
-    fn open_v2(&mut self, batch: &[u8]) -> Result<RecordEncoding, BatchError> {
+    fn open_v2(&mut self, batch: &[u8], budget: &mut WorkBudget) -> Result<RecordEncoding, BatchError> {
         let header = BatchHeader::parse(batch).ok_or(BatchError::Malformed)?;
         let attributes = bytes_at(batch, ATTRIBUTES_AT).map_or(0, i16::from_be_bytes);
         let records = batch.get(RECORDS_AT..).ok_or(BatchError::Malformed)?;
-        self.fill_buffer(records, attributes.into(), false)?;
+        self.fill_buffer(records, attributes.into(), false, budget)?;
         let is_log_append_time = i64::from(attributes) & LOG_APPEND_TIME_BIT != 0;
         Ok(RecordEncoding::V2 {
             base_offset: header.base_offset,
@@ -103,17 +105,17 @@ impl RecordCursor {
     }
 
     /// Opens a plain message, or a wrapper whose value is a compressed message set (`AbstractLegacyRecordBatch`).
-    fn open_legacy(&mut self, batch: &[u8]) -> Result<RecordEncoding, BatchError> {
+    fn open_legacy(&mut self, batch: &[u8], budget: &mut WorkBudget) -> Result<RecordEncoding, BatchError> {
         let wrapper = take_legacy_message(&mut { batch }).ok_or(BatchError::Malformed)?;
         if wrapper.attributes & CODEC_BITS == 0 {
-            self.fill_buffer(batch, 0, true)?;
+            self.fill_buffer(batch, 0, true, budget)?;
             return Ok(RecordEncoding::Legacy {
                 offsets: RecordOffsets::Stored(0),
                 log_append_time: None,
             });
         }
         let compressed = wrapper.fields.value.ok_or(BatchError::Malformed)?;
-        self.fill_buffer(compressed, wrapper.attributes, true)?;
+        self.fill_buffer(compressed, wrapper.attributes, true, budget)?;
 
         let mut offsets = RecordOffsets::Stored(0);
         if batch[MAGIC_AT] == 1 {
@@ -127,17 +129,22 @@ impl RecordCursor {
     }
 
     /// Copies `records` into the buffer, or decompresses them with the codec in `attributes`.
-    fn fill_buffer(&mut self, records: &[u8], attributes: i64, is_legacy: bool) -> Result<(), BatchError> {
+    fn fill_buffer(
+        &mut self,
+        records: &[u8],
+        attributes: i64,
+        is_legacy: bool,
+        budget: &mut WorkBudget,
+    ) -> Result<(), BatchError> {
         self.buffer.clear();
         if attributes & CODEC_BITS == 0 {
             self.buffer.extend_from_slice(records);
             return Ok(());
         }
         let codec = Codec::from_attributes(attributes as u16).ok_or(BatchError::Malformed)?;
-        let mut limits = DecompressLimits::default();
-        match decompress(codec, records, is_legacy, &mut limits, &mut self.buffer) {
+        match decompress(codec, records, is_legacy, MAX_BATCH_SIZE, budget, &mut self.buffer) {
             DecompressOutcome::Complete => Ok(()),
-            DecompressOutcome::LimitReached(_) => Err(BatchError::TooLarge),
+            DecompressOutcome::LimitReached => Err(BatchError::TooLarge),
             DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated => Err(BatchError::Malformed),
         }
     }

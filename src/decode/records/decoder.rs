@@ -32,17 +32,6 @@ impl BatchOrigin {
     }
 }
 
-/// How much of a batch is searched for faults if its records are not displayed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum BatchDepth {
-    /// Only the header and the checksum.
-    Header,
-    /// Also the records. Compressed ones are only read as far as the work is proportional to their size on the wire.
-    Scan,
-    /// Also the records, with the same limits of decompression as for the protocol tree.
-    Full,
-}
-
 /// Decodes the content of one `records` field onto a tape. All bytes of the field must have been captured.
 pub(crate) struct BatchDecoder<'t, 'a> {
     pub(super) reader: ByteReader<'a>,
@@ -52,14 +41,12 @@ pub(crate) struct BatchDecoder<'t, 'a> {
     pub(super) is_metadata_log: bool,
     /// The topic of the batches, if it is a coordinator's and its keys and values are to be decoded.
     pub(crate) coordinator_topic: Option<CoordinatorTopic>,
-    /// While reading decompressed bytes: the offset of the compressed bytes in the PDU.
-    pub(super) compressed_at: Option<u32>,
     /// The writer of the batches.
     pub(crate) origin: BatchOrigin,
     /// The source of the offsets of the records.
     pub(crate) offsets: RecordOffsets,
-    /// The depth of the search for faults.
-    pub(crate) depth: BatchDepth,
+    /// Whether only the header and the checksum of a batch are decoded.
+    pub(super) skips_records: bool,
     /// Whether the current batch is cut off, so that its compressed data cannot be complete.
     pub(super) is_cut: bool,
     /// The offset after the previous batch of magic 2.
@@ -106,10 +93,9 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
             wanted,
             is_metadata_log,
             coordinator_topic: None,
-            compressed_at: None,
             origin: BatchOrigin::Log,
             offsets: RecordOffsets::Stored(0),
-            depth: BatchDepth::Scan,
+            skips_records: false,
             is_cut: false,
             next_offset: None,
             decode_message,
@@ -137,7 +123,6 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
         );
         decoder.origin = self.origin;
         decoder.offsets = self.offsets;
-        decoder.depth = self.depth;
         decoder.coordinator_topic = self.coordinator_topic;
         decode(&mut decoder);
         // Assigned offsets continue after the buffer. A shift of stored ones ends with it.
@@ -149,21 +134,14 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
         self.tape.return_buffer(number, buffer);
     }
 
-    /// Raises the event limit of the tape for the next batch or record.
+    /// Checks that there is room for the next batch, record or header.
     ///
     /// # Errors
-    /// [`Fault::TooManyValues`] if the tape is still full.
+    /// [`Fault::TooManyValues`] if there is none.
     pub(super) fn check_event_limit(&mut self) -> Result<(), Fault> {
-        let bytes_read = self.compressed_at.unwrap_or(self.reader.pos());
-        // A small record of a few bytes has a dozen events.
-        let allowed = if self.wanted == RecordsWanted::All {
-            bytes_read.saturating_mul(2)
-        } else {
-            bytes_read
-        };
-        self.tape.raise_event_limit(allowed);
-        if self.tape.is_full() {
-            return Err(self.tape.limit_fault());
+        if self.tape.is_full_of_records() {
+            self.tape.lacks_metadata_records |= self.is_metadata_log;
+            return Err(self.tape.record_limit_fault());
         }
         Ok(())
     }
@@ -234,6 +212,8 @@ impl<'t, 'a> BatchDecoder<'t, 'a> {
     pub(super) fn add_record_offset(&mut self, id: FieldId, written: i64) {
         if let Some(offset) = self.offsets.take(written) {
             self.add_derived(id, FieldValue::Int(offset));
+        } else if self.wanted == RecordsWanted::All {
+            self.tape.reserve_event();
         }
     }
 

@@ -8,8 +8,9 @@ use super::layout::{
     ATTRIBUTES_AT, BASE_TIMESTAMP_AT, CONTROL_BIT, CRC_AT, LAST_OFFSET_DELTA_AT, LOG_OVERHEAD, MAGIC_AT,
     MAX_TIMESTAMP_AT, PRODUCER_ID_AT, RECORD_COUNT_AT, RECORDS_AT, TRANSACTIONAL_BIT, batch_size, bytes_at,
 };
+use crate::bytes::budget::WorkBudget;
 use crate::bytes::reader::ByteReader;
-use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
+use crate::decode::compression::{Codec, DecompressOutcome, MAX_BATCH_SIZE, decompress, max_size_for_analysis};
 use crate::decode::crc;
 
 /// The header of a complete batch.
@@ -148,8 +149,9 @@ impl<'a> BatchHeader<'a> {
         if let Some(codec) = self.codec() {
             let buffer = buffer?;
             // The outcome does not matter: the records up to the limit are enough.
-            let mut limits = DecompressLimits::proportional_to(records.len());
-            decompress(codec, records, false, &mut limits, buffer);
+            let max_len = max_size_for_analysis(records.len());
+            let mut budget = WorkBudget::of_message(RECORDS_AT + records.len());
+            decompress(codec, records, false, max_len, &mut budget, buffer);
             records = buffer;
         }
 
@@ -245,11 +247,9 @@ impl CompressedBatch {
 
     /// The size of the records in bytes after decompression. Returns `None` if they are corrupt or exceed the `budget`.
     /// The work is deducted from it, so that one budget can limit many batches.
-    pub(crate) fn uncompressed_size(&self, budget: &mut DecompressLimits) -> Option<usize> {
+    pub(crate) fn uncompressed_size(&self, budget: &mut WorkBudget) -> Option<usize> {
         let mut buffer = Vec::new();
-        let outcome = decompress(self.codec, &self.records, false, budget, &mut buffer);
-        budget.size = budget.size.saturating_sub(buffer.len());
-        match outcome {
+        match decompress(self.codec, &self.records, false, MAX_BATCH_SIZE, budget, &mut buffer) {
             DecompressOutcome::Complete => Some(buffer.len()),
             _ => None,
         }

@@ -9,6 +9,7 @@
 //! `ControlRecordUtils`, `MetadataRecordSerde` (`AbstractApiMessageSerde`).
 
 mod batch;
+mod check;
 mod compressed;
 mod control;
 mod coordinator;
@@ -23,12 +24,13 @@ mod record;
 mod tally;
 
 pub(crate) use self::batch::CHECKSUM_UNVERIFIED;
+pub(crate) use self::check::RecordSample;
 #[cfg(feature = "plugin")]
 pub(crate) use self::control::CONTROL_VALUES;
 pub(super) use self::coordinator::recognize_topic;
 pub(crate) use self::cursor::{BatchError, RawRecord, RecordCursor, RecordTime};
 pub(super) use self::decoder::BatchDecoder;
-pub(crate) use self::decoder::{BatchDepth, BatchOrigin};
+pub(crate) use self::decoder::BatchOrigin;
 pub(crate) use self::fields::{
     COMPRESSED_RECORDS, CONTROL_RECORD, DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET_DELTA, RECORD_HEADER_VALUE,
     RECORD_KEY, RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,

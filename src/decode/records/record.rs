@@ -220,17 +220,20 @@ impl BatchDecoder<'_, '_> {
         }
 
         let array = self.tape.open(fields::RECORD_HEADERS, at, prefix, count);
-        let mut result = Ok(());
-        for index in 0..count {
-            let element = self.tape.open(fields::RECORD_HEADER, self.reader.pos(), 0, index);
-            result = self.decode_header();
-            self.tape.close(element, self.reader.pos());
-            if result.is_err() {
-                break;
-            }
-        }
+        let result = self.decode_header_elements(count);
         self.tape.close(array, self.reader.pos());
         result
+    }
+
+    fn decode_header_elements(&mut self, count: u32) -> Result<(), StopReason> {
+        for index in 0..count {
+            self.check_event_limit().map_err(StopReason::Fault)?;
+            let element = self.tape.open(fields::RECORD_HEADER, self.reader.pos(), 0, index);
+            let result = self.decode_header();
+            self.tape.close(element, self.reader.pos());
+            result?;
+        }
+        Ok(())
     }
 
     fn decode_header(&mut self) -> Result<(), StopReason> {

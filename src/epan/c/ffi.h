@@ -212,7 +212,7 @@ tap_packet_status kraft_srt_packet(void *data, packet_info *pinfo, epan_dissect_
 void kraft_tap_pdu(const kraft_pdu *pdu);
 void kraft_table_packet(guint32 listener, guint32 frame);
 gboolean kraft_print_report(guint32 listener, gboolean is_masked);
-void kraft_records_start(void);
+int kraft_records_start(const char *arguments);
 void kraft_records_packet(guint32 frame);
 void kraft_records_finish(void);
 void kraft_table_show(guint32 table);
@@ -239,7 +239,7 @@ void kraft_register_tables(const kraft_table *tables, guint32 count);
 #define KRAFT_RECORDS 1000 /* the listener of -z kraft,records, which is no report */
 void kraft_register_option(const char *name, guint32 listener);
 void kraft_flush_stdout(void);
-void kraft_report_unread_records(const char *text);
+void kraft_report_failure(const char *text);
 void kraft_clear_table(guint32 table);
 void kraft_show_text(const kraft_row *position, guint32 column, const char *text);
 void kraft_show_number(const kraft_row *position, guint32 column, double number);

@@ -440,9 +440,9 @@ kraft_flush_stdout(void)
 }
 
 void
-kraft_report_unread_records(const char *text)
+kraft_report_failure(const char *text)
 {
-    report_failure("-z kraft,records: %s", text);
+    report_failure("%s", text);
 }
 
 /* tshark has only its command line. Other programs can ask for a report after they have read the file. */
@@ -473,6 +473,15 @@ start_option(printed_option *option, const char *argument)
     }
     if (option->is_masked)
         rest += strlen(",mask");
+    if (is_records) {
+        const int length = kraft_records_start(rest);
+
+        if (length < 0) {
+            report_failure("-z %s takes [,topic=NAME]...[,direction=produce|fetch][,FILTER], in UTF-8.", name);
+            return FALSE;
+        }
+        rest += length;
+    }
     filter = *rest == ',' ? rest + 1 : NULL;
     error = register_tap_listener(KRAFT_TAP, option, filter, TL_REQUIRES_NOTHING, NULL,
         is_records ? records_packet : option_packet, is_records ? finish_records : print_option, NULL);
@@ -481,9 +490,7 @@ start_option(printed_option *option, const char *argument)
         g_string_free(error, TRUE);
         return FALSE;
     }
-    if (is_records)
-        kraft_records_start();
-    else
+    if (!is_records)
         expect_printed_option();
     /* The report says how long the capture is, also if there is no Kafka in it. */
     kraft_enable_postdissector();

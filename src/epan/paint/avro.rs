@@ -6,7 +6,7 @@ use std::fmt::Write;
 use smallvec::{SmallVec, smallvec};
 
 use super::item::set_label;
-use super::painter::{ITEMS_PER_FAULT, MAX_ITEMS, Painter};
+use super::painter::{ITEMS_PER_FAULT, Painter};
 use crate::bytes::tape::ByteRange;
 use crate::decode::avro::{AvroDatum, AvroField, AvroName, AvroPath, AvroProblem, AvroValue};
 use crate::decode::schema_registry::PREFIX_LEN;
@@ -49,7 +49,7 @@ impl Painter<'_> {
         let mut trees: SmallVec<[*mut sys::proto_tree; 16]> = smallvec![tree];
         for field in datum.fields() {
             // The caller reports that the tree is incomplete.
-            if self.item_count >= MAX_ITEMS {
+            if self.item_count >= self.max_items {
                 return;
             }
             self.text.clear();

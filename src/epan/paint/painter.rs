@@ -10,6 +10,7 @@ use crate::analysis::Analysis;
 use crate::bytes::tape::{ByteRange, FieldId, FoundValue, Tape};
 use crate::decode::avro::AvroDecoder;
 use crate::diagnosis::log::ExpertItem;
+use crate::epan::demand::is_tshark_without_printed_fields;
 use crate::epan::frames::FrameNumbers;
 use crate::epan::registry::{HeaderField, RegisteredExpert, Registry};
 use crate::epan::sys;
@@ -20,6 +21,26 @@ use crate::util::text;
 pub(super) const MAX_DEPTH: usize = 24;
 /// From this number of items on, nothing more is shown.
 pub(super) const MAX_ITEMS: u32 = 900_000;
+
+/// The number of items from which on nothing more is added for a PDU.
+///
+/// An item takes about 300 bytes, so those that only a filter reads are limited in proportion to the message. That is
+/// only done where a warning can say so, and not for the content of records, which has a field for every few bytes.
+pub(super) fn max_items(packet: &sys::kraft_pdu) -> u32 {
+    const ITEMS_PER_BYTE: u32 = 2;
+    const ITEMS_OF_LARGE_MESSAGE: u32 = 90_000;
+    const BYTES_PER_FURTHER_ITEM: u32 = 12;
+
+    if packet.is_visible != 0 || packet.needs_payloads != 0 || !is_tshark_without_printed_fields() {
+        return MAX_ITEMS;
+    }
+    let length = packet.captured_length;
+    let of_large_message = (length / BYTES_PER_FURTHER_ITEM).clamp(ITEMS_OF_LARGE_MESSAGE, MAX_ITEMS);
+    length.saturating_mul(ITEMS_PER_BYTE).clamp(MIN_ITEMS, of_large_message)
+}
+
+/// The number of items that even the smallest PDU may have.
+const MIN_ITEMS: u32 = 100;
 /// The number of tree items that a fault takes: one at its bytes, the expert item, its text, its severity and its
 /// group.
 pub(super) const ITEMS_PER_FAULT: u32 = 5;
@@ -86,6 +107,10 @@ pub(super) struct Painter<'p> {
     pub(super) pending_delta: Option<ByteRange>,
     /// The number of items so far.
     pub(super) item_count: u32,
+    /// The result of [`max_items`].
+    pub(super) max_items: u32,
+    /// Whether items were left out because the tree is too large.
+    pub(super) has_omitted_items: bool,
 }
 
 impl<'p> Painter<'p> {

@@ -3,13 +3,15 @@
 use std::ffi::c_int;
 use std::mem::MaybeUninit;
 use std::ptr;
+use std::sync::Once;
 
 use smallvec::SmallVec;
 
 use super::item::{PROTOCOL_LABEL, len_without_nul, set_label};
-use super::painter::{MAX_DEPTH, Painter};
+use super::painter::{MAX_DEPTH, Painter, max_items};
 use super::payloads::needs_schema_ids;
 use crate::analysis::{Pdu, Summary};
+use crate::epan::demand::warn_in_tshark;
 use crate::epan::plugin::Plugin;
 use crate::epan::registry::{INTERNAL_ERROR, Registry, registry};
 use crate::epan::sys;
@@ -73,6 +75,8 @@ pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: 
         last_item: ptr::null_mut(),
         pending_delta: None,
         item_count: 0,
+        max_items: max_items(packet),
+        has_omitted_items: false,
     };
     if packet.needs_fields != 0 {
         levels = [MaybeUninit::uninit(); MAX_DEPTH];
@@ -87,6 +91,18 @@ pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: 
     unsafe { add_items(&mut painter, summary) };
 }
 
+/// Says once that a frame lacks fields. Its expert item says so, too, but nobody sees a frame that a filter has missed.
+#[cold]
+fn warn_of_missing_fields(frame: u32) {
+    static WARNING: Once = Once::new();
+    WARNING.call_once(|| {
+        warn_in_tshark(&format!(
+            "Frame {frame} has more Kafka records or fields than are dissected, so filters and -e miss some. Later \
+             frames may, too. To search the records, use -z kraft,records or kraftshark records."
+        ));
+    });
+}
+
 /// Adds everything below the protocol item. If no field is needed, adds only expert items.
 unsafe fn add_items(painter: &mut Painter, summary: &Summary) {
     // SAFETY: as the caller promises.
@@ -96,6 +112,9 @@ unsafe fn add_items(painter: &mut Painter, summary: &Summary) {
             painter.add_subjects(summary);
             painter.add_conversation(summary);
             painter.add_registration_links();
+            if painter.lacks_fields() {
+                warn_of_missing_fields(painter.packet.frame);
+            }
         } else {
             painter.add_all_faults();
         }

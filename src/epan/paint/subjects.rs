@@ -65,6 +65,7 @@ impl Painter<'_> {
         }
 
         let mut seen_subjects = SeenSubjects::default();
+        let mut added = 0;
         for (id, at, len, value) in values_outside_records(self.tape.events()) {
             let range = ByteRange { at, len };
             let Some(field) = schema::field(id) else { continue };
@@ -83,6 +84,12 @@ impl Painter<'_> {
             let common = self.needed_common_field(subject, field, value, is_first);
             let alias = builtin.and_then(|builtin| builtin.if_referenced(builtin_field_of(subject)?));
             if common.is_some() || alias.is_some() {
+                // These items are counted apart, because the fields of the message may have reached the limit.
+                added += 1;
+                if added > self.max_items {
+                    self.has_omitted_items = true;
+                    break;
+                }
                 // SAFETY: as the caller promises.
                 unsafe { self.add_subject(subject, range, value, common, alias) };
             }

@@ -4,7 +4,7 @@ use std::ffi::c_int;
 use std::ptr;
 
 use super::item::{set_generated, set_label};
-use super::painter::{MAX_ITEMS, Painter, TreeLevel};
+use super::painter::{Painter, TreeLevel};
 use super::payloads::PayloadRole;
 use crate::bytes::fault::Fault;
 use crate::bytes::tape::{
@@ -36,6 +36,11 @@ impl<'p> Painter<'p> {
         }
     }
 
+    /// Whether a limit of the decoder or of the tree has kept fields from being added.
+    pub(super) fn lacks_fields(&self) -> bool {
+        self.tape.is_limited() || self.has_omitted_items
+    }
+
     /// Whether whole nodes can be skipped if no field in them is referenced. They cannot if something is needed that
     /// can occur anywhere, such as a fault or `kraft.null`.
     fn may_skip_unreferenced(&self) -> bool {
@@ -50,7 +55,7 @@ impl<'p> Painter<'p> {
         let mut position = 0;
         // SAFETY: as the caller promises.
         unsafe {
-            while position < events.len() && self.item_count < MAX_ITEMS {
+            while position < events.len() && self.item_count < self.max_items {
                 self.add_event(position, events);
                 if self.item_count < COLLAPSE_THRESHOLD {
                     position += 1;
@@ -80,6 +85,7 @@ impl<'p> Painter<'p> {
             return 1;
         }
 
+        self.has_omitted_items = true;
         let remark = c" (details not shown: the tree is too large)";
         // SAFETY: as the caller promises. The item belongs to this packet.
         unsafe { sys::kraft_append_text(self.last_item, remark.as_ptr()) };
@@ -92,6 +98,7 @@ impl<'p> Painter<'p> {
         while self.depth > 0 {
             self.pop_level();
         }
+        self.has_omitted_items = true;
         self.last_field = None;
         self.last_item = ptr::null_mut();
         let fault = Fault::TooManyValues { limit: self.item_count };
@@ -103,6 +110,10 @@ impl<'p> Painter<'p> {
     unsafe fn add_referenced_events(&mut self, events: &'p [TapeEvent]) {
         let mut position = 0;
         while let Some(event) = events.get(position) {
+            if self.item_count >= self.max_items {
+                // SAFETY: as the caller promises.
+                return unsafe { self.report_truncation() };
+            }
             match *event {
                 TapeEvent::Open {
                     field,

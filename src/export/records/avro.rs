@@ -1,12 +1,15 @@
 //! Decodes the keys and values of exported records that are Avro, and counts those that cannot be decoded.
 
+use std::io;
 use std::path::Path;
 
 use hashlink::LinkedHashMap;
+use serde::ser::{SerializeMap, Serializer};
 
-use super::record::Record;
+use super::record::{KEY, PAYLOAD, Record};
 use crate::decode::avro::{AvroDatum, AvroDecoder, AvroProblem};
 use crate::decode::schema_registry::is_internal_topic;
+use crate::export::escape::json_serializer;
 use crate::export::value::Value;
 use crate::report::not_read::CountedItems;
 use crate::report::{NotRead, NotReadReason};
@@ -37,20 +40,35 @@ impl AvroExport {
 
     /// Fills in `key_decoded` and `payload_decoded`, as far as they are Avro.
     pub(super) fn add_decoded(&mut self, record: &mut Record) {
-        let topic = record.topic.as_deref().unwrap_or_default();
-        // A coordinator's record is also decoded if its topic is only known by its id.
-        if is_internal_topic(topic.as_bytes()) || record.key_decoded.is_some() {
-            return;
+        if may_be_avro(record) {
+            record.key_decoded = self.decode(&record.key, record.frame).map(AvroDatum::to_json);
+            record.payload_decoded = self.decode(&record.payload, record.frame).map(AvroDatum::to_json);
         }
-        record.key_decoded = self.decode(&record.key, record.frame);
-        record.payload_decoded = self.decode(&record.payload, record.frame);
     }
 
-    fn decode(&mut self, value: &Value, frame: u32) -> Option<serde_json::Value> {
+    /// Writes the line that a record would have after [`add_decoded`](Self::add_decoded), without building its trees.
+    pub(super) fn write_json(&mut self, record: &Record, out: &mut impl io::Write) -> io::Result<()> {
+        if !may_be_avro(record) {
+            return record.write_json(out);
+        }
+        let mut serializer = json_serializer(&mut *out);
+        let mut object = serializer.serialize_map(None)?;
+        record.serialize_kcat_keys(&mut object)?;
+        for (keys, value) in [(KEY, &record.key), (PAYLOAD, &record.payload)] {
+            if let Some(datum) = self.decode(value, record.frame) {
+                object.serialize_entry(keys.decoded, &datum)?;
+            }
+        }
+        record.serialize_origin(&mut object)?;
+        object.end()?;
+        out.write_all(b"\n")
+    }
+
+    fn decode<'a>(&'a mut self, value: &'a Value, frame: u32) -> Option<AvroDatum<'a>> {
         // Null and secrets have no bytes.
         let Value::Bytes(bytes) = value else { return None };
         let problem = match self.decoder.decode(bytes) {
-            Ok(datum) => return datum.map(AvroDatum::to_json),
+            Ok(datum) => return datum,
             Err(problem) => problem,
         };
         if self.problems.len() < MAX_CAUSES && !self.problems.contains_key(&problem) {
@@ -80,4 +98,10 @@ impl AvroExport {
         ));
         entries
     }
+}
+
+/// Whether a record is none of Kafka's own. A coordinator's record is also decoded if its topic is only known by its id.
+fn may_be_avro(record: &Record) -> bool {
+    let topic = record.topic.as_deref().unwrap_or_default();
+    !is_internal_topic(topic.as_bytes()) && record.key_decoded.is_none()
 }

@@ -1,6 +1,7 @@
 //! Decides when the records of a message are exported: a fetched record at once, and a produced one with its response.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::Path;
 
 use foldhash::HashMap;
@@ -14,7 +15,7 @@ use crate::analysis::{Pdu, Summary};
 use crate::bytes::tape::{StructView, Tape};
 use crate::decode::records::batch_headers;
 use crate::facts::partitions::read_partitions;
-use crate::report::{NotRead, NotReadReason};
+use crate::report::NotRead;
 use crate::schema::messages::PRODUCE_RESPONSE;
 use crate::state::State;
 use crate::state::connection::copies::{CopyStatus, OriginalsOnly};
@@ -27,10 +28,6 @@ const MAX_WAITING_BYTES: usize = 64_000_000;
 
 /// The number of waiting requests that are checked for a closed connection, for each message.
 const CLOSE_CHECKS: usize = 8;
-
-/// The remedy for encrypted connections.
-const DECRYPT_WITH_TSHARK: &str = "With the keys (docs/tls.md), tshark exports their records: \
-    tshark -q -r FILE -z kraft,records, with -o tls.keylog_file:KEYLOG if the keys are not in the file";
 
 /// Collects the records of clients from the messages of a capture.
 #[derive(Debug, Default)]
@@ -119,6 +116,27 @@ impl RecordExport {
         Some(record)
     }
 
+    /// Writes all records whose outcome is known as lines of JSON, and returns their number.
+    ///
+    /// # Errors
+    /// If `out` cannot be written.
+    pub(crate) fn write_records(&mut self, out: &mut impl io::Write) -> io::Result<u64> {
+        let mut count = 0;
+        while let Some(record) = self.queue.pop(&mut self.unread) {
+            match &mut self.avro {
+                Some(avro) => avro.write_json(&record, out)?,
+                None => record.write_json(out)?,
+            }
+            count += 1;
+        }
+        Ok(count)
+    }
+
+    /// Whether there may be records whose outcome is known.
+    pub(crate) fn has_records(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
     /// Gives up some of the requests whose connections are closed. Repeated calls find all of them.
     pub(crate) fn release_closed(&mut self, state: &State) {
         for _ in 0..self.waiting.len().min(CLOSE_CHECKS) {
@@ -147,11 +165,6 @@ impl RecordExport {
     /// Everything that may hide records: the defects of the capture, which the host passes in, and the messages and
     /// batches that could not be exported. Also the keys and values that could not be decoded as Avro.
     pub(crate) fn not_read(&self, mut entries: Vec<NotRead>, state: &State) -> Vec<NotRead> {
-        for entry in &mut entries {
-            if entry.reason == NotReadReason::Encrypted {
-                DECRYPT_WITH_TSHARK.clone_into(&mut entry.remedy);
-            }
-        }
         entries.extend(self.unread.describe(&self.filter, state));
         entries.extend(self.avro.iter().flat_map(AvroExport::describe));
         entries

@@ -17,6 +17,9 @@ use crate::facts::produce::Acknowledgment;
 /// The maximum number of headers in a record. A header may have two bytes on the wire, and takes 64 in memory.
 const MAX_HEADERS: u32 = 100_000;
 
+/// The work for a record that is read but not exported, in the values of a [`WorkBudget`](crate::bytes::budget::WorkBudget).
+const VALUES_PER_SKIPPED_RECORD: usize = 6;
+
 /// The transfers whose records were not all returned yet.
 #[derive(Debug, Default)]
 pub(super) struct RecordQueue {
@@ -44,6 +47,10 @@ impl RecordQueue {
         self.transfers.push_back(transfer);
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.transfers.is_empty()
+    }
+
     /// Removes the next record. Returns `None` if the queue is empty. Batches that cannot be read are counted in
     /// `unread`.
     pub(super) fn pop(&mut self, unread: &mut UnreadRecords) -> Option<Record> {
@@ -55,14 +62,16 @@ impl RecordQueue {
             };
             let result = raw.and_then(|raw| self.position.to_record(&raw, transfer));
             self.position.records_read += 1;
-            match result {
+            let transfer = &mut self.transfers[0];
+            let result = match result {
                 Ok(Some(record)) => return Some(record),
-                Ok(None) => {}
-                Err(error) => {
-                    unread.add_batch(error, transfer.frame);
-                    self.cursor.close();
-                    self.position.forget_offsets(&mut self.transfers[0]);
-                }
+                Ok(None) => spend_on_skipped_record(transfer),
+                Err(error) => Err(error),
+            };
+            if let Err(error) = result {
+                unread.add_batch(error, transfer);
+                self.cursor.close();
+                self.position.forget_offsets(transfer);
             }
         }
     }
@@ -79,7 +88,7 @@ impl RecordQueue {
         let rest = &partition.bytes[position.next_batch..];
         let Some(batch) = batch_size(rest).and_then(|size| rest.get(..size)) else {
             if !is_normal_end(rest, &partition.delivery) {
-                unread.add_batch(BatchError::Malformed, transfer.frame);
+                unread.add_batch(BatchError::Malformed, transfer);
             }
             *position = QueuePosition {
                 partition: position.partition + 1,
@@ -96,11 +105,18 @@ impl RecordQueue {
         if is_fetched && header.is_some_and(|header| header.is_control) {
             return;
         }
-        if let Err(error) = self.cursor.open(batch) {
-            unread.add_batch(error, transfer.frame);
+        if let Err(error) = self.cursor.open(batch, &mut transfer.budget) {
+            unread.add_batch(error, transfer);
             position.forget_offsets(transfer);
         }
     }
+}
+
+/// Subtracts a record that the client has not asked for from the budget. Printed records need none.
+fn spend_on_skipped_record(transfer: &mut Transfer) -> Result<(), BatchError> {
+    let left = transfer.budget.values.checked_sub(VALUES_PER_SKIPPED_RECORD);
+    transfer.budget.values = left.ok_or(BatchError::TooLarge)?;
+    Ok(())
 }
 
 /// Whether the bytes after the last complete batch hide no records. A broker cuts a response at its size limit, and
@@ -148,8 +164,8 @@ impl QueuePosition {
         let Some(outcome) = self.outcome(raw, &partition.delivery) else {
             return Ok(None);
         };
-        let topic = Some(String::from_utf8_lossy(&partition.topic).into_owned());
-        let (topic, topic_id) = if partition.is_unnamed {
+        let topic = Some(partition.topic.name.clone());
+        let (topic, topic_id) = if partition.topic.is_id {
             (None, topic)
         } else {
             (topic, None)
@@ -237,7 +253,7 @@ fn to_timestamp(time: RecordTime) -> Option<(TimestampType, i64)> {
 fn add_content(raw: &RawRecord, partition: &PartitionBatches, record: &mut Record) -> Result<(), BatchError> {
     let fields = raw.fields;
     // The metadata log has passwords and keys.
-    let is_metadata_log = *partition.topic == *METADATA_TOPIC;
+    let is_metadata_log = partition.topic.name.as_bytes() == METADATA_TOPIC;
     let to_value = |bytes: Option<&[u8]>| match bytes {
         None => Value::Null,
         Some(bytes) if is_metadata_log || connect::is_secret(fields.key.unwrap_or_default(), bytes) => Value::Hidden,

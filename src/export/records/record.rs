@@ -6,6 +6,7 @@ use std::io;
 use data_encoding::BASE64;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
+use crate::export::escape::json_serializer;
 use crate::export::value::Value;
 use crate::schema::error_codes::{ERROR_CODES, ErrorCode};
 
@@ -169,8 +170,42 @@ impl Record {
     /// # Errors
     /// If `out` cannot be written.
     pub fn write_json(&self, out: &mut impl io::Write) -> io::Result<()> {
-        serde_json::to_writer(&mut *out, self)?;
+        self.serialize(&mut json_serializer(&mut *out))?;
         out.write_all(b"\n")
+    }
+
+    /// Adds the keys of `kcat -J`, in its order.
+    pub(super) fn serialize_kcat_keys<M: SerializeMap>(&self, object: &mut M) -> Result<(), M::Error> {
+        object.serialize_entry("topic", &self.topic)?;
+        if let Some(id) = &self.topic_id {
+            object.serialize_entry("topic_id", id)?;
+        }
+        object.serialize_entry("partition", &self.partition)?;
+        object.serialize_entry("offset", &self.offset)?;
+        if let Some((timestamp_type, millis)) = self.timestamp {
+            let name = match timestamp_type {
+                TimestampType::CreateTime => "create",
+                TimestampType::LogAppendTime => "logappend",
+            };
+            object.serialize_entry("tstype", name)?;
+            object.serialize_entry("ts", &millis)?;
+        }
+        object.serialize_entry("broker", &self.broker)?;
+        self.serialize_headers(object)?;
+        KEY.serialize(&self.key, object)?;
+        PAYLOAD.serialize(&self.payload, object)
+    }
+
+    /// Adds the keys that say who has sent or received the record, and with which result.
+    pub(super) fn serialize_origin<M: SerializeMap>(&self, object: &mut M) -> Result<(), M::Error> {
+        let direction = match self.direction {
+            RecordDirection::Produce => "produce",
+            RecordDirection::Fetch => "fetch",
+        };
+        object.serialize_entry("direction", direction)?;
+        object.serialize_entry("frame", &self.frame)?;
+        object.serialize_entry("client_id", &self.client_id)?;
+        object.serialize_entry("status", &format_args!("{}", self.status))
     }
 
     fn serialize_headers<M: SerializeMap>(&self, object: &mut M) -> Result<(), M::Error> {
@@ -192,22 +227,27 @@ impl Record {
 }
 
 /// The keys under which a record's key or value may appear in JSON.
-struct JsonKeys {
+pub(super) struct JsonKeys {
     text: &'static str,
     base64: &'static str,
     hidden: &'static str,
+    pub(super) decoded: &'static str,
 }
 
-const KEY: JsonKeys = JsonKeys {
+/// The keys for the key of a record.
+pub(super) const KEY: JsonKeys = JsonKeys {
     text: "key",
     base64: "key_base64",
     hidden: "key_hidden",
+    decoded: "key_decoded",
 };
 
-const PAYLOAD: JsonKeys = JsonKeys {
+/// The keys for the value of a record.
+pub(super) const PAYLOAD: JsonKeys = JsonKeys {
     text: "payload",
     base64: "payload_base64",
     hidden: "payload_hidden",
+    decoded: "payload_decoded",
 };
 
 impl JsonKeys {
@@ -230,38 +270,13 @@ impl Serialize for Record {
     /// The keys of `kcat -J` in its order, and then the others.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut object = serializer.serialize_map(None)?;
-        object.serialize_entry("topic", &self.topic)?;
-        if let Some(id) = &self.topic_id {
-            object.serialize_entry("topic_id", id)?;
+        self.serialize_kcat_keys(&mut object)?;
+        for (keys, decoded) in [(KEY, &self.key_decoded), (PAYLOAD, &self.payload_decoded)] {
+            if let Some(decoded) = decoded {
+                object.serialize_entry(keys.decoded, decoded)?;
+            }
         }
-        object.serialize_entry("partition", &self.partition)?;
-        object.serialize_entry("offset", &self.offset)?;
-        if let Some((timestamp_type, millis)) = self.timestamp {
-            let name = match timestamp_type {
-                TimestampType::CreateTime => "create",
-                TimestampType::LogAppendTime => "logappend",
-            };
-            object.serialize_entry("tstype", name)?;
-            object.serialize_entry("ts", &millis)?;
-        }
-        object.serialize_entry("broker", &self.broker)?;
-        self.serialize_headers(&mut object)?;
-        KEY.serialize(&self.key, &mut object)?;
-        PAYLOAD.serialize(&self.payload, &mut object)?;
-        if let Some(decoded) = &self.key_decoded {
-            object.serialize_entry("key_decoded", decoded)?;
-        }
-        if let Some(decoded) = &self.payload_decoded {
-            object.serialize_entry("payload_decoded", decoded)?;
-        }
-        let direction = match self.direction {
-            RecordDirection::Produce => "produce",
-            RecordDirection::Fetch => "fetch",
-        };
-        object.serialize_entry("direction", direction)?;
-        object.serialize_entry("frame", &self.frame)?;
-        object.serialize_entry("client_id", &self.client_id)?;
-        object.serialize_entry("status", &format_args!("{}", self.status))?;
+        self.serialize_origin(&mut object)?;
         object.end()
     }
 }

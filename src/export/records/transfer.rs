@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use super::record::RecordDirection;
 use crate::analysis::{Pdu, Summary};
+use crate::bytes::budget::WorkBudget;
 use crate::bytes::tape::StructView;
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::facts::partitions::{PartitionEntry, PartitionKey, read_partitions};
@@ -59,15 +60,26 @@ pub(crate) struct Transfer {
     pub(super) partitions: Vec<PartitionBatches>,
     /// The placeholders of the topic ids that the filter has rejected without knowing their names.
     pub(super) skipped_ids: Vec<Name>,
+    /// The work that remains for all partitions.
+    pub(super) budget: WorkBudget,
+    /// Whether records are missing because of a limit.
+    pub(super) is_limited: bool,
+}
+
+/// The topic of one or more partitions in a message.
+#[derive(Debug)]
+pub(super) struct ExportedTopic {
+    /// The name of the topic, or its id in Kafka's form.
+    pub(super) name: String,
+    /// Whether `name` is an id.
+    pub(super) is_id: bool,
 }
 
 /// The batches for one partition.
 #[derive(Debug)]
 pub(super) struct PartitionBatches {
-    /// The name of the topic, or its id in Kafka's form.
-    pub(super) topic: Rc<[u8]>,
-    /// Whether `topic` is an id.
-    pub(super) is_unnamed: bool,
+    /// The topic, which all its partitions share: a name may have 32 kB.
+    pub(super) topic: Rc<ExportedTopic>,
     pub(super) index: i32,
     pub(super) key: PartitionKey,
     /// The batches as they are on the wire. The last one may be incomplete.
@@ -138,44 +150,58 @@ impl RecordMessage<'_> {
             response_frame: self.summary.counterpart.map(|response| response.frame),
             partitions: Vec::new(),
             skipped_ids: Vec::new(),
+            budget: WorkBudget::of_message(self.pdu.captured.len()),
+            is_limited: false,
         };
-        for entry in read_partitions(self.kind, &self.body) {
-            // Consumers ignore the records of a partition with an error.
-            if !entry.batches().is_empty() && !entry.has_error() {
-                self.add_partition(&entry, filter, state, &mut transfer);
-            }
+        let entries = read_partitions(self.kind, &self.body);
+        for of_topic in entries.chunk_by(|first, second| first.topic.at == second.topic.at) {
+            self.add_topic(of_topic, filter, state, &mut transfer);
         }
         transfer
     }
 
-    fn add_partition(&self, entry: &PartitionEntry, filter: &RecordFilter, state: &State, transfer: &mut Transfer) {
-        let Some(target) = entry.target(&state.names) else {
+    /// Adds the partitions of one topic, if it passes the filter.
+    fn add_topic(&self, entries: &[PartitionEntry], filter: &RecordFilter, state: &State, transfer: &mut Transfer) {
+        // Consumers ignore the records of a partition with an error.
+        let with_records = entries
+            .iter()
+            .filter(|entry| !entry.batches().is_empty() && !entry.has_error());
+        let Some(first) = with_records.clone().next() else {
             return;
         };
-        let id = entry.topic.uuid();
-        let name = state.inferred_topics.resolve(target).topic;
-        let is_unnamed = name.kind() == NameKind::Id && id != Some(METADATA_TOPIC_ID);
-        let topic = match (entry.topic.text(), id) {
+        let Some(target) = first.target(&state.names) else {
+            return;
+        };
+        let id = first.topic.uuid();
+        let resolved = state.inferred_topics.resolve(target).topic;
+        let is_id = resolved.kind() == NameKind::Id && id != Some(METADATA_TOPIC_ID);
+        let name: Rc<[u8]> = match (first.topic.text(), id) {
             (Some(text), _) => text.into(),
             (None, Some(METADATA_TOPIC_ID)) => METADATA_TOPIC.into(),
-            (None, Some(id)) if is_unnamed => kafka_uuid(id).as_bytes().into(),
-            (None, _) => state.names.bytes(name),
+            (None, Some(id)) if is_id => kafka_uuid(id).as_bytes().into(),
+            (None, _) => state.names.bytes(resolved),
         };
-        let is_wanted = filter.has_topic(&topic) || id.is_some_and(|id| filter.has_topic(kafka_uuid(id).as_bytes()));
+        let is_wanted = filter.has_topic(&name) || id.is_some_and(|id| filter.has_topic(kafka_uuid(id).as_bytes()));
         if !is_wanted {
-            if is_unnamed {
-                transfer.skipped_ids.push(name);
+            if is_id {
+                transfer.skipped_ids.push(resolved);
             }
             return;
         }
-        transfer.partitions.push(PartitionBatches {
-            topic,
-            is_unnamed,
-            index: entry.index,
-            key: entry.key(),
-            bytes: entry.batches().to_vec(),
-            delivery: self.delivery(entry, state),
+
+        let topic = Rc::new(ExportedTopic {
+            name: String::from_utf8_lossy(&name).into_owned(),
+            is_id,
         });
+        for entry in with_records {
+            transfer.partitions.push(PartitionBatches {
+                topic: Rc::clone(&topic),
+                index: entry.index,
+                key: entry.key(),
+                bytes: entry.batches().to_vec(),
+                delivery: self.delivery(entry, state),
+            });
+        }
     }
 
     fn delivery(&self, entry: &PartitionEntry, state: &State) -> Delivery {
@@ -200,11 +226,15 @@ impl RecordMessage<'_> {
 impl Transfer {
     /// The memory that the transfer takes, in bytes.
     pub(super) fn memory_usage(&self) -> usize {
-        let content = self
+        let mut bytes = self.partitions.capacity() * size_of::<PartitionBatches>();
+        for of_topic in self
             .partitions
-            .iter()
-            .map(|batches| batches.bytes.len() + batches.topic.len());
+            .chunk_by(|first, second| Rc::ptr_eq(&first.topic, &second.topic))
+        {
+            bytes += size_of::<ExportedTopic>() + of_topic[0].topic.name.len();
+            bytes += of_topic.iter().map(|batches| batches.bytes.len()).sum::<usize>();
+        }
         // A node of a B-tree may be half empty.
-        2 * size_of::<Transfer>() + self.partitions.capacity() * size_of::<PartitionBatches>() + content.sum::<usize>()
+        bytes + 2 * size_of::<Transfer>()
     }
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::transfer::RecordFilter;
+use super::transfer::{RecordFilter, Transfer};
 use crate::decode::records::BatchError;
 use crate::facts::errors::TopicPartition;
-use crate::report::not_read::{CountedItems, describe_oversized_batches};
+use crate::report::not_read::{CountedItems, describe_oversized_messages};
 use crate::report::{NotRead, NotReadReason};
 use crate::state::State;
 use crate::state::coverage::count_with_example;
@@ -21,17 +21,21 @@ pub(super) struct UnreadRecords {
     pub(super) messages: Option<(u64, u32)>,
 
     malformed_batches: Option<(u64, u32)>,
-    oversized_batches: Option<(u64, u32)>,
+    oversized_messages: Option<(u64, u32)>,
     /// The placeholders of the topic ids that the filter has rejected without knowing their names.
     pub(super) skipped_ids: BTreeSet<Name>,
 }
 
 impl UnreadRecords {
-    /// Counts a batch in this frame.
-    pub(super) fn add_batch(&mut self, error: BatchError, frame: u32) {
+    /// Counts a batch of this message.
+    pub(super) fn add_batch(&mut self, error: BatchError, transfer: &mut Transfer) {
         match error {
-            BatchError::Malformed => count_with_example(&mut self.malformed_batches, frame),
-            BatchError::TooLarge => count_with_example(&mut self.oversized_batches, frame),
+            BatchError::Malformed => count_with_example(&mut self.malformed_batches, transfer.frame),
+            BatchError::TooLarge if transfer.is_limited => {}
+            BatchError::TooLarge => {
+                transfer.is_limited = true;
+                count_with_example(&mut self.oversized_messages, transfer.frame);
+            }
         }
     }
 
@@ -54,7 +58,7 @@ impl UnreadRecords {
                 OPEN_FRAME,
             ),
             malformed_batches.describe(reason, "could not be decoded, so records are missing", OPEN_FRAME),
-            describe_oversized_batches(self.oversized_batches),
+            describe_oversized_messages(self.oversized_messages),
             self.describe_skipped_ids(filter, state),
         ];
         entries.into_iter().flatten().collect()

@@ -5,7 +5,8 @@ use std::fmt::Write;
 use super::counters::Period;
 use super::table::Table;
 use crate::analysis::Analysis;
-use crate::decode::compression::{Codec, DecompressLimits};
+use crate::bytes::budget::WorkBudget;
+use crate::decode::compression::Codec;
 use crate::facts::client::ClientKey;
 use crate::facts::client::is_node_client_id;
 use crate::facts::produce::ProducerSettings;
@@ -28,11 +29,10 @@ const SAMPLED_BATCHES: u32 = 64;
 /// The number of decompressed bytes after which the sample of a producer is complete, even with fewer batches.
 const SAMPLED_BYTES: usize = 256 << 10;
 /// The total work for the compression ratios of all producers. A limit on the ratio would bias them.
-const SAMPLING_BUDGET: DecompressLimits = DecompressLimits {
-    size: 16 << 20,
-    ratio: usize::MAX,
-    ratio_exempt: 0,
+const SAMPLING_BUDGET: WorkBudget = WorkBudget {
+    bytes: 16 << 20,
     parts: 4096,
+    values: 0,
 };
 
 /// The requests of a client with one API.
@@ -106,7 +106,7 @@ struct ProducerProfile {
 
 impl ProducerProfile {
     /// Adds a Produce request. `budget` is what remains of [`SAMPLING_BUDGET`].
-    fn add(&mut self, settings: &ProducerSettings, request: &TappedPdu, budget: &mut DecompressLimits) {
+    fn add(&mut self, settings: &ProducerSettings, request: &TappedPdu, budget: &mut WorkBudget) {
         self.acks = settings.acks;
         self.is_transactional |= settings.is_transactional;
         for traffic in &request.traffic.topics {
@@ -122,7 +122,7 @@ impl ProducerProfile {
         let Some(compressed) = &batch.compressed else { return };
         self.codec = Some(compressed.codec);
         let is_complete = self.sampled_batches == SAMPLED_BATCHES || self.uncompressed_bytes >= SAMPLED_BYTES;
-        if is_complete || budget.size == 0 || budget.parts == 0 {
+        if is_complete || budget.bytes == 0 || budget.parts == 0 {
             return;
         }
         self.sampled_batches += 1;
@@ -393,7 +393,7 @@ impl ClientRow {
 pub(crate) struct ClientTable {
     clients: CountedRows<ClientKey, ClientRow>,
     /// The rest of [`SAMPLING_BUDGET`].
-    budget: DecompressLimits,
+    budget: WorkBudget,
 }
 
 impl Default for ClientTable {

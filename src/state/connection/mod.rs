@@ -14,6 +14,7 @@ pub(super) mod update_session;
 
 use smallvec::SmallVec;
 
+use crate::decode::records::RecordSample;
 use crate::facts::client::{ClientKey, ForwardedClient, is_replica_fetcher};
 use crate::facts::fetch::FetchConfig;
 use crate::facts::message::RequestInfo;
@@ -307,8 +308,8 @@ pub struct Connection {
     pub(crate) fatal_violation: Option<FindingId>,
     /// Whether throttle times count although their response has trailing bytes.
     pub(crate) throttle_doubt: ThrottleDoubt,
-    /// The number of bytes of batches whose records were checked, since the start or the last error of a producer.
-    pub(crate) sampled_bytes: u32,
+    /// The batches whose records are still to be checked. An error of a producer starts the sample again.
+    pub(crate) sample: RecordSample,
     /// The time of the first request.
     pub(crate) first_request_at: Option<Timestamp>,
     /// The fetch offset of each partition in the request that the server is working on. In a fetch session, a client
@@ -359,7 +360,7 @@ impl Connection {
             left_group: None,
             last_violation: None,
             throttle_doubt: ThrottleDoubt::Unconfirmed,
-            sampled_bytes: 0,
+            sample: RecordSample::FIRST_BATCHES,
             first_request_at: None,
             fetch_offsets: BoundedMap::default(),
         }

@@ -92,7 +92,8 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s t -l t
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l direction -d 'Print only the records that are produced, or only those that are fetched' -r -f -a "produce\t'From producers to brokers'
 fetch\t'From brokers to consumers'"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schemas -d 'Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder' -r -f -a "(__fish_complete_directories)"
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092, for connections that were opened before the capture began' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l java-agent -d 'The agent that logs the TLS keys of a Java program' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l capture-filter -d 'The packets to capture, in the syntax of tcpdump' -r

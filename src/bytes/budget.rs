@@ -1,0 +1,35 @@
+//! The limit on the work for the records of one message.
+//!
+//! Compression lets a few bytes stand for any amount of work. So each message gets a budget in proportion to its size,
+//! which all its partitions and batches share. Nothing else determines it: a message decodes the same in every pass, and
+//! a compression bomb costs other messages nothing.
+
+/// The decompressed bytes for each byte of a message. This is more than lz4 can reach (255).
+const BYTES_PER_BYTE: usize = 256;
+/// The values for each byte of a message. A record counts as 12 and a header as 4, so log lines that compress 50:1 need
+/// about 5, and 20 if they consist of small headers.
+const VALUES_PER_BYTE: usize = 24;
+/// The bytes of a message for each compressed part. The smallest batches have 80 bytes and three parts.
+const BYTES_PER_PART: usize = 16;
+
+/// The work that may still be done for a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WorkBudget {
+    /// The number of bytes that may be decompressed.
+    pub bytes: usize,
+    /// The number of gzip members, zstd frames and zstd blocks. Each takes microseconds, even if it is empty.
+    pub parts: usize,
+    /// The number of values that may be decoded, counted like the events of a tape.
+    pub values: usize,
+}
+
+impl WorkBudget {
+    /// The budget for a message of `length` bytes.
+    pub const fn of_message(length: usize) -> WorkBudget {
+        WorkBudget {
+            bytes: length.saturating_mul(BYTES_PER_BYTE),
+            parts: length / BYTES_PER_PART,
+            values: length.saturating_mul(VALUES_PER_BYTE),
+        }
+    }
+}
