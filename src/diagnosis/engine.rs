@@ -19,8 +19,8 @@ use crate::util::time::TimeDelta;
 /// The maximum number of components that are remembered as working.
 const MAX_WORKING: usize = 50_000;
 /// The maximum number of episodes. Those with one key that have ended count as one. With its finding, each takes about
-/// 4 kB while a report is made.
-const MAX_EPISODES: usize = 8_000;
+/// 4 kB while a report is made. This leaves room for a restart in which 10,000 partitions change their leader.
+const MAX_EPISODES: usize = 10_400;
 /// The number of open episodes of a component that are evicted last. They suffice to show that all its partitions fail.
 const LEADING: usize = 4;
 /// The maximum number of open episodes for one detail of a component. Each success of that detail looks at all of them.
@@ -48,7 +48,8 @@ pub struct Engine {
     /// The memory of the latest episode that has ended, for the next one. Some symptoms have one for each message.
     spare: Option<Rc<Episode>>,
     next_number: u32,
-    evictions: u64,
+    /// The number of episodes that were evicted, or were not opened for lack of room.
+    pub(super) evictions: u64,
 }
 
 impl Engine {

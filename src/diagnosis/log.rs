@@ -14,7 +14,7 @@ use crate::util::cursor::SearchCursor;
 use crate::util::pdu::{FindingId, PduId};
 
 /// The maximum number of findings.
-const MAX_FINDINGS: usize = 8_000;
+const MAX_FINDINGS: usize = 10_400;
 
 /// Where a finding stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

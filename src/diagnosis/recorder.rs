@@ -223,6 +223,11 @@ impl<'a> Recorder<'a> {
         });
     }
 
+    /// Counts a failure that gets no episode because there are too many, like one whose episode is evicted.
+    pub(crate) fn count_untracked_failure(&mut self) {
+        self.engine.evictions += 1;
+    }
+
     /// At the end of the capture, lets a check change the open and past episodes with these symptoms. It returns whether
     /// to keep each.
     pub(crate) fn revise(&mut self, symptoms: &[&Rule], revise: impl Fn(&mut Episode, &Engine) -> bool) {

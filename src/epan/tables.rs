@@ -158,6 +158,8 @@ extern "C" fn kraft_table_packet(tap: u32, frame: u32) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_show(table: u32) {
     let result = with_plugin(|plugin| {
+        // The diagnosis can use the memory of the last message.
+        plugin.tape = Tape::new();
         if let Some(tap) = plugin.taps.get_mut(table as usize) {
             show_sections(table, shown_sections(tap, &plugin.analysis));
         }

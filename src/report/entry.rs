@@ -184,7 +184,7 @@ impl Tally {
 }
 
 /// The maximum number of entries in a report, with those that are folded under others. Each takes some kilobytes.
-pub(super) const MAX_ENTRIES: usize = 2_000;
+pub(super) const MAX_ENTRIES: usize = 1_000;
 
 /// Counts the entries of a report.
 pub(crate) struct EntryRoom {

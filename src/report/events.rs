@@ -23,6 +23,9 @@ use crate::util::name::RedactableText;
 use crate::util::pdu::{FindingId, FrameRef, PduId};
 use crate::util::time::Timestamp;
 
+/// The maximum number of events. Each tap with a timeline has its own.
+const MAX_EVENTS: usize = 5_000;
+
 /// Something that happened during the capture, once or repeatedly.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Event {
@@ -113,7 +116,7 @@ type LatestConnectionEvents = HashMap<(&'static str, EventKey), EventKey>;
 /// Collects the events in PDUs. Like a table, it processes each PDU as it passes, so that PDUs can be evicted.
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
-    events: Rows<EventKey, PendingEvent>,
+    events: Rows<EventKey, PendingEvent, MAX_EVENTS>,
     last_serial: u64,
 }
 

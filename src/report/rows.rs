@@ -2,7 +2,7 @@
 
 use std::borrow::Borrow;
 use std::fmt::{self, Display, Write};
-use std::hash::Hash;
+use std::hash::{BuildHasher, Hash};
 use std::ops::Index;
 use std::sync::Arc;
 
@@ -328,8 +328,8 @@ pub(crate) trait Row: Sized + 'static {
 #[derive(Debug)]
 pub(crate) struct CountedRows<K, R, const MAX: usize = MAX_ROWS> {
     rows: LinkedHashMap<K, R, RandomState>,
-    /// The keys of the omitted rows, up to [`MAX_OMITTED_ROWS`].
-    omitted: HashSet<K>,
+    /// The hashes of the keys of the omitted rows, up to [`MAX_OMITTED_ROWS`].
+    omitted: HashSet<u64>,
 }
 
 impl<K, R, const MAX: usize> Default for CountedRows<K, R, MAX> {
@@ -344,13 +344,14 @@ impl<K, R, const MAX: usize> Default for CountedRows<K, R, MAX> {
 impl<K: Copy + Eq + Hash, R, const MAX: usize> CountedRows<K, R, MAX> {
     /// The row with this key. If there is none, `new` creates it. Returns `None` if the row is omitted.
     pub(crate) fn get_or_insert_with(&mut self, key: K, new: impl FnOnce() -> R) -> Option<&mut R> {
-        let has_room = self.rows.len() < MAX && !self.omitted.contains(&key);
-        match self.rows.raw_entry_mut().from_key(&key) {
+        let hash = self.rows.hasher().hash_one(key);
+        let has_room = self.rows.len() < MAX && !self.omitted.contains(&hash);
+        match self.rows.raw_entry_mut().from_key_hashed_nocheck(hash, &key) {
             RawEntryMut::Occupied(entry) => Some(entry.into_mut()),
             RawEntryMut::Vacant(entry) if has_room => Some(entry.insert(key, new()).1),
             RawEntryMut::Vacant(_) => {
                 if self.omitted.len() < MAX_OMITTED_ROWS {
-                    self.omitted.insert(key);
+                    self.omitted.insert(hash);
                 }
                 None
             }

@@ -81,7 +81,10 @@ fn the_number_of_problems_is_limited_when_they_keep_opening_and_resolving() {
         load.analysis.engine.log.finding_count()
     });
     // A full log evicts an eighth of its findings at a time.
-    assert!(counts.iter().all(|count| (7_000..=8_000).contains(count)), "{counts:?}");
+    assert!(
+        counts.iter().all(|count| (9_100..=10_400).contains(count)),
+        "{counts:?}"
+    );
 }
 
 #[test]

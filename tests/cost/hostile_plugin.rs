@@ -117,7 +117,7 @@ fn a_table_in_the_gui_draws_its_rows_once() {
     ];
     let ([_, report], stderr) = tshark().sharkd_under(&INSTRUCTION_COUNTER, requests);
 
-    assert_eq!(report["taps"][0]["tables"][0]["i"].as_array().map(Vec::len), Some(2000));
+    assert_eq!(report["taps"][0]["tables"][0]["i"].as_array().map(Vec::len), Some(1000));
     let instructions = instructions_in(&stderr);
     assert!(instructions < MAX_INSTRUCTIONS, "{instructions} instructions");
 }

@@ -147,7 +147,7 @@ fn harmless_events_do_not_evict_problems() {
 fn the_newest_problems_are_kept_and_the_report_says_that_others_are_missing() {
     let mut scenario = Scenario::new();
     let connection = scenario.connect(HOST_1);
-    for topic in 0..8_010 {
+    for topic in 0..10_410 {
         produce(
             &mut scenario,
             connection,
@@ -161,13 +161,29 @@ fn the_newest_problems_are_kept_and_the_report_says_that_others_are_missing() {
         let entry = report.not_read.iter().find(|entry| entry.text.contains(words));
         entry.map(|entry| (entry.reason, entry.count))
     };
-    assert_eq!(count_of("more problems"), Some((NotReadReason::Limit, 8_000 / 8)));
+    assert_eq!(count_of("more problems"), Some((NotReadReason::Limit, 10_400 / 8)));
 
     let listed: Vec<_> = report.problems.iter().flat_map(kraft::Entry::with_related).collect();
     assert!(!listed.iter().any(|entry| entry.headline().ends_with("topic 500")));
-    assert_eq!(listed.len(), 2_000);
+    assert_eq!(listed.len(), 1_000);
     assert_eq!(
         count_of("leaves out"),
-        Some((NotReadReason::Limit, 8_010 - 1_000 - 2_000))
+        Some((NotReadReason::Limit, 10_410 - 1_300 - 1_000))
     );
+}
+
+#[test]
+fn the_report_says_if_a_response_has_more_errors_than_are_followed() {
+    let mut scenario = Scenario::new();
+    let connection = scenario.connect(HOST_1);
+    produce(
+        &mut scenario,
+        connection,
+        "orders",
+        0..5_003,
+        TOPIC_AUTHORIZATION_FAILED,
+    );
+    let not_read = report(&scenario).not_read;
+    let counts: Vec<_> = not_read.iter().map(|entry| (entry.reason, entry.count)).collect();
+    assert_eq!(counts, [(NotReadReason::Limit, 3)]);
 }

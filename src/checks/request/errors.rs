@@ -35,6 +35,8 @@ rules! {
 
 /// The number of retriable errors in a response that are followed.
 const MAX_RETRIED: usize = 1000;
+/// The number of errors of any kind in a response that are followed. The report says if there are more.
+const MAX_FOLLOWED: usize = 5000;
 /// The errors that healthy clients get all the time, for a moment.
 const PASSING_ERRORS: [i64; 4] = [
     code("CONCURRENT_TRANSACTIONS"),
@@ -78,6 +80,7 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
     }
 
     let mut retried = 0;
+    let mut followed = 0;
     let mut code_of_member = None;
     for mut error in context.errors.errors.iter().copied() {
         if context.request_info.group_request().is_some() && !OF_TOPICS.contains(&error.code) {
@@ -93,6 +96,11 @@ pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &m
             if retried > MAX_RETRIED {
                 continue;
             }
+        }
+        followed += 1;
+        if followed > MAX_FOLLOWED {
+            out.count_untracked_failure();
+            continue;
         }
 
         let known_cause = irreversible::on_error(context, &error, out).or(timeout);
