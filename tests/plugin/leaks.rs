@@ -296,17 +296,15 @@ fn closing_a_capture_frees_its_state() {
     let file = tshark().readable_copy(&capture);
     let valgrind = [VALGRIND, &["--show-leak-kinds=all"]].concat();
     let [once, often] = ["100000", "100"].map(|packets| {
-        unfreed_bytes(
-            &tshark()
-                .output_under(&valgrind, &["-n", "-M", packets, "-V", "-r", &file])
-                .1,
-        )
+        let (_, stderr) = tshark().output_under(&valgrind, &["-n", "-M", packets, "-V", "-r", &file]);
+        stderr
     });
+    let registered = unfreed_bytes(&once);
     assert!(
-        once > 10_000,
-        "valgrind has not noticed what is registered, only {once} bytes"
+        registered > 10_000,
+        "valgrind has not noticed what is registered, only {registered} bytes"
     );
-    assert_eq!(often, once);
+    assert_eq!(unfreed_bytes(&often), registered, "{often}");
 }
 
 /// Returns whether a stack frame is in the plugin. The name alone is not enough, since other paths contain it.
@@ -318,8 +316,8 @@ fn is_in_plugin(line: &str) -> bool {
 
 /// Sums the bytes that the plugin allocated and that were not freed at exit, according to valgrind's output.
 ///
-/// Decoding plans do not count. Each is made once for the process, and the search for a message after a reset tries
-/// message types that the capture does not have.
+/// Lazy statics do not count. Each is made once for the process, and the search for a message after a reset needs
+/// decoding plans for message types that the capture does not have.
 fn unfreed_bytes(stderr: &str) -> u64 {
     let lines: Vec<&str> = stderr
         .lines()
@@ -328,12 +326,16 @@ fn unfreed_bytes(stderr: &str) -> u64 {
     let records = lines.split(|line| line.trim().is_empty() || line.starts_with("=="));
     let plugin_records = records.filter(|record| record.iter().any(|line| is_in_plugin(line)));
     plugin_records
-        .filter(|record| !record.iter().any(|line| line.contains("kraft::decode::plan::")))
-        .filter_map(|record| {
-            let head = record
-                .iter()
-                .find(|line| line.contains(" bytes in ") && line.contains(" blocks are "))?;
-            head.split_whitespace().next()?.replace(',', "").parse::<u64>().ok()
-        })
+        .filter(|record| !record.iter().any(|line| line.contains("call_once")))
+        .filter_map(|record| record.iter().find_map(|line| direct_bytes(line)))
         .sum()
+}
+
+/// Reads the size of a loss record from its first line, such as `1,272 (24 direct, 1,248 indirect) bytes in 1 blocks`.
+///
+/// The indirect bytes have records of their own. Which record also counts them depends on stale pointers in the heap.
+fn direct_bytes(line: &str) -> Option<u64> {
+    let (sizes, _) = line.split_once(" bytes in ")?;
+    let direct = sizes.split_once('(').map_or(sizes, |(_, parts)| parts);
+    direct.split_whitespace().next()?.replace(',', "").parse().ok()
 }
