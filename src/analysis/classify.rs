@@ -179,6 +179,14 @@ impl Analysis {
     pub(crate) fn on_segment(&mut self, connection: ConnectionId, segment: &Segment) {
         if segment.captured.len() < segment.length as usize {
             self.state.connection_mut(connection).gaps.is_truncated = true;
+            self.record_gap(connection);
+        }
+    }
+
+    /// Records that the current segment shows a gap in its connection.
+    fn record_gap(&mut self, connection: ConnectionId) {
+        if let Some(current) = &self.segment {
+            self.state.record_gap(connection, current.frame());
         }
     }
 
@@ -187,6 +195,9 @@ impl Analysis {
     ///
     /// Call this only in the first pass; later passes use the recorded PDUs.
     pub(crate) fn stray_bytes(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> Option<u32> {
+        if self.state.connection(connection).flows[sender as usize].follows_gap(segment) {
+            self.record_gap(connection);
+        }
         let now = self.state.clock.now().unwrap_or(self.state.now);
         let connection = self.state.connection_mut(connection);
         connection.read[sender as usize].message_started_at = now;

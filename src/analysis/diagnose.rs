@@ -33,6 +33,7 @@ use crate::schema::messages::*;
 use crate::schema::{self, Direction, MessageSpec};
 use crate::state::State;
 use crate::state::cluster::raft;
+use crate::state::connection::Connection;
 use crate::state::connection::{PendingRequest, ThrottleDoubt};
 use crate::state::coverage::count_with_example;
 use crate::state::latency::tracker::MessageTimes;
@@ -93,7 +94,7 @@ pub(crate) fn diagnose(
     count_header(summary, new_pdu.id, pdu, state);
     if let Some(message) = message {
         message.process_all(&mut pending, expects_response, state, engine);
-    } else if summary.kind == PduKind::Stray && !is_request {
+    } else if summary.kind == PduKind::Stray && !is_request && may_be_other_protocol(state.connection(pdu.connection)) {
         if let Some(protocol) = detect_foreign_protocol(pdu.captured) {
             events::on_foreign_response(protocol, new_pdu.id, pdu, state, engine);
         }
@@ -106,6 +107,11 @@ pub(crate) fn diagnose(
     }
     settle(&decoded, pending.is_doubtful, state);
     track_exchange(summary, new_pdu, pdu, pending, expects_response, state);
+}
+
+/// Whether unexpected bytes may show the protocol of the server. After a gap, they may be any part of a record.
+fn may_be_other_protocol(connection: &Connection) -> bool {
+    !connection.exchanges.has_seen_response() && !connection.gaps.lacks_start && connection.gaps.holes == 0
 }
 
 /// Records that a message has arrived in full, and returns the first data to keep if it is a request.
@@ -160,6 +166,7 @@ fn track_exchange(
 
     if summary.kind == PduKind::Stray {
         state.connection_mut(id).latency.wire.has_missing_bytes = true;
+        state.record_gap(id, pdu.frame);
     } else if let Some(exchange) = &new_pdu.exchange {
         update_latency::on_exchange_end(exchange, Some(pending.first_byte_at), id, receiver, pdu_ref, state);
     } else if let Some(request) = new_exchange(summary, new_pdu, pdu, pending) {
@@ -447,7 +454,7 @@ impl<'a> MessageContext<'a> {
             }
             id if group::REQUESTS.contains(&id) => MessageContent::GroupRequest(GroupRequest::read(self.kind, view)?),
             id if group::RESPONSES.contains(&id) => {
-                MessageContent::GroupResponse(GroupResponse::read(self.kind, view)?)
+                MessageContent::GroupResponse(GroupResponse::read(self.kind, view, self.tape.stop().is_none())?)
             }
             id => MessageContent::Sasl(SaslStep::read(id, view, &state.names)?),
         };
@@ -495,6 +502,10 @@ impl<'a> MessageContext<'a> {
         if let Some(config) = FetchConfig::read(id, &self.view) {
             let connection = state.connection_mut(self.pdu.connection);
             let previous = std::mem::replace(&mut connection.fetch_config, config);
+            // The offsets of a fetch session are out of date if the capture lacks one of their changes.
+            if id == FETCH_REQUEST.id && (self.tape.stop().is_some() || config.skips_epoch_after(previous)) {
+                connection.fetch_offsets.clear();
+            }
             if let (None, Some(replica)) = (previous.replica_id, config.replica_id) {
                 let host = connection.endpoints[self.client_side as usize].host;
                 state.servers.record_follower(host, replica);

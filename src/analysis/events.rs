@@ -205,6 +205,9 @@ pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, engine: &mut E
         connection.decryption[tls.sender as usize].on_encrypted_data();
     }
     let is_new_response = count_responses(connection) > responses_before && !connection.is_copy();
+    if connection.has_stopped_decrypting() {
+        state.record_gap(id, tls.frame);
+    }
 
     if let Some((client_side, event)) = event {
         on_tls_event(event, client_side, id, tls.frame, state, engine);

@@ -28,6 +28,11 @@ impl CurrentSegment {
         self.tracked.duplicate.is_some()
     }
 
+    /// The frame of the segment.
+    pub(super) const fn frame(&self) -> FrameRef {
+        self.tracked.frame
+    }
+
     /// Whether the time of the frame shows how far the capture has come. A duplicate from another machine has another
     /// clock.
     pub(super) const fn tells_time(&self) -> bool {
@@ -194,6 +199,11 @@ fn apply_to_connection(segment: &CurrentSegment, state: &mut State) {
     let analysis = &tracked.analysis;
     if analysis.follows_gap() {
         connection.gaps.count_hole();
+    }
+    // A segment that the network has lost is no gap: its receiver lacks it, too, and it is retransmitted.
+    if analysis.ack.acks_unseen {
+        state.record_gap(id, tracked.frame);
+        state.gaps.record_drop(tracked.previous_frame.time, tracked.frame.time);
     }
 
     // The network loses packets in one direction at a time. If both have a gap, the capture was not recording.

@@ -7,19 +7,20 @@ use crate::diagnosis::episode::{Detail, Episode, Failure, Persistence};
 use crate::diagnosis::finding::Occasion;
 use crate::diagnosis::rule::Rule;
 use crate::diagnosis::sentence::Argument;
-use crate::facts::client::{ClientKey, is_node_client_id, raft_node_id};
+use crate::facts::client::{ClientKey, raft_node_id};
 use crate::facts::message::{Facts, RequestInfo};
 use crate::net::correlation::Exchange;
 use crate::net::framing::ForeignProtocol;
 use crate::net::recognize::Side;
 use crate::net::tcp::{TcpEvent, TcpFrame};
 use crate::net::tls::TlsEvent;
+use crate::schema::Direction;
 use crate::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
 use crate::state::State;
 use crate::state::client::Client;
 use crate::state::cluster::broker::Broker;
 use crate::state::connection::server::Server;
-use crate::state::connection::{Connection, PendingRequest, SaslTurn, Session};
+use crate::state::connection::{ClientRole, Connection, PendingRequest, SaslTurn, Session};
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{EPISODE_GAP, PATIENCE, REPEATED};
 use crate::util::name::{Endpoint, Name, NameKind};
@@ -108,6 +109,11 @@ impl<'a> Context<'a> {
             client_host: self.client.host,
             server: self.server,
         }
+    }
+
+    /// Whether the message is a response that comes after its client has closed the connection. That is no success.
+    pub(crate) fn is_too_late(&self) -> bool {
+        self.direction == Direction::Response && self.state.connection(self.connection).is_closed_by_client()
     }
 
     /// A name in the message.
@@ -299,7 +305,7 @@ impl<'a> EventContext<'a> {
 
 /// Whether a client is a broker or a controller.
 pub(super) fn is_node(client: ClientKey, state: &State) -> bool {
-    client.id.is_some_and(|id| is_node_client_id(&state.names.bytes(id)))
+    state.role_of(client) != ClientRole::Application
 }
 
 /// Whether failures have gone on for too long to pass by themselves.

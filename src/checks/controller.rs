@@ -227,7 +227,7 @@ fn wrong_cluster(context: &Context, range: ByteRange) -> Finding {
                 server,
                 cluster
             ),
-            "Was the controller reformatted?",
+            "Check cluster.id in its meta.properties",
         ),
         (Some(cluster), Some((known, _))) => (
             say!(
@@ -292,7 +292,8 @@ fn timed_out(context: &Context, range: ByteRange) -> Finding {
         server = context.server,
         api = api_name(context.kind.key)
     );
-    let remedy = "It may still take effect. Is the controller overloaded, or does it lack a majority of voters that have caught up?";
+    let remedy =
+        "It may still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication";
     TIMED_OUT.at(range, cause, remedy)
 }
 

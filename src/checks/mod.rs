@@ -113,5 +113,6 @@ fn check_end(state: &State, out: &mut Recorder) {
     group::at_end(state, out);
     delivery::at_end(state, out);
     latency::at_end(state, out);
-    protocol::at_end(out);
+    protocol::at_end(state, out);
+    out.release_unconfirmed();
 }

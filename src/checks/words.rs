@@ -7,13 +7,25 @@ use crate::facts::errors::ResponseError;
 use crate::facts::metadata::BrokerList;
 use crate::schema::error_codes::code;
 use crate::schema::messages::{ALTER_CONFIGS_REQUEST, INCREMENTAL_ALTER_CONFIGS_REQUEST};
+use crate::state::State;
+use crate::state::connection::ClientRole;
 use crate::util::name::{Name, NameKind};
 
 /// The SASL user, or else the client: `User alice`.
 pub(crate) fn user_or_client(context: &Context) -> Sentence {
     match (context.user, context.client) {
         (Some(user), _) => say!("User {user}", user),
-        (None, client) => the_client(client),
+        (None, client) => sender(client, context.state),
+    }
+}
+
+/// A sender by its role: `Client shop`, `Follower broker-2-fetcher-0`, `Controller 2`.
+pub(crate) fn sender(client: ClientKey, state: &State) -> Sentence {
+    match state.role_of(client) {
+        ClientRole::Application => the_client(client),
+        ClientRole::Follower => say!("Follower {client}", client),
+        ClientRole::Node => say!("Node {client}", client),
+        ClientRole::Controller => say!("Controller {client}", client),
     }
 }
 
@@ -88,3 +100,9 @@ pub(super) fn counted(count: u64, noun: &'static str) -> Sentence {
     let s = if count == 1 { "" } else { "s" };
     say!("{count} {noun}{s}", count = measured(count), noun, s)
 }
+
+/// Where to look if nothing shows who takes the time.
+pub(super) const SEE_BREAKDOWN: &str = "The latency breakdown (--table latency) shows where the time goes";
+
+/// Where to look if a broker takes the time.
+pub(super) const SEE_BROKER: &str = "See the log and the request metrics of that broker";

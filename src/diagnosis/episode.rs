@@ -14,6 +14,7 @@ use super::sentence::Sentence;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::net::clock::CaptureClock;
+use crate::state::gaps::Senders;
 use crate::state::occurrences::Occurrences;
 use crate::thresholds::{BRIEF, EPISODE_GAP, MANY_BLIPS, REPEATED, SAME_EVENT, WINDOW};
 use crate::util::name::{Endpoint, Name};
@@ -28,7 +29,7 @@ pub(super) const MAX_CAUSES: usize = 1024;
 pub(crate) enum Persistence {
     /// A failed attempt. Unless it is repeated, it says nothing about later times.
     Transient,
-    /// A state that lasts until the component works again.
+    /// A state that lasts until the component works again, for as long as the capture would show that.
     Held,
     /// A failure that no retry cures. It lasts until the component works again.
     Final,
@@ -99,6 +100,8 @@ pub(crate) struct Failure {
     pub(crate) is_uncertain: bool,
     /// Whether the episode is serious however short it is, like a restart.
     pub(crate) is_setback: bool,
+    /// Whether the episode is only worth a note once it lies long in the past, like slowness or a retriable error.
+    pub(crate) fades: bool,
 }
 
 impl Failure {
@@ -124,6 +127,7 @@ impl Failure {
             may_be_intended: false,
             is_uncertain: false,
             is_setback: false,
+            fades: false,
         }
     }
 
@@ -236,6 +240,12 @@ impl Failure {
         self
     }
 
+    /// Lets the episode become a note once it lies long in the past.
+    pub(crate) const fn fading(mut self) -> Failure {
+        self.fades = true;
+        self
+    }
+
     /// The frame of a single failed attempt. The frames of a state or of a series of attempts are unknown.
     fn frames(&self) -> FrameSet {
         if self.attempts == 1 && !self.symptom.is_state {
@@ -252,6 +262,12 @@ impl Failure {
             Persistence::Transient | Persistence::Final | Persistence::Damage => self.last.at.time,
         };
         clock.observed_time(self.first.at.time, end).max(TimeDelta::ZERO)
+    }
+
+    /// The senders whose messages would show that `component` does not have this failure.
+    pub(super) fn senders(&self, component: Component) -> Senders {
+        let client = self.involved.client.or(component.client());
+        client.map_or(Senders::Nodes, Senders::from)
     }
 
     /// The failed attempts.
@@ -284,6 +300,8 @@ pub(crate) struct Episode {
     pub(super) earlier_clients: Vec<ClientKey>,
     /// The number of attempts that have had an outcome.
     pub(crate) failed_connections: u32,
+    /// Whether earlier attempts have had another error code than the latest.
+    pub(crate) has_mixed_errors: bool,
     /// `None` while the episode is open.
     pub(super) past: Option<Box<PastEpisodes>>,
 }
@@ -318,6 +336,7 @@ impl Episode {
             frames: failure.frames(),
             failed_connections: failure.outcome.is_some().into(),
             earlier_clients: Vec::new(),
+            has_mixed_errors: false,
             streak: failure.seen(),
             failure,
             number,
@@ -343,6 +362,7 @@ impl Episode {
             self.frames.extend(&failure.frames());
         }
         self.failed_connections += u32::from(failure.outcome.is_some());
+        self.has_mixed_errors |= failure.involved.error != self.involved.error;
         let is_alike = failure.outcome.is_none_or(|outcome| Some(outcome) == self.outcome)
             && failure.involved.error == self.involved.error
             && failure.manner == self.manner;
@@ -398,6 +418,7 @@ impl Episode {
         past.recovered_at = recovery;
 
         let Some(next) = next else { return };
+        self.has_mixed_errors |= next.has_mixed_errors || next.involved.error != self.involved.error;
         self.failure = Failure {
             first: self.first,
             attempts: self.attempts.saturating_add(next.attempts),

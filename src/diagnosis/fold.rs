@@ -6,11 +6,15 @@ use std::cmp::Reverse;
 use foldhash::{HashMap, HashSet};
 
 use super::component::{Component, ComponentKind, Status};
+use super::finding::Occasion;
 use super::problems::{Diagnosed, FailedConnections, JudgedCapture};
 use crate::bytes::expert::ExpertGroup;
 use crate::diagnosis::sentence::{Argument, Certainty};
+use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::state::State;
+use crate::state::connection::ClientRole;
+use crate::util::name::is_loopback;
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::FindingId;
 
@@ -58,26 +62,32 @@ impl<'a> Diagnosis<'a> {
             told_wordings.extend(own.iter().copied().map(wording));
             group_by_cause(own.into_iter())
         };
-        let mut open = section(Status::Failing);
-        add_consequences(&mut open, &consequences);
-        open.extend(section(Status::Degraded));
-        let resolved = section(Status::Recovered);
-        let mut notes = section(Status::Unsure);
+        let mut groups = section(Status::Failing);
+        add_consequences(&mut groups, &consequences);
+        groups.extend(section(Status::Degraded));
+        groups.sort_by_key(|group| order(group.main()));
+        groups.extend(section(Status::Recovered));
+        groups.extend(section(Status::Unsure));
+
+        let mut diagnosis = Diagnosis {
+            failed_connections: &judged.failed_connections,
+            ..Diagnosis::default()
+        };
+        for group in fold(groups, state) {
+            match group.main().status {
+                Status::Failing => diagnosis.problems.push(group),
+                Status::Degraded => diagnosis.warnings.push(group),
+                Status::Recovered => diagnosis.resolved.push(group),
+                Status::Unsure | Status::Ok => diagnosis.notes.push(group),
+            }
+        }
         // Without messages, only its frequency suggests that something matters.
         if !state.coverage.has_requests {
-            notes.sort_by_key(|group| Reverse(group.main().episode.attempts));
+            diagnosis
+                .notes
+                .sort_by_key(|group| Reverse(group.main().episode.attempts));
         }
-
-        let (problems, warnings) = fold(open, state)
-            .into_iter()
-            .partition(|group| group.main().status == Status::Failing);
-        Diagnosis {
-            problems,
-            warnings,
-            resolved,
-            notes,
-            failed_connections: &judged.failed_connections,
-        }
+        diagnosis
     }
 
     /// The sections in the order of the report.
@@ -189,6 +199,7 @@ pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
     };
     (
         problem.status,
+        problem.is_consequence(),
         if is_root { None } else { Some(kind) },
         Reverse(headline.rule.severity),
         headline.certainty(),
@@ -198,34 +209,39 @@ pub(crate) fn order(problem: &Diagnosed) -> impl Ord + use<> {
     )
 }
 
-/// Orders entries, and folds each under an earlier one with which it shares an entity and overlaps in time.
-fn fold<'a>(mut groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a>> {
-    groups.sort_by_key(|group| order(group.main()));
+/// Folds each entry under an earlier one with which it shares an entity and overlaps in time. Of the resolved entries and
+/// the notes, only consequences are folded.
+fn fold<'a>(groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a>> {
     let has_several_clusters = state.has_several_clusters();
     let mut culprits: Vec<EntryGroup> = Vec::new();
     let mut culprit_frames = Vec::<std::ops::RangeInclusive<u32>>::new();
     let mut by_entity: HashMap<Entity, Vec<usize>> = HashMap::default();
-
     for group in groups {
         let frames = group.frames();
-        let mut entities = HashSet::default();
+        let is_foldable = group.main().status <= Status::Degraded || group.main().is_consequence();
+        let mut links = Links::default();
         // A violation of the protocol already has its consequences, and follows from nothing else.
-        for member in group.members.iter().filter(|member| !member.is_violation()) {
-            add_entities(member, has_several_clusters, state, &mut entities);
+        for member in group
+            .members
+            .iter()
+            .filter(|member| is_foldable && !member.is_violation())
+        {
+            links.add_named(member, has_several_clusters, state);
+            links.add_dependencies(member, state);
         }
         let may_follow_from = |index: &usize| {
             let overlaps =
                 culprit_frames[*index].start() <= frames.end() && frames.start() <= culprit_frames[*index].end();
             overlaps && !group.is_peer_of(&culprits[*index])
         };
-        let sharing = entities.iter().filter_map(|entity| by_entity.get(entity)).flatten();
+        let sought = links.named.iter().chain(&links.depends_on);
+        let sharing = sought.filter_map(|entity| by_entity.get(entity)).flatten();
         if let Some(index) = sharing.copied().filter(may_follow_from).min() {
             culprits[index].related.push(group);
             continue;
         }
-
-        for entity in entities {
-            let indexes = by_entity.entry(entity).or_default();
+        for entity in links.named.union(&links.disturbs) {
+            let indexes = by_entity.entry(*entity).or_default();
             if indexes.len() < MAX_CULPRITS {
                 indexes.push(culprits.len());
             }
@@ -242,48 +258,100 @@ enum Entity {
     /// A broker or controller, with its cluster id if the capture has several.
     Node(Option<Name>, i32),
     Server(Endpoint),
+    /// A port of the local host, which has several names and addresses.
+    Loopback(u16),
     Partition(TopicPartition),
     Group(Name),
     Component(Component),
+    /// A client, as the one who waits.
+    Client(ClientKey),
+    /// The host of a broker, which has several listeners.
+    Host(Name),
+    /// The quorum, as what all nodes need.
+    Quorum,
 }
 
-/// Adds the component of a problem, and the entities that its words name.
-fn add_entities(problem: &Diagnosed, has_several_clusters: bool, state: &State, entities: &mut HashSet<Entity>) {
-    entities.insert(Entity::Component(problem.component.as_counted()));
-    for explained in problem.symptom.iter().chain([&problem.headline]) {
-        let involved = explained.occasion.involved;
-        let cluster = if has_several_clusters {
-            involved.cluster_id(state)
+impl Entity {
+    fn server(server: Endpoint, state: &State) -> Entity {
+        if is_loopback(&state.names.bytes(server.host)) {
+            Entity::Loopback(server.port)
         } else {
-            None
-        };
-        entities.extend(
-            explained
-                .occasion
-                .component
-                .node_id()
-                .map(|id| Entity::Node(cluster, id)),
-        );
-        entities.extend(involved.target.map(Entity::Partition));
-        for (_, argument) in explained.text.values() {
-            match *argument {
-                Argument::Node(id) => _ = entities.insert(Entity::Node(cluster, id)),
-                Argument::Target(target) => _ = entities.insert(Entity::Partition(target)),
-                Argument::Name(name) if name.kind() == NameKind::Group => _ = entities.insert(Entity::Group(name)),
-                Argument::Machine(server) if server.port != 0 => {
-                    entities.insert(Entity::Server(server));
-                    let advertised = state
-                        .advertised
-                        .find(server, &state.names)
-                        .filter(|found| found.is_certain);
-                    entities.extend(
-                        advertised
-                            .and_then(|found| found.broker)
-                            .map(|id| Entity::Node(cluster, id)),
-                    );
+            Entity::Server(server)
+        }
+    }
+}
+
+/// The entities by which an entry can follow from another one, or explain it.
+#[derive(Default)]
+struct Links {
+    /// The components, and what the words name. These link in both directions.
+    named: HashSet<Entity>,
+    /// The entities from whose faults a bare symptom may follow.
+    depends_on: HashSet<Entity>,
+    /// The entities that a fault may hold up, although it does not name them.
+    disturbs: HashSet<Entity>,
+}
+
+impl Links {
+    /// Adds the component of a problem, and the entities that its words name.
+    fn add_named(&mut self, problem: &Diagnosed, has_several_clusters: bool, state: &State) {
+        self.named.insert(Entity::Component(problem.component.as_counted()));
+        for explained in problem.symptom.iter().chain([&problem.headline]) {
+            let Occasion {
+                component, involved, ..
+            } = explained.occasion;
+            let cluster = if has_several_clusters {
+                involved.cluster_id(state)
+            } else {
+                None
+            };
+            let node = |id| Entity::Node(cluster, id);
+            self.named.extend(component.node_id().map(node));
+            self.named.extend(involved.target.map(Entity::Partition));
+            for (_, argument) in explained.text.values() {
+                match *argument {
+                    Argument::Node(id) => _ = self.named.insert(node(id)),
+                    Argument::Target(target) => _ = self.named.insert(Entity::Partition(target)),
+                    Argument::Name(name) if name.kind() == NameKind::Group => {
+                        _ = self.named.insert(Entity::Group(name))
+                    }
+                    Argument::Machine(server) if server.port != 0 => {
+                        self.named.insert(Entity::server(server, state));
+                        let advertised = state.advertised.find(server, &state.names);
+                        let broker = advertised
+                            .filter(|found| found.is_certain)
+                            .and_then(|found| found.broker);
+                        self.named.extend(broker.map(node));
+                    }
+                    _ => {}
                 }
-                _ => {}
             }
+        }
+    }
+
+    /// Adds what the roles imply: a client waits because of its other faults, a broker's clients wait for its followers,
+    /// and all nodes need the quorum.
+    fn add_dependencies(&mut self, problem: &Diagnosed, state: &State) {
+        let client = problem.episode.involved.client.or(problem.component.client());
+        if let Some(client) = client.filter(|client| client.id.is_some()) {
+            self.disturbs.insert(Entity::Client(client));
+            if problem.is_consequence() {
+                self.depends_on.insert(Entity::Client(client));
+            }
+            if state.role_of(client) == ClientRole::Follower {
+                let leader = problem.headline.occasion.involved.server;
+                self.disturbs.extend(leader.map(|leader| Entity::Host(leader.host)));
+            }
+        }
+        if problem.is_consequence() {
+            let server = problem.episode.involved.server;
+            self.depends_on.extend(server.map(|server| Entity::Host(server.host)));
+        }
+
+        if matches!(problem.component, Component::Quorum(_)) {
+            self.disturbs.insert(Entity::Quorum);
+        } else if problem.component.node_id().is_some() && problem.headline.certainty() == Certainty::Symptom {
+            self.depends_on.insert(Entity::Quorum);
         }
     }
 }

@@ -48,6 +48,11 @@ impl Diagnosed {
         self.headline.rule.violation.is_some()
     }
 
+    /// Whether the problem has no cause of its own, and a symptom that [follows from other faults](super::rule::Rule::consequence).
+    pub(super) fn is_consequence(&self) -> bool {
+        self.episode.symptom.is_consequence && self.headline.certainty() == Certainty::Symptom
+    }
+
     /// The place where the component was seen working again. `None` if it was not.
     pub(crate) fn recovery(&self) -> Option<Location> {
         if self.is_ongoing {
@@ -340,8 +345,7 @@ impl<'a> JudgedCapture<'a> {
             Component::Node(id) if episode.involved.cluster.is_some() && self.state.may_be_broker(cluster, id) => {
                 Component::broker(cluster, id, self.state)
             }
-            Component::Partition(_) => self.with_latest_name(episode.component),
-            component => component,
+            component => self.with_latest_name(component),
         }
     }
 

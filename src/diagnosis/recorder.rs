@@ -12,7 +12,9 @@ use super::finding::{Finding, LoggedFinding, Occasion, add_client, hash_of};
 use super::log::ExpertItem;
 use super::rule::{Rule, RuleRole};
 use crate::state::State;
+use crate::state::gaps::Senders;
 use crate::state::occurrences::Occurrences;
+use crate::thresholds::{BRIEF, PATIENCE};
 use crate::util::pdu::{FindingId, FrameRef, PduRef};
 
 /// The number of expert items in a PDU beyond which each rule only gets its first one. All are counted.
@@ -77,6 +79,7 @@ impl<'a> Recorder<'a> {
     /// Records that a component does not work. Returns its episode, to which the caller adds the cause.
     pub(crate) fn failure(&mut self, component: Component, failure: Failure) -> OpenEpisode<'_, 'a> {
         self.engine.make_room();
+        self.follow_name(component, failure.detail);
         if self.is_at_end {
             self.occasion = Occasion {
                 location: failure.last,
@@ -102,6 +105,52 @@ impl<'a> Recorder<'a> {
         let mut episode = self.failure(component, failure);
         episode.is_over = true;
         episode
+    }
+
+    /// Like [`failure`](Recorder::failure), for one that is inferred from the absence of a message since its start, such
+    /// as a request to leave. Returns `None` if the capture may lack that message.
+    pub(crate) fn absence(&mut self, component: Component, failure: Failure) -> Option<OpenEpisode<'_, 'a>> {
+        if !self.state.would_show(failure.senders(component), failure.first.at) {
+            return None;
+        }
+        Some(self.failure(component, failure))
+    }
+
+    /// Like [`absence`](Recorder::absence), for messages that would keep coming, such as commits. The time after a gap still
+    /// counts, if it is long enough.
+    pub(crate) fn silence(&mut self, component: Component, failure: Failure) -> Option<OpenEpisode<'_, 'a>> {
+        let Some(gap) = self.state.gap_after(failure.senders(component), failure.first.at) else {
+            return Some(self.failure(component, failure));
+        };
+        if failure.last.at.time - gap.time < PATIENCE {
+            return None;
+        }
+        Some(self.failure(component, failure.since(gap)))
+    }
+
+    /// Like [`report`](Recorder::report), for a finding that is inferred from the absence of a message of `senders` since
+    /// the one that it cites. Nothing is recorded if the capture may lack that message.
+    pub(crate) fn report_absence(&mut self, senders: Senders, finding: Finding) {
+        let cited = finding.evidence.and_then(|pdu| self.state.pdus.frame_ref(pdu));
+        if cited.is_none_or(|since| self.state.would_show(senders, since)) {
+            self.report(finding);
+        }
+    }
+
+    /// At the end of the capture, limits each held state to its evidence if the capture may lack its end.
+    pub(crate) fn release_unconfirmed(&mut self) {
+        let is_unconfirmed = |episode: &&Rc<Episode>| {
+            let senders = episode.senders(episode.component);
+            episode.persistence == Persistence::Held && !self.state.would_show(senders, episode.last.at)
+        };
+        let unconfirmed: Vec<_> = self.open.iter().filter(is_unconfirmed).cloned().collect();
+        for mut episode in unconfirmed {
+            self.engine.discard(&episode);
+            if episode.seen().duration() >= BRIEF {
+                Rc::make_mut(&mut episode).failure.persistence = Persistence::Transient;
+                self.engine.end(episode, None, &self.state.clock);
+            }
+        }
     }
 
     /// Records a finding that stands alone: a lint, or a symptom with its own expert item.
@@ -168,9 +217,21 @@ impl<'a> Recorder<'a> {
     /// Records that a part of a component works again, with regard to the episodes for which `is_over` holds.
     #[inline]
     pub(crate) fn recovery_of(&mut self, component: Component, detail: Detail, is_over: impl Fn(&Failure) -> bool) {
+        self.follow_name(component, detail);
         let is_over = |episode: &&Rc<Episode>| episode.persistence != Persistence::Damage && is_over(episode);
         while let Some(episode) = self.open.of_detail(component, detail).iter().find(is_over).cloned() {
             self.recover(episode);
+        }
+    }
+
+    /// Moves the episodes of a topic id to its name, if `detail` has a name that was learned during the capture.
+    #[inline]
+    fn follow_name(&mut self, component: Component, detail: Detail) {
+        let Detail::Target(target) = detail else { return };
+        let former = target.as_first_known(&self.state.names);
+        if former != target {
+            self.engine.open.rename(component, Detail::Target(former), detail);
+            self.engine.past.rename(component, Detail::Target(former), detail);
         }
     }
 
@@ -292,7 +353,9 @@ impl<'a> Recorder<'a> {
             None if finding.rule.violation.is_some() => hash_of(&finding.text),
             None => hash_of((&finding.text, &finding.remedy)),
         };
-        hash_of((finding.rule.name, finding.target, key))
+        // A finding stays the same when its topic id gets a name.
+        let target = finding.target.map(|target| target.as_first_known(&self.state.names));
+        hash_of((finding.rule.name, target, key))
     }
 
     /// Counts a finding in the log, and shows it if it is due.

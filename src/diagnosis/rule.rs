@@ -101,6 +101,7 @@ pub struct Rule {
     pub(super) is_state: bool,
     pub(super) can_end: bool,
     pub(super) blames_endpoint: bool,
+    pub(super) is_consequence: bool,
 }
 
 impl Deref for Rule {
@@ -135,6 +136,7 @@ impl Rule {
             is_state: false,
             can_end: false,
             blames_endpoint: false,
+            is_consequence: false,
         }
     }
 
@@ -235,6 +237,13 @@ impl Rule {
     /// Says that the fault is the endpoint's, although only the requests of clients show it.
     pub(crate) const fn blames_endpoint(mut self) -> Rule {
         self.blames_endpoint = true;
+        self
+    }
+
+    /// Says that a symptom follows from most other faults of its client or server, as slowness does. Without a cause of its
+    /// own, it is folded under such a fault.
+    pub(crate) const fn consequence(mut self) -> Rule {
+        self.is_consequence = true;
         self
     }
 

@@ -7,6 +7,7 @@ use super::episode::{Episode, Failure, PastEpisodes, Persistence};
 use super::rule::RuleRole;
 use super::sentence::{Argument, Extent, measured, say, seconds};
 use crate::net::clock::CaptureClock;
+use crate::thresholds::LONG_AGO;
 use crate::thresholds::{BRIEF, LATE_RESPONSE, LONG, REPEATED, STALE};
 use crate::util::time::{TimeDelta, Timestamp};
 
@@ -95,10 +96,10 @@ pub(super) fn judge(
     let over_time = with_open.as_ref().or(past).and_then(|total| {
         let past = total.past.as_ref()?;
         Some(Judgment {
-            status: status_over_time(total, past),
+            status: status_over_time(total, past, now),
             episode: Rc::clone(total),
             length: past.longest,
-            is_ongoing: at_end.is_some(),
+            is_ongoing: at_end.is_some() || keeps_recurring(total, past, now),
         })
     });
 
@@ -108,6 +109,19 @@ pub(super) fn judge(
         .min_by_key(|judgment| judgment.status)?;
     if let RuleRole::Symptom(ceiling) = worst.episode.symptom.role {
         worst.status = worst.status.max(ceiling);
+    }
+    if worst.status <= Status::Degraded && has_faded(&worst.episode, has_worked, now) {
+        let has_recovered = worst
+            .episode
+            .past
+            .as_ref()
+            .is_some_and(|past| past.recovered_at.is_some());
+        worst.status = if has_recovered {
+            Status::Recovered
+        } else {
+            Status::Unsure
+        };
+        worst.is_ongoing = false;
     }
     Some(worst)
 }
@@ -135,14 +149,25 @@ fn status_at_end(episode: &Failure, length: TimeDelta, has_worked: bool, now: Ti
 }
 
 /// The status for all episodes together.
-fn status_over_time(total: &Failure, past: &PastEpisodes) -> Status {
+fn status_over_time(total: &Failure, past: &PastEpisodes, now: Timestamp) -> Status {
     if !total.is_uncertain && (past.is_recurring || past.longest >= LONG) {
         Status::Degraded
-    } else if past.recovered_at.is_some() {
+    } else if past.recovered_at.is_some() && !keeps_recurring(total, past, now) {
         Status::Recovered
     } else {
         Status::Unsure
     }
+}
+
+/// Whether episodes have come back until the end of the capture, so that the next one was not due yet.
+fn keeps_recurring(total: &Failure, past: &PastEpisodes, now: Timestamp) -> bool {
+    past.count >= REPEATED && now - total.last.at.time < total.seen().duration() / i64::from(past.count - 1)
+}
+
+/// Whether a failure that passes by itself has stopped long ago. If its retries have never succeeded, it has not passed.
+fn has_faded(episode: &Failure, has_worked: bool, now: Timestamp) -> bool {
+    let has_never_worked = episode.persistence == Persistence::Transient && !has_worked;
+    episode.fades && !has_never_worked && now - episode.last.at.time > LONG_AGO
 }
 
 #[cfg(test)]

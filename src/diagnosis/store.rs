@@ -85,6 +85,15 @@ impl EpisodeStore {
         }
     }
 
+    /// Gives the episodes of one detail of a component another detail.
+    pub(super) fn rename(&mut self, component: Component, from: Detail, to: Detail) {
+        while let Some(mut episode) = self.of_detail(component, from).first().cloned() {
+            self.take(component, &episode);
+            Rc::make_mut(&mut episode).failure.detail = to;
+            self.insert(episode);
+        }
+    }
+
     /// Adds an episode, or replaces the one with its key.
     pub(super) fn insert(&mut self, episode: Rc<Episode>) {
         let episodes = self.by_component.entry(episode.component).or_default();

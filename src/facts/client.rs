@@ -38,7 +38,8 @@ pub(crate) fn raft_node_id(client_id: &[u8]) -> Option<i32> {
 
 /// Whether a client id is one that brokers and controllers use. Towards controllers, a broker uses its bare `node.id`.
 pub(crate) fn is_node_client_id(name: &[u8]) -> bool {
-    is_replica_fetcher(name) || raft_node_id(name).is_some() || name.iter().all(u8::is_ascii_digit)
+    let is_number = !name.is_empty() && name.iter().all(u8::is_ascii_digit);
+    is_replica_fetcher(name) || raft_node_id(name).is_some() || is_number
 }
 
 /// The original sender of a request that a broker forwards to the controller in an Envelope (KIP-590).

@@ -35,6 +35,14 @@ impl TopicPartition {
         Some(TopicPartition { topic, ..self })
     }
 
+    /// The partition under its topic id if that came before the name, and otherwise unchanged.
+    pub(crate) fn as_first_known(self, names: &NameTable) -> TopicPartition {
+        match self.topic.kind() {
+            NameKind::Id => self,
+            _ => self.before_it_was_named(names).unwrap_or(self),
+        }
+    }
+
     /// A topic as a whole.
     pub(crate) const fn topic(topic: Name) -> TopicPartition {
         TopicPartition { topic, partition: None }

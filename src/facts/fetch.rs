@@ -115,6 +115,8 @@ pub(crate) struct FetchConfig {
     pub(crate) is_read_committed: bool,
     /// Whether the request belongs to a fetch session. Responses then omit the partitions that have not changed.
     pub(crate) has_session: bool,
+    /// The number of the request within its fetch session. It is 0 or negative in a request that lists all partitions.
+    session_epoch: i32,
     /// The id of the fetching broker or quorum node; `None` for a consumer.
     pub(crate) replica_id: Option<i32>,
     /// The number of bytes for which the broker waits (`fetch.min.bytes`).
@@ -130,6 +132,7 @@ impl FetchConfig {
         const MAX_WAIT: u16 = FETCH_REQUEST.ord("MaxWaitMs");
         const ISOLATION_LEVEL: u16 = FETCH_REQUEST.ord("IsolationLevel");
         const SESSION_ID: u16 = FETCH_REQUEST.ord("SessionId");
+        const SESSION_EPOCH: u16 = FETCH_REQUEST.ord("SessionEpoch");
         const MIN_BYTES: u16 = FETCH_REQUEST.ord("MinBytes");
         const MAX_BYTES: u16 = FETCH_REQUEST.ord("MaxBytes");
         const READ_COMMITTED: i64 = 1;
@@ -149,6 +152,7 @@ impl FetchConfig {
             max_wait: duration(MAX_WAIT)?,
             is_read_committed: view.int(ISOLATION_LEVEL) == Some(READ_COMMITTED),
             has_session: view.int(SESSION_ID).is_some_and(|id| id != 0),
+            session_epoch: view.int(SESSION_EPOCH).unwrap_or(0) as i32,
             replica_id: read_replica_id(view),
             min_bytes: read_size(view, MIN_BYTES).unwrap_or(0),
             limits: FetchLimits {
@@ -156,6 +160,11 @@ impl FetchConfig {
                 total: read_size(view, MAX_BYTES).unwrap_or(u32::MAX),
             },
         })
+    }
+
+    /// Whether the fetch session has had requests between the `previous` one and this one (KIP-227).
+    pub(crate) fn skips_epoch_after(&self, previous: FetchConfig) -> bool {
+        self.session_epoch.saturating_sub(previous.session_epoch.max(0)) > 1
     }
 }
 

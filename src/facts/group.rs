@@ -388,11 +388,12 @@ pub(crate) struct GroupResponse<'a> {
     /// The generation of the group, or the member epoch; `None` unless it is positive.
     pub(crate) generation: Option<i64>,
     view: StructView<'a>,
+    is_complete: bool,
 }
 
 impl<'a> GroupResponse<'a> {
-    /// Reads a response. Returns `None` if it has no error code.
-    pub(crate) fn read(message: &MessageSpec, view: &StructView<'a>) -> Option<GroupResponse<'a>> {
+    /// Reads a response. `is_complete` says whether it was decoded to its end. Returns `None` if it has no error code.
+    pub(crate) fn read(message: &MessageSpec, view: &StructView<'a>, is_complete: bool) -> Option<GroupResponse<'a>> {
         const TOPICS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics");
         const PARTITIONS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions");
         const PARTITION_ERROR: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
@@ -412,6 +413,7 @@ impl<'a> GroupResponse<'a> {
         let generation = generation_ord.and_then(|ord| view.int(ord));
 
         Some(GroupResponse {
+            is_complete,
             error: (error.int()?, error.range()),
             member_id: member_id.unwrap_or_default(),
             generation: generation.filter(|generation| *generation > 0),
@@ -423,7 +425,8 @@ impl<'a> GroupResponse<'a> {
     pub(crate) fn listed_members(&self, message: &MessageSpec) -> HashSet<MemberId> {
         const MEMBERS: u16 = JOIN_GROUP_RESPONSE.ord("Members");
         const ID: u16 = JOIN_GROUP_RESPONSE.ord("Members.Member.MemberId");
-        if message.id != JOIN_GROUP_RESPONSE.id {
+        // A part of the list must not pass for all of it.
+        if message.id != JOIN_GROUP_RESPONSE.id || !self.is_complete {
             return HashSet::default();
         }
         let members = self.view.structs(MEMBERS).take(MAX_MEMBERS);

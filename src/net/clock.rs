@@ -73,6 +73,11 @@ impl CaptureClock {
         }
     }
 
+    /// The first frame after the last interruption. Returns `None` if there has been none.
+    pub(crate) const fn resumed_at(&self) -> Option<FrameRef> {
+        self.resumed_at
+    }
+
     /// Whether the capture was interrupted after this frame. If so, nothing follows from the silence since the frame.
     pub(crate) fn is_interrupted_since(&self, frame: u32) -> bool {
         self.resumed_at.is_some_and(|resumed_at| frame < resumed_at.frame)

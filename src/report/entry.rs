@@ -194,6 +194,16 @@ pub(crate) struct EntryRoom {
     pub(super) omitted: u64,
 }
 
+impl EntryRoom {
+    /// Returns as many of the groups as there is room for, and counts the others.
+    fn take<'g, 'a>(&mut self, groups: &'g [EntryGroup<'a>]) -> &'g [EntryGroup<'a>] {
+        let (listed, omitted) = groups.split_at(groups.len().min(self.left));
+        self.left -= listed.len();
+        self.omitted += omitted.iter().map(|group| 1 + group.related.len() as u64).sum::<u64>();
+        listed
+    }
+}
+
 /// Writes the entries of one report.
 pub(crate) struct EntryBuilder<'a> {
     state: &'a State,
@@ -212,14 +222,31 @@ impl<'a> EntryBuilder<'a> {
 
     /// The entries for a list of groups, and for those that are folded under them, as far as they fit into `room`.
     pub(crate) fn entries(&self, groups: &[EntryGroup], room: &mut EntryRoom) -> Vec<Entry> {
-        let (listed, omitted) = groups.split_at(groups.len().min(room.left));
-        room.left -= listed.len();
-        room.omitted += omitted.iter().map(|group| 1 + group.related.len() as u64).sum::<u64>();
-        let with_related = |group: &EntryGroup| Entry {
-            related: self.entries(&group.related, room),
-            ..self.entry(group)
+        let listed = room.take(groups);
+        let with_related = |group: &EntryGroup| {
+            let mut entry = self.entry(group);
+            // The text of a finding is in the present tense, and the section does not say that a warning has ended.
+            let has_ended =
+                |member: &&Diagnosed| member.recovery().is_some() && !member.headline.rule.is_only_in_report();
+            if group.main().status == Status::Degraded && group.members.iter().all(has_ended) {
+                say!("It works again at the end of the capture").write_next(&self.state.names, &mut entry.text);
+            }
+            entry.related = room
+                .take(&group.related)
+                .iter()
+                .map(|related| self.consequence(related))
+                .collect();
+            entry
         };
         listed.iter().map(with_related).collect()
+    }
+
+    /// An entry that is folded under another one. One fault has one piece of advice, so it has none.
+    fn consequence(&self, group: &EntryGroup) -> Entry {
+        Entry {
+            remedy: RedactableText::default(),
+            ..self.entry(group)
+        }
     }
 
     /// The entry for the problems of a group, without its evidence and without related entries.
@@ -232,13 +259,7 @@ impl<'a> EntryBuilder<'a> {
         let mut headlines: Vec<&LoggedFinding> = group.members.iter().map(|member| &*member.headline).collect();
         headlines.retain(|headline| known.insert(headline.id));
         let tally = Tally::of(group);
-        let (mut text, cause) = self.text_and_cause(group, &headlines, &tally);
-        // The text of a finding is in the present tense, and the section does not say that a warning has ended.
-        let has_ended = |member: &&Diagnosed| member.recovery().is_some() && !member.headline.rule.is_only_in_report();
-        if main.status == Status::Degraded && group.members.iter().all(has_ended) {
-            say!("It works again at the end of the capture").write_next(names, &mut text);
-        }
-
+        let (text, cause) = self.text_and_cause(group, &headlines, &tally);
         Entry {
             rule: RuleName::of_entry(explanation.rule.name),
             symptom: RuleName::of_entry(main.episode.symptom.name),
@@ -256,11 +277,7 @@ impl<'a> EntryBuilder<'a> {
             text,
             cause,
             ongoing: group.members.iter().any(|member| member.is_ongoing),
-            // The remedy of a symptom lists possible causes, so it would mislead next to the real one.
-            remedy: match main.follows_from {
-                Some(_) => RedactableText::default(),
-                None => self.remedy(&main.headline),
-            },
+            remedy: self.remedy(&main.headline),
             who: affected_parties(&headlines)
                 .iter()
                 .map(|who| build_text(|out| write_who(*who, names, out)))

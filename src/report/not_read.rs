@@ -9,6 +9,9 @@ use crate::state::State;
 use crate::state::coverage::{ByteAccount, UnreadBytes, UnreadExample, UnreadReason};
 use crate::state::unidentified::{TlsHint, tls_servers};
 
+/// Confluent Server and others number their own APIs from here on.
+const FIRST_VENDOR_API_KEY: i16 = 10_000;
+
 /// The remedy for a capture that has too much of something.
 const SPLIT_CAPTURE: &str = "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)";
 
@@ -287,7 +290,11 @@ impl NotReadList<'_> {
             api,
             version
         );
-        let remedy = "Use a newer wireshark-kraft, or update its message definitions (docs/newer-kafka.md)";
+        let remedy = if key >= FIRST_VENDOR_API_KEY {
+            "Keys from 10000 on are extensions of a vendor, which Apache Kafka does not define"
+        } else {
+            "Use a newer wireshark-kraft, or update its message definitions (docs/newer-kafka.md)"
+        };
         self.push(NotReadReason::Undecoded, count, text, remedy);
     }
 

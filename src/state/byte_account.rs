@@ -86,7 +86,7 @@ impl State {
     fn kafka_client_of(&self, stream: &TcpStream, connection: Option<&Connection>) -> Option<Side> {
         if let Some(connection) = connection {
             if connection.client.is_some() || connection.tls.has_started() || connection.is_kafka_at(u32::MAX) {
-                return Some(client_of(connection));
+                return Some(connection.likely_client());
             }
         }
         let initiator = stream.route(Side::A).initiator();
@@ -125,7 +125,7 @@ impl State {
         let Some(stream) = connection.stream.and_then(|index| self.streams.get(index)) else {
             return false;
         };
-        let from_server = &stream.tcp.sent[client_of(connection).other() as usize];
+        let from_server = &stream.tcp.sent[connection.likely_client().other() as usize];
         connection
             .first_request_at
             .is_some_and(|first| from_server.last_at > first)
@@ -141,7 +141,7 @@ impl State {
             account.without_tcp += u64::from(gaps.lacks_tcp);
         }
 
-        let client = client_of(connection);
+        let client = connection.likely_client();
         let mut server = connection.endpoints[client.other() as usize];
         let session = connection.undecrypted().filter(|session| session.may_hide_messages());
         if let Some(session) = session {
@@ -183,15 +183,6 @@ impl State {
         }
         gravest
     }
-}
-
-/// The client's side. Without any other hint, that is the side with the higher port.
-fn client_of(connection: &Connection) -> Side {
-    let of_tls = connection.undecrypted().map(|session| session.client);
-    of_tls
-        .or(connection.client)
-        .or(connection.expected_client)
-        .unwrap_or(Side::B)
 }
 
 /// One direction of a stream, while its bytes are accounted for.

@@ -58,7 +58,10 @@ impl State {
         let in_flight = connections.flat_map(|connection| connection.exchanges.requests());
         let undecided = in_flight.chain(self.copies.suspects());
         let elections = self.quorums.starts_of_elections();
+        let log_readers = self.log_readers.values().flatten().map(|reader| reader.first);
         of_brokers
+            .chain(log_readers)
+            .chain(self.quorums.last_fetches())
             .chain(log_fetches)
             .chain(elections)
             .chain(forwarded)

@@ -13,6 +13,7 @@ pub mod cluster;
 pub mod connection;
 pub mod coverage;
 mod eviction;
+pub(crate) mod gaps;
 pub(crate) mod group;
 pub(crate) mod latency;
 pub mod occurrences;
@@ -50,8 +51,9 @@ use crate::state::connection::lookups::Lookups;
 use crate::state::connection::request_ids::RequestIds;
 use crate::state::connection::server::Servers;
 use crate::state::connection::survey::Survey;
-use crate::state::connection::{Activity, Connection, Connections, Requester};
+use crate::state::connection::{Activity, ClientRole, Connection, Connections, Requester};
 use crate::state::coverage::Coverage;
+use crate::state::gaps::RecentGaps;
 use crate::state::group::rebalance::Rebalances;
 use crate::state::group::{GroupMember, Groups};
 use crate::state::latency::LatencyState;
@@ -104,6 +106,8 @@ pub struct State {
     pub(crate) clock: CaptureClock,
     /// The extent of the capture, and the parts that could not be analyzed.
     pub(crate) coverage: Coverage,
+    /// The latest places at which the capture lacks traffic.
+    pub(crate) gaps: RecentGaps,
     /// The interned names of hosts, clients, topics and so on.
     pub names: NameTable,
     /// The index of all PDUs.
@@ -293,6 +297,14 @@ impl State {
         ids.iter()
             .map(|id| self.connection(*id))
             .filter(|connection| !connection.is_copy())
+    }
+
+    /// The role of a client, according to its newest connection or else to its client id.
+    pub(crate) fn role_of(&self, key: ClientKey) -> ClientRole {
+        match self.connections_of(key).next() {
+            Some(connection) if connection.client_ids.last().flatten() == key.id => connection.role(&self.names),
+            _ => ClientRole::of_client_id(key.id, &self.names),
+        }
     }
 
     /// The member of a group that has this id, if there is one.

@@ -125,7 +125,7 @@ fn broker_hosts(state: &State) -> HashSet<Name> {
 fn has_readable_clients(state: &State) -> bool {
     let is_node = |id| {
         let id = state.names.bytes(id);
-        !id.is_empty() && is_node_client_id(&id)
+        is_node_client_id(&id)
     };
     let mut clients = state.clients.all.iter().filter(|(key, _)| !key.id.is_some_and(is_node));
     clients.any(|(_, client)| client.is_served || state.activity_of(client).next().is_some())

@@ -30,6 +30,9 @@ pub(crate) const REGISTRATION: TimeDelta = TimeDelta::from_secs(45);
 /// After this time without a failure, the next one starts a new episode. TCP's backoff for a SYN reaches half of it.
 pub(crate) const EPISODE_GAP: TimeDelta = TimeDelta::from_secs(64);
 
+/// Slowness and retriable errors that have stopped this long before the end of the capture are no longer a warning.
+pub(crate) const LONG_AGO: TimeDelta = TimeDelta::from_secs(60);
+
 /// Episodes only add up within this sliding window, so hours of healthy traffic give no warning.
 pub(crate) const WINDOW: TimeDelta = TimeDelta::from_secs(300);
 
@@ -168,11 +171,14 @@ pub(crate) const MAX_DISCOVERY_TIME: TimeDelta = TimeDelta::from_secs(1);
 /// A queue or service time that people notice. A broker without load takes a few milliseconds.
 pub(crate) const NOTICEABLE_DELAY: TimeDelta = TimeDelta::from_millis(100);
 
-/// A lag has only grown if the added records take this long to consume, which is more than one batch.
-pub(crate) const ADDED_LAG: TimeDelta = TimeDelta::from_secs(3);
+/// A lag has only grown if it has done so by this many records. Fewer come and go with each batch or transaction marker.
+pub(crate) const ADDED_LAG: u32 = 10;
 
-/// A lag is large if the consumer would need this long to catch up, even if nothing more were produced.
-pub(crate) const LARGE_LAG: TimeDelta = TimeDelta::from_secs(10);
+/// A lag that has grown by this many records is large enough to predict the wait from the consumer's rate.
+pub(crate) const LARGE_LAG: u32 = 100;
+
+/// A lag only matters if records are seen waiting for this long. That is more than a usual commit interval or rebalance.
+pub(crate) const LONG_WAIT: TimeDelta = TimeDelta::from_secs(6);
 
 /// A producer that sends its next request within this time after a response has waited for that response.
 pub(crate) const IMMEDIATE_SEND: TimeDelta = TimeDelta::from_millis(10);

@@ -78,6 +78,11 @@ impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
         self.entries.remove(key)
     }
 
+    /// Removes all entries. That does not count as an eviction either.
+    pub(crate) fn clear(&mut self) {
+        self.entries.clear();
+    }
+
     /// Iterates over the entries, from the least to the most recently modified.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (K, &V)> + Clone {
         self.entries.iter().map(|(key, value)| (*key, value))

@@ -8,7 +8,7 @@ use crate::support::frames::{frames, pcap};
 /// Each recording with the rule of its only problem, and part of that problem's text.
 const PROBLEMS: &[(&str, &str, &str)] = &[
     ("acks-0", "window_too_small", "send.buffer.bytes"),
-    ("application", "backlog_growing", "its application is slow"),
+    ("application", "backlog_growing", "commits them later and later"),
     ("broker", "produce_slow", "and another broker only"),
     ("java-consumer", "consumer_slow", "falls behind"),
     ("linger-sync", "linger_delay", "linger.ms"),

@@ -94,7 +94,7 @@ fn the_report_names_a_bootstrap_server_that_refuses_connections() {
     assert!(
         kafka_port
             .to_string()
-            .contains("is the broker down, or bootstrap.servers wrong?"),
+            .contains("does not accept connections, and no broker was reached"),
         "{kafka_port}"
     );
     assert!(

@@ -87,7 +87,12 @@ fn a_broker_that_hangs_is_not_resolved_before_its_next_heartbeat() {
 
 /// Captures in which a problem lasts although something else succeeds: file, section, rule, and part of the text.
 const UNRESOLVED: [(&str, ReportSection, &str, &str); 14] = [
-    ("down-twice.pcap", Problems, "broker_unreachable", "is broker 1 down?"),
+    (
+        "down-twice.pcap",
+        Problems,
+        "broker_unreachable",
+        "cannot reach broker 1",
+    ),
     (
         "never-answered.pcap",
         Problems,
@@ -154,7 +159,7 @@ const UNRESOLVED: [(&str, ReportSection, &str, &str); 14] = [
         "down-without-metadata.pcap",
         Problems,
         "broker_unreachable",
-        "refuses connections from clients: is a broker down?",
+        "refuses connections from clients, so they cannot reach a broker",
     ),
 ];
 
@@ -309,7 +314,7 @@ const REPORTED: [(&str, ReportSection, &str, &str); 22] = [
         "extra-consumer",
         Warnings,
         "member_without_partition",
-        "more members than partitions",
+        "had no partition in group workers2",
     ),
     ("starts-at-latest", Notes, "starts_at_latest", "skips 20 older records"),
     (
@@ -328,7 +333,7 @@ const REPORTED: [(&str, ReportSection, &str, &str); 22] = [
         "streams-changelog-partitions",
         Problems,
         "rebalance_stuck",
-        "the leader fails",
+        "the log of the group's leader",
     ),
     ("timestamps-in-seconds", Problems, "old_timestamps", "passes seconds"),
     (
@@ -341,7 +346,7 @@ const REPORTED: [(&str, ReportSection, &str, &str); 22] = [
         "proxy-cuts-long-fetch",
         Problems,
         "connections_closed_repeatedly",
-        "below its timeout",
+        "with the idle timeout",
     ),
 ];
 

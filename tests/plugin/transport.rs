@@ -141,7 +141,7 @@ fn tls_on_a_plaintext_listener_is_reported() {
     let [first] = &finding_rows[..] else {
         panic!("{finding_rows:?}")
     };
-    let text = "10.1.0.1:9093 closed a TLS connection without a response. Is the listener plaintext?";
+    let text = "10.1.0.1:9093 closed a TLS connection without a response. Compare security.protocol with the listener, and see the server log";
     assert!(first[0] == "5" && first[2].ends_with(text), "{first:?}");
 }
 

@@ -38,8 +38,7 @@ pub const PAIRS: &[&[Pair]] = &[&[
         does_not_trigger: |scenario| register_with_long_log(scenario, 600),
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "The controllers have lost the metadata log of node 1, or never had it: it is in epoch 2, their leader in 1. Were \
-               they formatted again, or do two clusters share an id? Keep the node's copy",
+        text: "The controllers have lost the metadata log of node 1, or never had it: it is in epoch 2, their leader in 1. Keep the node's copy, and check when the controllers were formatted",
     },
     Pair {
         rule: "controllers_lost_log",
@@ -48,7 +47,7 @@ pub const PAIRS: &[&[Pair]] = &[&[
         field: "Responses[0].Partitions[0].ErrorCode",
         evidence_frame: None,
         text: "The controllers have likely lost the metadata log of node 1, or never had it: it is in epoch 2, their leader in 1. \
-               Were they formatted again, or do two clusters share an id? Keep the node's copy",
+               Keep the node's copy, and check when the controllers were formatted",
     },
     Pair {
         rule: "address_of_other_broker",

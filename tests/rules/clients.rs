@@ -34,7 +34,7 @@ const AUTHORIZATION: &[Pair] = &[
         does_not_trigger: |scenario| look_up_topic(scenario, 5),
         field: "Topics[0].ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized for DESCRIBE on topic orders. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
+        text: "Client shop is not authorized for DESCRIBE on topic orders. Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it",
     },
     Pair {
         rule: "access_denied",
@@ -42,7 +42,7 @@ const AUTHORIZATION: &[Pair] = &[
         does_not_trigger: |scenario| produce(scenario, 0, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized for WRITE on topic orders. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
+        text: "Client shop is not authorized for WRITE on topic orders. Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it",
     },
     Pair {
         rule: "access_denied",
@@ -50,7 +50,7 @@ const AUTHORIZATION: &[Pair] = &[
         does_not_trigger: |scenario| find_coordinator(scenario, 15),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized for READ on group billing. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
+        text: "Client shop is not authorized for READ on group billing. Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it",
     },
     Pair {
         rule: "access_denied",
@@ -67,7 +67,7 @@ const AUTHORIZATION: &[Pair] = &[
         does_not_trigger: |scenario| init_producer_id(scenario, "shop", Some("pay-1"), 51),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Client shop is not authorized for WRITE on transactional.id pay-1. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
+        text: "Client shop is not authorized for WRITE on transactional.id pay-1. Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it",
     },
     Pair {
         rule: "sasl_not_used",
@@ -113,7 +113,7 @@ const TOPICS: &[Pair] = &[
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
         text: "Client shop cannot produce to partition orders-0: the broker is not its leader. The error is \
-               NOT_LEADER_OR_FOLLOWER (retriable). Does each address lead to its broker?",
+               NOT_LEADER_OR_FOLLOWER (retriable). Compare with the leader in its Metadata responses",
     },
     Pair {
         rule: "advertised_name",
@@ -121,8 +121,7 @@ const TOPICS: &[Pair] = &[
         does_not_trigger: |scenario| bootstrap_producer(scenario, true),
         field: "",
         evidence_frame: None,
-        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Can it resolve this name? Otherwise check \
-               advertised.listeners of the brokers",
+        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Check that it can resolve this name, and advertised.listeners of the brokers",
     },
     Pair {
         rule: "advertised_name",
@@ -142,8 +141,7 @@ const DISCOVERY: &[Pair] = &[
         does_not_trigger: |scenario| poll_metadata(scenario, 5000),
         field: "",
         evidence_frame: None,
-        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Can it resolve this name? Otherwise check \
-               advertised.listeners of the brokers",
+        text: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Check that it can resolve this name, and advertised.listeners of the brokers",
     },
     Pair {
         rule: "brokers_share_address",
@@ -208,7 +206,7 @@ const RECORDS: &[Pair] = &[
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: None,
         text: "Client shop cannot produce to partition orders-0: earlier batches of this producer are missing. The error is \
-               OUT_OF_ORDER_SEQUENCE_NUMBER (45). Did it drop some after a timeout? See its log",
+               OUT_OF_ORDER_SEQUENCE_NUMBER (45). See the producer log for earlier batches that have failed",
     },
 ];
 
@@ -236,8 +234,7 @@ const PRODUCERS: &[Pair] = &[
         does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop", "shop"], 0),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(8),
-        text: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise \
-               transaction.timeout.ms. Or does another instance use the same transactional.id?",
+        text: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise transaction.timeout.ms",
     },
     Pair {
         rule: "producer_fenced",
@@ -254,8 +251,7 @@ const PRODUCERS: &[Pair] = &[
         does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop-b"], 47),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(4),
-        text: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise transaction.timeout.ms. \
-               Or does another instance use the same transactional.id?",
+        text: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise transaction.timeout.ms",
     },
 ];
 

@@ -122,7 +122,7 @@ fn a_listener_that_closes_unauthenticated_connections_requires_sasl() {
     assert!(
         unauthenticated[1]
             .text
-            .starts_with("[::]:9093 likely requires SASL, but its clients do not authenticate. "),
+            .starts_with("[::]:9093 likely requires SASL, but orders-app does not authenticate. "),
         "{unauthenticated:?}"
     );
     assert!(
@@ -370,7 +370,7 @@ fn a_broker_may_be_down_if_other_brokers_work() {
     assert!(
         down[0]
             .text
-            .starts_with("kafka-1:9093 refuses connections from clients: is broker 1 down? "),
+            .starts_with("kafka-1:9093 refuses connections from clients, so they cannot reach broker 1. "),
         "{down:?}"
     );
 }

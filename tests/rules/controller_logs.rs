@@ -70,7 +70,7 @@ const REGISTRATION_ERRORS: &[RegistrationError] = &[
         capture: "problem-cluster-id.pcap",
         log: "Expected cluster ID {}, but got cluster ID {} (",
         rule: "wrong_cluster",
-        text_part: "Controller 127.0.0.1:9093 rejects cluster id {1}, which it accepted before. Was the controller",
+        text_part: "Controller 127.0.0.1:9093 rejects cluster id {1}, which it accepted before. Check cluster.id",
         evidence_info: Some("Fetch v"),
         predicted_by: &[],
     },
@@ -260,7 +260,7 @@ const CONNECTION_FINDINGS: &[(&str, &str, &str)] = &[
     (
         "controller-down",
         "controller_refuses_connections",
-        "127.0.0.1:9093 refuses all connections: ",
+        "Controller 127.0.0.1:9093 refuses all connections. ",
     ),
     (
         "dead-port",

@@ -163,7 +163,7 @@ fn lasting_problems_are_warnings() {
     let item = &client.expert_items()[1];
     assert!(
         item.text
-            .starts_with("10.0.0.1:9093 refuses all connections: is this controller down?"),
+            .starts_with("Controller 10.0.0.1:9093 refuses all connections. Check whether it is down"),
         "{item}"
     );
     assert_eq!(

@@ -119,10 +119,11 @@ fn every_lasting_error_in_every_field_of_every_api_is_a_problem() {
                 exchange_with_error(&mut scenario, connection, target, code);
             }
             tried += 1;
-            // An error that clients expect may be intended, however long it lasts.
+            // An error that clients expect is only a note, however long it lasts. A controller's is a problem.
             let is_expected = client_reaction(api.request.key, code) == ClientReaction::Expected;
-            let verdict = report(&scenario).verdict;
-            if verdict != Verdict::Problems && !(is_expected && verdict == Verdict::Warnings) {
+            let report = report(&scenario);
+            let is_note = report.verdict == Verdict::Ok && !report.notes.is_empty();
+            if report.verdict != Verdict::Problems && !(is_expected && is_note) {
                 missed_codes.push(code);
             }
         }

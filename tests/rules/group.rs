@@ -54,8 +54,7 @@ const LEAVING: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_as_removed_member(scenario, 9_999),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Was it stopped \
-               or paused, or its machine overloaded? Otherwise raise session.timeout.ms",
+        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). See in its log, and in that of its machine, why it paused for longer than session.timeout.ms",
     },
     Pair {
         rule: "member_session_expired",
@@ -63,8 +62,7 @@ const LEAVING: &[Pair] = &[
         does_not_trigger: |scenario| rejoin_with_members(scenario, &["a", "b"]),
         field: "",
         evidence_frame: None,
-        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Was it stopped or \
-               paused, or its machine overloaded? Otherwise raise session.timeout.ms",
+        text: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. See in its log, and in that of its machine, why it paused for longer than session.timeout.ms",
     },
 ];
 
@@ -106,8 +104,7 @@ const COMMITTING: &[Pair] = &[
         does_not_trigger: |scenario| close_and_replace_member(scenario, Side::A),
         field: "",
         evidence_frame: None,
-        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Was it stopped \
-               or paused, or its machine overloaded? Otherwise raise session.timeout.ms",
+        text: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). See in its log, and in that of its machine, why it paused for longer than session.timeout.ms",
     },
     Pair {
         rule: "starts_at_latest",

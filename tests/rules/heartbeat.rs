@@ -21,8 +21,7 @@ const REQUEST: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_after_gap(scenario, 9000, 7),
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (default 9 s). Was it paused, or the \
-               controller overloaded?",
+        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (default 9 s). See its log and that of the controller for a pause at that time",
     },
     Pair {
         // The assumed session timeout is a preference.
@@ -37,8 +36,7 @@ const REQUEST: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (6 s). Was it paused, or the controller \
-               overloaded?",
+        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (6 s). See its log and that of the controller for a pause at that time",
     },
     Pair {
         // A heartbeat with another epoch belongs to another session.
@@ -47,8 +45,7 @@ const REQUEST: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_after_gap(scenario, 60_000, 8),
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (default 9 s). Was it paused, or the \
-               controller overloaded?",
+        text: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (default 9 s). See its log and that of the controller for a pause at that time",
     },
     Pair {
         // The metadata log shows either that the broker was fenced, or that the timeout is longer.
@@ -57,7 +54,7 @@ const REQUEST: &[Pair] = &[
         does_not_trigger: |scenario| log_during_gap(scenario, batch(40, 0, &[record(0, &fence(2, 7))])),
         field: "",
         evidence_frame: Some(5),
-        text: "Broker 1 was fenced, because it sent no heartbeat in time. Was it paused, or the controller overloaded?",
+        text: "Broker 1 was fenced, because it sent no heartbeat in time. See its log and that of the controller for a pause at that time",
     },
     Pair {
         rule: "stale_epoch",
@@ -161,8 +158,7 @@ const RESPONSE: &[Pair] = &[
         does_not_trigger: |scenario| heartbeat_with_error(scenario, 7, 0),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 did not process the BrokerHeartbeat request in time. It may still take effect. \
-               Is the controller overloaded, or does it lack a majority of voters that have caught up?",
+        text: "Controller [::]:9093 did not process the BrokerHeartbeat request in time. It may still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication",
     },
     Pair {
         rule: "not_controller",
@@ -232,7 +228,7 @@ const RESPONSE: &[Pair] = &[
         },
         field: "IsFenced",
         evidence_frame: Some(4),
-        text: "Broker 1 stays fenced: it never catches up with the metadata log. Does the log grow faster (KAFKA-13959)?",
+        text: "Broker 1 stays fenced: it never catches up with the metadata log. Compare its offset with the end of the log (KAFKA-13959)",
     },
     Pair {
         rule: "still_fenced",
@@ -279,7 +275,7 @@ const RESPONSE: &[Pair] = &[
         },
         field: "IsFenced",
         evidence_frame: Some(4),
-        text: "Broker 1 stays fenced: it is stuck in the metadata log. Can it reach the controllers?",
+        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log for the errors of its Fetch requests",
     },
     Pair {
         // Another node shows how far the log goes.
@@ -304,8 +300,7 @@ const RESPONSE: &[Pair] = &[
         },
         field: "IsFenced",
         evidence_frame: Some(6),
-        text: "Broker 1 stays fenced: it is stuck in the metadata log. Can it reach the controllers? Is its node.id a \
-               controller's?",
+        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log for the errors of its Fetch requests",
     },
     Pair {
         rule: "still_fenced",
@@ -354,8 +349,7 @@ const RESPONSE: &[Pair] = &[
         },
         field: "IsFenced",
         evidence_frame: Some(6),
-        text: "Broker 1 stays fenced: it is stuck in the metadata log. Can it reach the controllers? Is its node.id a \
-               controller's?",
+        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log for the errors of its Fetch requests",
     },
     Pair {
         rule: "still_fenced",

@@ -424,8 +424,7 @@ const LEADERS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(1),
-        text: "Nodes 1 and 2 lead the same epoch. Has a controller lost its metadata log, or do two clusters have the same \
-               id?",
+        text: "Nodes 1 and 2 lead the same epoch. Compare the metadata logs and controller.quorum.voters of both",
     },
 ];
 
@@ -458,7 +457,7 @@ const NO_LEADER: &[Pair] = &[
         does_not_trigger: |scenario| resign_without_voters(scenario, 3999),
         field: "",
         evidence_frame: Some(8),
-        text: "No leader, because voters 2, 3 are silent: are these controllers running, and can they be reached?",
+        text: "No leader, because voters 2, 3 are silent. Check that these controllers are running, and that the others reach them",
     },
     Pair {
         rule: "no_leader",
@@ -470,7 +469,7 @@ const NO_LEADER: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(1),
-        text: "No leader, because nobody wins the elections. Check that most controllers are running and can be reached",
+        text: "No leader, because nobody wins the elections. See the logs of the controllers",
     },
     Pair {
         rule: "no_leader",
@@ -491,7 +490,7 @@ const NO_LEADER: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(2),
-        text: "No leader. Check that most controllers are running and can be reached",
+        text: "No leader. See the logs of the controllers",
     },
 ];
 
@@ -605,8 +604,7 @@ const LAG: &[Pair] = &[
         does_not_trigger: |scenario| pause_fetching(scenario, 7999),
         field: "",
         evidence_frame: Some(3),
-        text: "Node 9 did not fetch while the metadata log grew. Was its process paused (garbage collection, SIGSTOP, a \
-               frozen machine)?",
+        text: "Node 9 did not fetch while the metadata log grew. See its log and its GC log for a pause at that time",
     },
     Pair {
         rule: "duplicate_node_id",
@@ -737,7 +735,7 @@ const VOTERS: &[Pair] = &[
         does_not_trigger: |scenario| register_controller(scenario, &[None, None]),
         field: "",
         evidence_frame: Some(1),
-        text: "Controller 3001 cannot register, because it gets no response. Does the quorum have a leader?",
+        text: "Controller 3001 cannot register, because it gets no response. Check the quorum (kafka-metadata-quorum.sh describe --status)",
     },
 ];
 

@@ -138,8 +138,7 @@ const CLUSTERS: &[Pair] = &[
         },
         field: "ErrorCode",
         evidence_frame: Some(2),
-        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Was the \
-               controller reformatted?",
+        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Check cluster.id in its meta.properties",
     },
     Pair {
         // A broker's listener does not look at the cluster id.
@@ -417,7 +416,8 @@ const VOTES: &[Pair] = &[
         does_not_trigger: |scenario| exchange_vote(scenario, 1, 0),
         field: "Topics[0].Partitions[0].ErrorCode",
         evidence_frame: None,
-        text: "This node is not voter 3002 with directory id AAAAAA0eAAAAAAAAAAAAAg. Was its storage reformatted? Run \
+        text: "Controller [::]:9093 is not voter 3002 with directory id AAAAAA0eAAAAAAAAAAAAAg. Compare directory.id in its \
+               meta.properties with the voter's. Run \
                kafka-metadata-quorum.sh describe --replication",
     },
     Pair {
@@ -565,8 +565,7 @@ const EPOCHS: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(2),
-        text: "Node 2 fetches the metadata log but does not register. If it is a broker: does its controller.quorum.voters name \
-               the leader? See its log for what it is waiting for",
+        text: "Node 2 fetches the metadata log but does not register. See its log for what it is waiting for. A broker can only register with a leader that its controller.quorum.voters names",
     },
     Pair {
         rule: "never_registers",
@@ -574,8 +573,7 @@ const EPOCHS: &[Pair] = &[
         does_not_trigger: |scenario| fetch_log_for(scenario, 29_999),
         field: "",
         evidence_frame: Some(2),
-        text: "Node 2 fetches the metadata log but does not register. If it is a broker: does its controller.quorum.voters name \
-               the leader? See its log for what it is waiting for",
+        text: "Node 2 fetches the metadata log but does not register. See its log for what it is waiting for. A broker can only register with a leader that its controller.quorum.voters names",
     },
 ];
 
@@ -804,8 +802,7 @@ const VOTERS: &[Pair] = &[
         does_not_trigger: |scenario| add_voter(scenario, false, 0, None),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 did not process the AddRaftVoter request in time. It may still take effect. Is \
-               the controller overloaded, or does it lack a majority of voters that have caught up?",
+        text: "Controller [::]:9093 did not process the AddRaftVoter request in time. It may still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication",
     },
     Pair {
         rule: "quorum_not_leader",

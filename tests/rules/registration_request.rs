@@ -518,7 +518,7 @@ const SEQUENCE: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(3),
-        text: "Broker 1 got no response: the server closed the last connection. Does the listener require SASL or TLS?",
+        text: "Broker 1 got no response: the server closed the last connection. Compare its security protocol with that of the controller's listener, and see the controller's log",
     },
     Pair {
         rule: "retry",
@@ -530,7 +530,7 @@ const SEQUENCE: &[Pair] = &[
         },
         field: "",
         evidence_frame: Some(3),
-        text: "Broker 1 got no response and closed the last connection. Is the controller overloaded?",
+        text: "Broker 1 got no response and closed the last connection. See the log of the controller",
     },
     Pair {
         rule: "retry",

@@ -36,8 +36,7 @@ const PLAIN: &[Pair] = &[
         does_not_trigger: |scenario| exchange_registration(scenario, &registration(1), &accepted(7)),
         field: "ErrorCode",
         evidence_frame: None,
-        text: "Controller [::]:9093 did not process the BrokerRegistration request in time. It may still take \
-               effect. Is the controller overloaded, or does it lack a majority of voters that have caught up?",
+        text: "Controller [::]:9093 did not process the BrokerRegistration request in time. It may still take effect. See the controller's log, and kafka-metadata-quorum.sh describe --replication",
     },
     Pair {
         rule: "access_denied",
@@ -435,8 +434,7 @@ const WRONG_CLUSTER: &[Pair] = &[
         does_not_trigger: |scenario| register_after_broker_of(scenario, CLUSTER, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Was the \
-               controller reformatted?",
+        text: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Check cluster.id in its meta.properties",
     },
     Pair {
         rule: "wrong_cluster",
@@ -471,8 +469,7 @@ const INVALID: &[Pair] = &[
         does_not_trigger: |scenario| register_directories(scenario, &[], 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "The broker has no log directories. Is it older than 3.7, or have all its directories failed? \
-               metadata.version 3.7-IV2 and later requires them",
+        text: "The broker has no log directories. Check its release and its log: metadata.version 3.7-IV2 and later requires log directories, which brokers send from 3.7 on",
     },
     Pair {
         // Up to v1 a registration has no place for log directories.
@@ -481,8 +478,7 @@ const INVALID: &[Pair] = &[
         does_not_trigger: |scenario| register_in_v1(scenario, 0),
         field: "ErrorCode",
         evidence_frame: Some(1),
-        text: "The broker has no log directories. Is it older than 3.7, or have all its directories failed? \
-               metadata.version 3.7-IV2 and later requires them",
+        text: "The broker has no log directories. Check its release and its log: metadata.version 3.7-IV2 and later requires log directories, which brokers send from 3.7 on",
     },
     Pair {
         rule: "invalid_registration",

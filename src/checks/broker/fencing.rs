@@ -34,7 +34,7 @@ rules! {
         "Heartbeat interval of a broker is longer than the session timeout", severity(Severity::Error);
 }
 
-const SILENCE_REMEDY: &str = "Does it hang, has it crashed, or is it cut off from the controllers? See its log";
+const SILENCE_REMEDY: &str = "See its log";
 
 /// Records that a broker is unfenced. If it was running before, that ends an outage.
 pub(super) fn on_unfenced(broker: Component, id: i32, unfencing: Unfencing, out: &mut Recorder) {
@@ -55,8 +55,9 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&HEARTBEAT_GAP, &STILL_FENCED], has_run_since);
 
     for (broker, failure) in silent_brokers(state).collect::<BTreeMap<_, _>>() {
-        out.failure(broker, failure)
-            .inherit(broker.as_node(), Detail::Whole, &[&HEARTBEAT_GAP]);
+        if let Some(mut episode) = out.absence(broker, failure) {
+            episode.inherit(broker.as_node(), Detail::Whole, &[&HEARTBEAT_GAP]);
+        }
     }
     for ((cluster, id), life) in state.life_cycles.iter() {
         let broker = Component::Broker { cluster, id };
@@ -85,7 +86,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 fn fenced(id: i32, at: PduRef) -> Failure {
     let text = say!("Broker {id} was fenced {long}", id, long = Extent::HowLong);
-    let remedy = "A broker is fenced while it starts and recovers its logs, and if it sends no heartbeat for broker.session.timeout.ms. See its log";
+    let remedy = "See its log";
     Failure::new(&BROKER_WAS_FENCED, at).saying(text, remedy).setback()
 }
 
@@ -151,6 +152,10 @@ fn late_heartbeat(context: &Context) -> Option<(PduId, SessionEnd)> {
     if heartbeat.epoch != history.last.epoch {
         return None;
     }
+    let previous_frame = context.state.pdus.frame_ref(request);
+    if previous_frame.is_some_and(|since| !context.state.would_show(context.client.into(), since)) {
+        return None;
+    }
     // A controller that restarts starts new sessions, so no broker is fenced.
     let was_cut_off = context
         .state
@@ -178,7 +183,7 @@ pub(super) fn heartbeat_gap(context: &Context, out: &mut Recorder) {
         )
         .likely(),
     };
-    let remedy = "Was it paused, or the controller overloaded?";
+    let remedy = "See its log and that of the controller for a pause at that time";
     let cause = HEARTBEAT_GAP.says(cause, remedy).citing(previous);
 
     let state = context.state;
@@ -223,7 +228,7 @@ pub(super) fn still_fenced(context: &Context, out: &mut Recorder) {
             ),
             false if beat.offset >= beat.epoch => (
                 ": it never catches up with the metadata log",
-                "Does the log grow faster (KAFKA-13959)?",
+                "Compare its offset with the end of the log (KAFKA-13959)",
             ),
             false => (
                 ": it is still catching up with the metadata log and has not reached its registration",
@@ -267,8 +272,8 @@ fn stuck(context: &Context, beat: &HeartbeatRequest) -> (&'static str, &'static 
         Some(next) if next > beat.offset.saturating_add(1) => {
             (": it fetches the metadata log, but does not process it", "See its log")
         }
-        _ if is_log_longer(context, beat) => (is_stuck, "Can it reach the controllers? Is its node.id a controller's?"),
-        _ => (is_stuck, "Can it reach the controllers?"),
+        _ if is_log_longer(context, beat) => (is_stuck, "See its log for the errors of its Fetch requests"),
+        _ => (is_stuck, "See its log for the errors of its Fetch requests"),
     }
 }
 

@@ -94,7 +94,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         !(is_deleted && episode.is_open())
     });
     for (id, failure) in out_of_sync_brokers(state) {
-        out.failure(Component::Broker { cluster: None, id }, failure);
+        out.absence(Component::Broker { cluster: None, id }, failure);
     }
 }
 
@@ -151,8 +151,7 @@ fn out_of_sync(id: i32, Absences { target, replica, count }: Absences, state: &S
             target,
             more
         );
-        let remedy =
-            "Is it running, and does it reach the leaders (inter.broker.listener.name)? See ReplicaFetcher in its log";
+        let remedy = "See ReplicaFetcher in its log";
         return failure.saying(text, remedy);
     }
     let text = say!(

@@ -321,11 +321,11 @@ fn retry(context: &Context, out: &mut Recorder) {
         }
         (None, Some(Direction::Response)) => find(
             say!("Broker {id} got no response: the server closed the last connection", id),
-            "Does the listener require SASL or TLS?",
+            "Compare its security protocol with that of the controller's listener, and see the controller's log",
         ),
         (None, Some(Direction::Request)) => find(
             say!("Broker {id} got no response and closed the last connection", id),
-            "Is the controller overloaded?",
+            "See the log of the controller",
         ),
         (None, None) => {
             find(

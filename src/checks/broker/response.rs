@@ -107,7 +107,7 @@ fn not_registered(cluster: Name, id: i32, state: &State) -> Option<Failure> {
             id,
             often = Extent::HowOften
         );
-        let remedy = "See the log of the controller. Is it overloaded, or does its listener require SASL or TLS?";
+        let remedy = "See the log of the controller";
         return Some(failure.saying(text, remedy));
     };
     failure.involved.error = broker.registration_error;
@@ -341,7 +341,7 @@ fn invalid(context: &Context) -> Finding {
 
     // Requests up to v1 cannot contain log directories.
     if registration.directories.is_empty() {
-        let remedy = "Is it older than 3.7, or have all its directories failed? metadata.version 3.7-IV2 and later requires them";
+        let remedy = "Check its release and its log: metadata.version 3.7-IV2 and later requires log directories, which brokers send from 3.7 on";
         find(Some(request), say!("The broker has no log directories"), remedy)
     } else if registration.is_migrating {
         let cause = say!(

@@ -33,7 +33,8 @@ pub(super) fn on_steps(broker: Component, id: i32, steps: &LifeCycleSteps, out: 
             id,
             often = Extent::HowOften
         );
-        let remedy = "Unless somebody has stopped it, see the end of its log. A broker opens its listeners at this point: is a port in use?";
+        let remedy =
+            "Unless somebody has stopped it, see the end of its log. A broker opens its listeners at this point";
 
         let failure = Failure::new(&BROKER_STOPS_AFTER_START, at)
             .saying(text, remedy)
@@ -135,10 +136,10 @@ const fn words(stage: StartStage) -> &'static str {
 const fn remedy(stage: StartStage) -> &'static str {
     match stage {
         StartStage::Recovering => {
-            "See the end of its log before each start. If a startup or liveness probe kills it, give it more time; otherwise check its memory and its disks"
+            "See the end of its log before each start. If that has no error, find out what kills it, such as a startup probe"
         }
         StartStage::StoppedAtOnce => {
-            "A broker opens its listeners at this point. See the end of its log before each start: is a port in use?"
+            "A broker opens its listeners at this point. See the end of its log before each start"
         }
         StartStage::Registered | StartStage::CatchingUp | StartStage::Running | StartStage::Stopped => {
             "See the end of its log before each start, and check for OOM kills and liveness probes"

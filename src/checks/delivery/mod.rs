@@ -28,7 +28,7 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     if context.kind.id == FETCH_RESPONSE.id && context.quorum_message.is_none() {
         position::on_response(context, out);
         truncation::on_fetch_response(context, out);
-    } else if context.kind.id == PRODUCE_RESPONSE.id && !out.skips_report {
+    } else if context.kind.id == PRODUCE_RESPONSE.id && !out.skips_report && !context.is_too_late() {
         producer::on_response(context, out);
     }
 }

@@ -12,7 +12,8 @@ use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchedPartition;
 use crate::facts::message::MessageContent;
 use crate::state::State;
-use crate::state::group::{GroupProgress, LagSample};
+use crate::state::group::LagSample;
+use crate::state::group::LagTrend;
 use crate::thresholds::STALE;
 use crate::util::name::Name;
 use crate::util::pdu::FindingId;
@@ -54,11 +55,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
                 // A group that may have been evicted has the benefit of the doubt.
                 !group.has_tried_commit && state.groups.evictions() == 0
             } else {
-                group
-                    .partitions
-                    .all()
-                    .get(&target)
-                    .is_some_and(GroupProgress::commits_one_short)
+                group.commits_one_short(target)
             }
         });
         if !holds {
@@ -83,7 +80,7 @@ fn behind(context: &Context, partitions: &[FetchedPartition], out: &mut Recorder
             .all()
             .get(&target)
             .and_then(|progress| progress.fetch_trend);
-        if pace.is_some_and(|pace| now.lag >= pace.last.lag && pace.is_behind(now)) {
+        if LagTrend::after(pace, now).is_falling_behind() {
             let cause = say!(
                 "Group {group} falls behind: its lag on partition {target} is growing",
                 group,
@@ -177,7 +174,7 @@ fn last_record_read_again(context: &Context, fetched: &FetchedPartition, out: &m
     let state = context.state;
     let resuming = state.consumed.get(&(context.client, fetched.target))?.resuming?;
     let group = state.groups.get(&resuming.group)?;
-    let offset = group.partitions.all().get(&fetched.target)?.habitual_short_commit()?;
+    let offset = group.habitual_short_commit(fetched.target)?;
     if resuming.committed != Some(offset) || fetched.fetch_offset != offset || fetched.data_end.is_none() {
         return None;
     }

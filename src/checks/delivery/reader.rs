@@ -84,7 +84,7 @@ fn stalled((reader, target): ReaderKey, offset: Option<i64>, end: i64, response:
         let remedy = "See ReplicaFetcher in its log, and check the replication throttles (kafka-configs.sh)";
         return failure.saying(text, remedy).normal_for(STALE);
     }
-    let remedy = "Check `max.partition.fetch.bytes` and the quotas, and see the consumer log";
+    let remedy = "See the consumer log";
     failure.saying(text, remedy).normal_for(PATIENCE)
 }
 

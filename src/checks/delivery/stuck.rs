@@ -5,6 +5,7 @@ use std::cell::OnceCell;
 use foldhash::HashMap;
 
 use super::position::one_short;
+use super::reader::REDELIVERED;
 use super::reader::offset_in;
 use crate::checks::words::consumer;
 use crate::decode::schema_registry::is_internal_topic;
@@ -27,7 +28,7 @@ use crate::util::pdu::PduRef;
 
 rules! {
     symptom GROUP_STUCK = "group_stuck", "Group commits the same offset while records wait", state;
-    symptom COMMITS_STOPPED = "commits_stopped", "Group gets records but no longer commits", state;
+    symptom COMMITS_STOPPED = "commits_stopped", "Group gets records but no longer commits", state, consequence;
     symptom CONSUMER_RESTART_LOOP = "consumer_restart_loop", "Consumers keep restarting at the same offset", state;
     symptom REFETCH_LOOP = "refetch_loop", "Consumer keeps fetching the same records", state;
     symptom PARTITION_NOT_FETCHED = "partition_not_fetched", "Consumer owns a partition but does not fetch it", state;
@@ -37,11 +38,11 @@ rules! {
     cause UNKNOWN_CODEC = "stuck_at_compressed_batch", "Consumer is stuck at a batch whose codec its library may lack";
 }
 
-/// The number of recently active members among which the owner of a partition is searched.
-const MAX_MEMBERS_SEARCHED: usize = 1000;
+/// The number of recently active members or partitions of a group that are searched.
+const MAX_SEARCHED: usize = 1000;
 
 /// Where to look if a consumer stays at one record.
-const STUCK_REMEDY: &str = "Unless it has paused the partition, it may fail or hang on a record there, or find it too large: see the consumer log";
+const STUCK_REMEDY: &str = "See what the consumer logs at this offset, and what its threads wait for";
 
 /// A group in one partition.
 struct Progress<'a> {
@@ -70,16 +71,19 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
                 state,
             };
             let component = Component::GroupPartition(name, target);
-            for (offset, failure) in [partition.stuck(), partition.commits_stopped(), partition.restart_loop()]
-                .into_iter()
-                .flatten()
-            {
-                let cause = failure.involved.client.and_then(|client| {
-                    inspector
-                        .explain(client, target, offset)
-                        .or_else(|| partition.waits_for_last_record(client, offset))
-                });
+            let cause = |offset: i64, failure: &Failure| {
+                let client = failure.involved.client?;
+                let defect = inspector.explain(client, target, offset);
+                defect.or_else(|| partition.waits_for_last_record(client, offset))
+            };
+            if let Some((offset, failure)) = partition.restart_loop().or_else(|| partition.stuck()) {
+                let cause = cause(offset, &failure);
                 out.failure(component, failure).maybe_because(cause);
+            } else if let Some((offset, failure)) = partition.commits_stopped() {
+                let cause = cause(offset, &failure);
+                if let Some(mut episode) = out.silence(component, failure) {
+                    episode.maybe_because(cause);
+                }
             }
             if let Some(failure) = partition.went_back() {
                 out.failure(component, failure);
@@ -88,11 +92,16 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     }
     for ((client, target), consumed) in state.consumed.iter() {
         if let Some((offset, failure)) = refetch_loop(client, target, consumed, state) {
-            out.failure(Component::Reader(ReaderId::Consumer(client), target), failure)
+            let reader = Component::Reader(ReaderId::Consumer(client), target);
+            // The deliveries of the same record are this loop.
+            if !failure.is_uncertain {
+                out.retract(reader, &REDELIVERED);
+            }
+            out.failure(reader, failure)
                 .maybe_because(inspector.explain(client, target, offset));
         }
         if let Some((group, failure)) = not_fetched(client, target, state) {
-            out.failure(Component::GroupPartition(group, target), failure);
+            out.absence(Component::GroupPartition(group, target), failure);
         }
     }
 }
@@ -112,9 +121,10 @@ impl Progress<'_> {
             return None;
         }
         let is_uncertain = commits.duration() < PATIENCE;
+        let may_be_slow = self.is_busy_elsewhere(client, commits);
         let text = say!(
             "{stuck}: {client} has kept committing this offset for {seconds} s",
-            stuck = self.describe(client, committed.offset, is_uncertain),
+            stuck = self.describe(client, committed.offset, is_uncertain || may_be_slow),
             client,
             seconds = Extent::Seconds
         );
@@ -122,17 +132,34 @@ impl Progress<'_> {
             .saying(text, STUCK_REMEDY)
             .of_client(client)
             .lasting(Persistence::Final);
-        Some((committed.offset, failure.uncertain(is_uncertain)))
+        Some((
+            committed.offset,
+            failure.uncertain(is_uncertain).may_be_intended(may_be_slow),
+        ))
+    }
+
+    /// Whether a consumer has advanced in another partition without fetching, during these `commits`. It may be working
+    /// through records that it already has, one partition after the other.
+    fn is_busy_elsewhere(&self, client: ClientKey, commits: Occurrences<PduRef>) -> bool {
+        let fetches = self.state.clients.get(client).and_then(|client| client.fetches);
+        if fetches.is_some_and(|fetches| commits.last.time - fetches.last.time < STALE) {
+            return false;
+        }
+        let mut recent = self.group.partitions.all().values().rev().take(MAX_SEARCHED);
+        recent.any(|other| {
+            let is_own = other
+                .committed
+                .and_then(|committed| committed.by)
+                .is_some_and(|(by, _)| by == client);
+            is_own && other.advance_count > 1 && other.advanced_at.is_some_and(|at| commits.last.time - at < STALE)
+        })
     }
 
     /// The group has committed regularly, and no longer does. librdkafka goes on fetching while its application hangs,
     /// and does not repeat a commit.
     fn commits_stopped(&self) -> Option<(i64, Failure)> {
         let ClientOccurrences { occurrences, client } = **self.progress.uncommitted_backlog.as_ref()?;
-        let waited = self
-            .state
-            .clock
-            .observed_time(occurrences.first.time, occurrences.last.time);
+        let waited = occurrences.duration();
         let patience = PATIENCE.max(self.progress.longest_commit_delay * MISSED_COMMITS.into());
         // The capture would not have the commits if the coordinator had moved.
         let has_coordinator = occurrences.last.time - self.last_heard?.time < STALE;
@@ -176,7 +203,7 @@ impl Progress<'_> {
 
     /// The cause if only the last record seems to wait.
     fn waits_for_last_record(&self, client: ClientKey, offset: i64) -> Option<Finding> {
-        let is_habit = self.progress.habitual_short_commit() == Some(offset);
+        let is_habit = self.group.habitual_short_commit(self.target) == Some(offset);
         (is_habit && self.end_for(client) == offset.checked_add(1)).then(|| one_short(self.name, self.target))
     }
 
@@ -206,7 +233,7 @@ impl Progress<'_> {
             target = self.target,
             often = Extent::HowOften
         );
-        let remedy = "Unless somebody has reset it: do several consumers assign this partition themselves, or commit out of order?";
+        let remedy = "Unless somebody has reset the offset, check which clients commit it, and in which order";
         let failure = Failure::repeated(&OFFSET_REWIND, commits)
             .saying(text, remedy)
             .of_client(client);
@@ -222,26 +249,33 @@ fn not_fetched(client: ClientKey, target: TopicPartition, state: &State) -> Opti
     let known = state.clients.get(client)?;
     let account = state.reader_accounts.get(&(ReaderId::Consumer(client), target))?;
     let latest = known.fetches?.last;
-    if state.clock.observed_time(last.response.time, latest.time) < PATIENCE || account.cursor?.has_error() {
+    if latest.time - last.response.time < PATIENCE || account.cursor?.has_error() {
         return None;
     }
 
     // Within a session, a partition without new records is not in any response, but is fetched all the same.
     let connection = state.connection(last.connection);
     let is_in_session = connection.fetch_config.has_session && connection.fetch_offsets.get(&last.key).is_some();
-    if is_in_session || connection.is_closed() || !connection.is_complete() {
+    if is_in_session || connection.is_closed() {
         return None;
     }
 
     let name = known.group()?;
     let group = state.groups.get(&name).filter(|group| group.rebalance.is_none())?;
+    let named = state.inferred_topics.latest_name(target, &state.names);
     let owns_it = |member: &GroupMember| {
         let has_new_assignment = member
             .assigned
             .is_some_and(|(_, response)| response.pdu > last.response.pdu);
-        member.client == client && member.first_request < last.response.pdu && !has_new_assignment
+        // A member goes on fetching a partition for a moment after it was told to give it up.
+        let is_target = |assigned: &TopicPartition| state.inferred_topics.latest_name(*assigned, &state.names) == named;
+        let is_assigned = member
+            .partitions
+            .as_ref()
+            .is_none_or(|assigned| assigned.iter().any(is_target));
+        member.client == client && member.first_request < last.response.pdu && !has_new_assignment && is_assigned
     };
-    let newest = group.members.all().values().rev().take(MAX_MEMBERS_SEARCHED);
+    let newest = group.members.all().values().rev().take(MAX_SEARCHED);
     newest
         .filter(|member| !member.is_session_expired(state.now))
         .find(|member| owns_it(member))?;

@@ -150,7 +150,7 @@ fn never_connects(context: &Context, out: &mut Recorder) {
     } else {
         (
             cause.symptom(),
-            "Can it resolve this name? Otherwise check advertised.listeners of the brokers",
+            "Check that it can resolve this name, and advertised.listeners of the brokers",
         )
     };
     let cause = ADVERTISED_NAME.says(cause, remedy).once_per(address.host);

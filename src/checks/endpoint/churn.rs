@@ -62,11 +62,20 @@ pub(super) fn on_client_close(context: &EventContext, out: &mut Recorder) -> Opt
         host = Argument::Party(context.client.host)
     );
     let remedy = "Create one producer when the application starts, and reuse it";
-    let failure = context.tally(&CONNECTION_PER_MESSAGE);
+    // Libraries number the producers of a process. Other client ids on the host are other programs.
+    let client_id = context.client.id.map(|id| context.state.names.bytes(id));
+    let stem = client_id.as_deref().map(without_number);
+    let failure = context.tally(&CONNECTION_PER_MESSAGE).separate_for(stem);
     let mut episode = out.failure(context.endpoint(), failure);
     // Tools and scripts open a few such connections, too.
     let is_habit = episode.attempts >= MANY_BLIPS && episode.seen().duration() <= BRIEF * i64::from(episode.attempts);
     is_habit.then(|| episode.because(CONNECTION_PER_MESSAGE.says(cause, remedy)))
+}
+
+/// `producer-` for `producer-12`.
+fn without_number(client_id: &[u8]) -> &[u8] {
+    let digits = client_id.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
+    &client_id[..client_id.len() - digits]
 }
 
 fn describe_closes(context: &EventContext, connection: &Connection) -> Finding {
@@ -87,7 +96,7 @@ fn describe_closes(context: &EventContext, connection: &Connection) -> Finding {
     );
     let is_long_poll = (LOSS_TIMEOUT..connection.max_wait_of(api)).contains(&(context.at.time - request.sent_at));
     let remedy = if is_long_poll {
-        "Does a proxy or load balancer close idle connections? Lower `fetch.max.wait.ms` below its timeout, or raise that"
+        "They were waiting in a long poll: compare `fetch.max.wait.ms` with the idle timeout of any proxy or load balancer in between"
     } else {
         "See the server log. If that has nothing, check the timeouts of proxies and load balancers in between"
     };

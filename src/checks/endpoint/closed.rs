@@ -303,8 +303,9 @@ fn login_over_tls(context: &EventContext, is_delayed: bool, streak: Occurrences)
 fn no_login_over_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     let is_repeated = streak.count >= REPEATED && context.known_server().accepted_frame > streak.first.frame;
     let cause = say!(
-        "{server} likely requires SASL, but its clients do not authenticate",
-        server = server_name(context)
+        "{server} likely requires SASL, but {client} does not authenticate",
+        server = server_name(context),
+        client = context.client
     );
     let remedy = "It closes each encrypted connection at its first requests. Set `security.protocol` to SASL_SSL, with \
                   `sasl.mechanism` and a user. Otherwise see the broker log";
@@ -422,18 +423,22 @@ fn no_login(context: &EventContext, was_greeted_before: bool, streak: Occurrence
     }
     if streak.count >= REPEATED {
         let cause = say!(
-            "{server} likely requires SASL, but its clients do not authenticate",
-            server
+            "{server} likely requires SASL, but {client} does not authenticate",
+            server,
+            client = context.client
         )
         .likely();
-        let remedy = "Set `security.protocol` for SASL_PLAINTEXT (with TLS: SASL_SSL), `sasl.mechanism`, and a user for the clients";
+        let remedy = "Set `security.protocol` for SASL_PLAINTEXT (with TLS: SASL_SSL), `sasl.mechanism`, and a user for this client";
         return Some(SASL_REQUIRED.says(cause, remedy));
     }
     let cause = say!(
         "{server} closed the connection at the first request after ApiVersions",
         server
     );
-    Some(CLOSED_AFTER_API_VERSIONS.says(cause, "Does the listener require SASL?"))
+    Some(CLOSED_AFTER_API_VERSIONS.says(
+        cause,
+        "Compare `security.protocol` with the listener, and see the server log",
+    ))
 }
 
 fn no_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
@@ -461,7 +466,10 @@ fn no_tls(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     } else if suspect.is_certain || !is_usual {
         // On a controller port it is suspicious, whoever uses it.
         let cause = say!("{server} closed a TLS connection without a response", server);
-        return Some(TLS_CLOSED.says(cause, "Is the listener plaintext?"));
+        return Some(TLS_CLOSED.says(
+            cause,
+            "Compare `security.protocol` with the listener, and see the server log",
+        ));
     }
     None
 }
@@ -479,7 +487,7 @@ fn closes(context: &EventContext, closes_at_once: bool) -> Option<Finding> {
     let (cause, remedy) = if !at_once {
         (
             say!("{server} closed the connection instead of responding", server),
-            "Is it stopping? Otherwise: does the listener require SASL or TLS? Check `security.protocol`, and the server log",
+            "See the server log",
         )
     } else if context.known_server().is_kafka {
         (
@@ -487,7 +495,7 @@ fn closes(context: &EventContext, closes_at_once: bool) -> Option<Finding> {
                 "{server} has served clients, but now closes new connections at once",
                 server
             ),
-            "Is it stopping, does the client have too many connections (max.connections.per.ip), or is it a load balancer without Kafka behind it?",
+            "See the server log. It names the limit if a host has too many connections (max.connections.per.ip)",
         )
     } else if server.port == ZOOKEEPER {
         (
@@ -504,7 +512,7 @@ fn closes(context: &EventContext, closes_at_once: bool) -> Option<Finding> {
                 "{server} closes connections at once, instead of responding to ApiVersions",
                 server
             ),
-            "Is it a load balancer without Kafka behind it? If it is Kafka itself, check max.connections.per.ip and its log",
+            "Find out which program listens there, and see its log",
         )
     };
     suspect

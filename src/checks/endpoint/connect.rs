@@ -42,6 +42,9 @@ rules! {
         "Controller does not respond to connection attempts", of_connection, observation;
 }
 
+/// Where to look if nothing has ever responded at the address of a controller.
+const CHECK_ADDRESS: &str = "Check that a controller listens at this address of controller.quorum.bootstrap.servers";
+
 /// The minimum number of attempts in that time. Kafka retries within a second; TCP doubles its intervals.
 const REFUSALS: u32 = 8;
 const SYNS: u32 = 4;
@@ -203,7 +206,7 @@ fn is_bootstrap_server(context: &EventContext) -> bool {
 fn bootstrap(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     let server = context.server;
     let cause = say!(
-        "{server} does not accept connections: is the broker down, or bootstrap.servers wrong?",
+        "{server} does not accept connections, and no broker was reached",
         server
     );
     // A client that tries 127.0.0.1, too, may take a moment for that.
@@ -211,7 +214,10 @@ fn bootstrap(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     if over_ipv6.is_some() && streak.duration() < SAME_EVENT {
         return None;
     }
-    let (cause, remedy) = over_ipv6.unwrap_or((cause, "Otherwise check its listeners, and firewalls in between"));
+    let (cause, remedy) = over_ipv6.unwrap_or((
+        cause,
+        "Check whether the broker is down, and that `bootstrap.servers` has its address",
+    ));
     (streak.count >= REPEATED).then(|| NO_BROKER_FOUND.says(cause, remedy))
 }
 
@@ -257,19 +263,13 @@ fn advertised(context: &EventContext, advertiser: AdvertisedBroker, streak: Occu
     let broker = id.map_or(say!("a broker"), |id| say!("broker {id}", id));
     let fails = how_it_fails(is_refused);
     if is_right {
-        let or = if is_refused {
-            ""
-        } else {
-            ", or is a firewall in between"
-        };
         let cause = say!(
-            "{server} {fails} clients: is {broker} down{or}?",
+            "{server} {fails} clients, so they cannot reach {broker}",
             server,
             fails,
-            broker,
-            or
+            broker
         );
-        let remedy = "If it is running, check its advertised.listeners";
+        let remedy = "Check whether that broker is down. If it is running, check the route to this address";
         return Some(BROKER_UNREACHABLE.says(cause, remedy));
     }
     let advertises = if is_certain || id.is_some() {
@@ -295,33 +295,25 @@ fn nobody_listens(context: &EventContext, suspect: Suspect, since: Timestamp) ->
     let server = context.server;
     if let ServerKind::NearControllerPort(port) = suspect.kind {
         let cause = say!(
-            "{server} refuses all connections, but another controller uses port {port}: is this one down, or the port in \
-             controller.quorum.bootstrap.servers wrong?",
+            "{server} refuses all connections, but another controller uses port {port}",
             server,
             port
         );
-        return (cause, "");
+        return (cause, CHECK_ADDRESS);
     }
     if !suspect.was_up {
-        let cause = say!(
-            "{server} refuses all connections: is the controller down, or controller.quorum.bootstrap.servers wrong?",
-            server
-        );
-        return (cause, "");
+        return (say!("{server} refuses all connections", server), CHECK_ADDRESS);
     }
     let remedy = if context
         .state
         .servers
         .has_other_controller_responded(server, since, context.at.time)
     {
-        "Check its process and its log. Another controller leads"
+        "Check whether it is down, and see its log. Another controller leads"
     } else {
-        "Check its process and its log. No other controller responds"
+        "Check whether it is down, and see its log. No other controller responds"
     };
-    (
-        say!("{server} refuses all connections: is this controller down?", server),
-        remedy,
-    )
+    (say!("Controller {server} refuses all connections", server), remedy)
 }
 
 fn refused(context: &EventContext, streak: Occurrences) -> Option<Finding> {
@@ -338,8 +330,8 @@ fn refused(context: &EventContext, streak: Occurrences) -> Option<Finding> {
         let (cause, remedy) = nobody_listens(context, suspect, streak.first.time);
         return Some(CONTROLLER_REFUSES.says(cause, remedy));
     } else if suspect.is_certain {
-        let cause = say!("{server} refuses connections (RST): nothing listens there", server);
-        let remedy = "Is this controller down, or still starting?";
+        let cause = say!("{server} refused connections (RST): nothing listened there", server);
+        let remedy = "Check whether this controller was running at the time";
         return Some(CONNECTION_REFUSED.says(cause, remedy));
     } else if is_node {
         // Several clients on one host retry as often as one node.
@@ -347,8 +339,7 @@ fn refused(context: &EventContext, streak: Occurrences) -> Option<Finding> {
             "{server} refuses all connections, on a port that controllers often use",
             server
         );
-        let remedy =
-            "Is the controller down, or its address wrong? If clients connect there, check advertised.listeners";
+        let remedy = "Check that a controller listens there. If clients connect there, check advertised.listeners";
         return Some(NO_CONTROLLER_FOUND.says(cause, remedy));
     }
     None
@@ -389,18 +380,16 @@ fn unanswered(context: &EventContext, streak: Occurrences) -> Option<Finding> {
     match suspect.kind {
         ServerKind::NearControllerPort(port) if lasts && !suspect.was_up => {
             let cause = say!(
-                "{server} does not respond, but another controller uses port {port}: is the port in \
-                 controller.quorum.bootstrap.servers wrong?",
+                "{server} does not respond, but another controller uses port {port}",
                 server,
                 port
             );
-            return Some(CONTROLLER_UNREACHABLE.says(cause, ""));
+            return Some(CONTROLLER_UNREACHABLE.says(cause, CHECK_ADDRESS));
         }
         ServerKind::NearControllerPort(_) => {}
         // Any program repeats its SYN several times.
         _ if lasts && (suspect.is_certain || streak.count >= 2 * SYNS) => {
-            let remedy =
-                "Is the host down, a firewall in between, or the address in controller.quorum.bootstrap.servers wrong?";
+            let remedy = "Check that the controller has this address, and that it can be reached through all firewalls";
             return Some(CONTROLLER_UNREACHABLE.says(cause, remedy));
         }
         _ if suspect.is_certain => return Some(SYN_UNANSWERED.says(cause, "")),
@@ -451,8 +440,8 @@ fn advertised_over_tls(context: &EventContext, contact: BootstrapContact, streak
         return Some(ADVERTISED_ADDRESS.says(cause.likely(), remedy));
     } else if server.port == contact.server.port {
         let server = state.encrypted.servers.get(&server).copied().unwrap_or(server);
-        let cause = say!("{server} {fails} clients: is this broker down?", server, fails);
-        let remedy = "If it is running, check its advertised.listeners, and firewalls in between";
+        let cause = say!("{server} {fails} clients", server, fails);
+        let remedy = "Check whether that broker is down. If it is running, check the route to this address";
         return Some(BROKER_UNREACHABLE.says(cause, remedy));
     }
     None

@@ -44,9 +44,12 @@ pub(super) fn on_message(context: &Context, out: &mut Recorder) {
     let (Some(exchange), false) = (context.exchange, context.is_forwarded) else {
         return;
     };
+    // The close has been judged already, and the client does not get this response.
+    if context.is_too_late() {
+        return;
+    }
     let endpoint = context.endpoint();
-    // The broker and the quorum answer for the requests of the control plane.
-    if !context.request_info.is_controller_request() {
+    if unanswered::is_timed(context.request_info) {
         unanswered::on_response(context, exchange, out);
     }
     path::on_response(endpoint, exchange.length.max(context.length), out);

@@ -165,9 +165,9 @@ fn on_unacknowledged(context: &EventContext, is_large: bool, out: &mut Recorder)
         server = context.server
     );
     let remedy = if is_large {
-        "Is the host down, a firewall in between, or the MTU of a link too small?"
+        "Check that the host is up, and that packets of this size reach it (ping -M do -s)"
     } else {
-        "Is the host down, or has a firewall, NAT or load balancer dropped the connection?"
+        "Check that the host is up, and capture there to see whether the packets arrive"
     };
     Some(episode.because(REQUEST_LOST.says(cause, remedy)))
 }

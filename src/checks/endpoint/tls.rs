@@ -85,7 +85,7 @@ fn explain(failure: &TlsFailure, context: &EventContext) -> (Sentence, Sentence)
             Some(words) => return words,
             None => (
                 say!("{server} rejects the certificate of {client}", server, client).symptom(),
-                "Does the truststore of the server have its CA, and is it still valid? See the server log",
+                "The server log has the reason",
             ),
         },
         TlsFailureCause::NoClientCertificate => (
@@ -185,7 +185,7 @@ fn out_of_date(failure: &TlsFailure, owner: Endpoint, context: &EventContext) ->
         );
         (
             cause,
-            "Is the clock wrong there, or where the certificate was made?".into(),
+            "Compare the clocks of this machine and of the one that issued the certificate".into(),
         )
     })
 }

@@ -8,6 +8,7 @@ use super::suspect::Suspect;
 use super::waiting::{given_up, is_response_under_way, request_of_client, why_late};
 use crate::checks::context::{Context, EventContext};
 use crate::checks::words::{NO_RESPONSE_OUTCOME, the_client};
+use crate::checks::words::{SEE_BREAKDOWN, sender};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
@@ -16,6 +17,7 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::{Rule, rules};
 use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
 use crate::facts::client::ClientKey;
+use crate::facts::message::RequestInfo;
 use crate::net::correlation::Exchange;
 use crate::net::framing::Framer;
 use crate::net::tcp::LOSS_TIMEOUT;
@@ -29,7 +31,7 @@ use crate::util::pdu::{FindingId, FrameRef, PduRef};
 use crate::util::time::TimeDelta;
 
 rules! {
-    symptom SLOW_RESPONSES = "slow_responses", "Responses are late";
+    symptom SLOW_RESPONSES = "slow_responses", "Responses are late", consequence;
     symptom NO_RESPONSE = "no_response", "Request has no response at the end of the capture";
     symptom NO_FIRST_RESPONSE = "no_first_response", "First request on a connection gets no response";
     symptom ENCRYPTED_UNANSWERED = "encrypted_request_unanswered", "Encrypted request gets no response";
@@ -56,6 +58,12 @@ static CAUSES_OF_SILENCE: [&Rule; 6] = [
     &REQUEST_LOST,
 ];
 
+/// Whether this file judges how long a request waits. The broker and the quorum have their own symptoms for the control
+/// plane, but heartbeats may time out without any of them.
+pub(super) fn is_timed(request: &RequestInfo) -> bool {
+    !request.is_controller_request() || matches!(request, RequestInfo::Heartbeat(_))
+}
+
 /// Checks whether the response to a client is in time.
 pub(super) fn on_response(context: &Context, exchange: &Exchange<PendingRequest>, out: &mut Recorder) {
     let state = context.state;
@@ -72,8 +80,11 @@ pub(super) fn on_response(context: &Context, exchange: &Exchange<PendingRequest>
         *failure.symptom != SLOW_RESPONSES || late.is_none()
     });
     if let Some(failure) = late {
-        out.failure(context.requests(), failure)
-            .inherit(context.endpoint(), Detail::Whole, &CAUSES_OF_SILENCE);
+        out.failure(context.requests(), failure.fading()).inherit(
+            context.endpoint(),
+            Detail::Whole,
+            &CAUSES_OF_SILENCE,
+        );
     }
     // Other threads of a broker that hangs may still respond to Metadata requests, and to other clients.
     if is_workload_api(context.kind.key) {
@@ -130,7 +141,7 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
         server = context.server,
         often = Extent::HowOften
     );
-    let remedy = "Check the load and the log of the server, and any load balancer in between";
+    let remedy = "See the log of the server";
 
     let mut failure = context
         .failure(&ENCRYPTED_UNANSWERED)
@@ -142,7 +153,7 @@ pub(super) fn on_encrypted_event(context: &EventContext, out: &mut Recorder) {
     let mut episode = out.failure(context.endpoint(), failure);
     if waited >= CONNECT_TIMEOUT || (episode.attempts >= REPEATED && episode.seen().duration() >= CONNECT_TIMEOUT) {
         let cause = say!("{server} receives encrypted requests but does not respond", server);
-        let remedy = "It likely hangs: check its process, its load, its disks and its log. If it is a load balancer, check its targets";
+        let remedy = "See its log. A thread dump shows where the request hangs";
         episode.because(BROKER_HANGS.says(cause, remedy));
     }
 }
@@ -156,12 +167,14 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
 
 /// The API key and the failure of a request that its client gives up on a connection that has worked.
 fn abandoned(context: &EventContext) -> Option<(i16, Failure)> {
-    let connection = context
-        .connection
-        .filter(|connection| connection.first_regular_response.is_some())?;
+    let connection = context.connection?;
     let request = context
         .pending_request()
-        .filter(|request| !request.fact.info.is_controller_request())?;
+        .filter(|request| is_timed(&request.fact.info))?;
+    // A broker opens a new connection for the next heartbeat when one has timed out.
+    if connection.first_regular_response.is_none() && !matches!(request.fact.info, RequestInfo::Heartbeat(_)) {
+        return None;
+    }
     let (api, _) = request.api;
     let at = PduRef::new(request.request, context.at);
     if let Some(failure) = late_response(request, connection, context.client, context.server, at, context.state) {
@@ -197,7 +210,7 @@ fn no_first_response(context: &EventContext, engine: &Engine) -> Option<Failure>
         server = context.server,
         often = Extent::HowOften
     );
-    let remedy = "Check the load and the log of the server, and any load balancer in between";
+    let remedy = "See the log of the server";
 
     let failure = context.failure(&NO_FIRST_RESPONSE).saying(text, remedy);
     let failure = match sent {
@@ -251,7 +264,7 @@ fn silent(context: &EventContext, streak: Occurrences) -> Option<Finding> {
         "{server} accepts connections but does not respond",
         server = context.server
     );
-    let remedy = "The controller likely hangs: check its process and its load";
+    let remedy = "See its log. A thread dump shows where the request hangs";
     let has_lasted = streak.count >= REPEATED && streak.duration() >= BRIEF;
     (suspect.is_certain && has_lasted).then(|| CONTROLLER_UNRESPONSIVE.says(cause, remedy))
 }
@@ -336,15 +349,19 @@ fn late_response(
     }
     let first = if started_at == request.sent_at { sent } else { at };
     let text = say!(
-        "{client} waited long for the {api} response of {server} {often}, {last_for} {latency}",
+        "{who} waited long for the {api} response of {server} {often}, {last_for} {latency}",
         last_for = Extent::LastFor,
         server,
         api = api_name(request.api.0),
-        client,
+        who = sender(client, state),
         often = Extent::HowOften,
-        latency = Argument::Time(latency)
+        latency = Argument::Time(at.time - request.sent_at)
     );
-    let remedy = "The latency breakdown (--table latency) shows whether the network or the broker takes the time";
+    let remedy = if state.servers.get(server).is_controller {
+        "See the log of that controller for slow events and slow writes to its disk"
+    } else {
+        SEE_BREAKDOWN
+    };
     let failure = Failure::new(&SLOW_RESPONSES, at).saying(text, remedy);
     Some(failure.of(Detail::Server(server)).since(first))
 }
@@ -374,7 +391,7 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
     let client = connection.client_key(side, request.request);
     let server = connection.endpoints[side.other() as usize];
     let (api, _) = request.api;
-    if state.clock.is_interrupted_since(sent.frame) || is_replaced(request, client, server, state) {
+    if is_replaced(request, client, server, state) {
         return None;
     }
 
@@ -401,7 +418,7 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
     let remedy = if is_retransmitted {
         "TCP retransmits it without getting an ACK: check the host, and firewalls in between"
     } else {
-        "Unless it waits for its followers (acks=all), it may hang: check its load, its disks and its log"
+        why_late(request)
     };
     let mut failure = Failure::new(&NO_RESPONSE, sent)
         .saying(text, remedy)
@@ -424,15 +441,14 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
     Some(())
 }
 
-/// Whether a client has given a connection up without closing it, and has sent the same request on a new one.
+/// Whether a client has given a connection up without closing it, and has been served on a new one.
 fn is_replaced(request: &Exchange<PendingRequest>, client: ClientKey, server: Endpoint, state: &State) -> bool {
-    let Some(client) = state.clients.get(client) else {
-        return false;
-    };
-    state.activity_of(client).any(|(other, activity)| {
-        other.endpoints.contains(&server)
-            && other.has_worked()
-            && activity.api.0 == request.api.0
-            && other.first_regular_response > Some(request.request)
+    // The capture may lack the end of the old connection.
+    let mut others = state
+        .connections_of(client)
+        .filter(|other| other.server() == Some(server));
+    others.any(|other| {
+        let is_same_work = other.has_worked() && other.activity.is_some_and(|work| work.api.0 == request.api.0);
+        other.first_regular_response > Some(request.request) && (is_same_work || !is_workload_api(request.api.0))
     })
 }

@@ -43,9 +43,9 @@ pub(crate) fn is_response_under_way(context: &EventContext) -> bool {
 /// Why a server may have received a request and not answered it.
 pub(crate) fn why_late(call: &Exchange<PendingRequest>) -> &'static str {
     if call.fact.info.produce().is_some_and(|sending| sending.is_acks_all) {
-        "With acks=all it waits for its followers: check that they keep up. Otherwise it hangs: check its load, its disks and its log"
+        "With acks=all it waits for its followers, so see their logs as well as its own. A thread dump shows where the request hangs"
     } else {
-        "The server likely hangs: check its load, its disks and its log"
+        "See its log. A thread dump shows where the request hangs"
     }
 }
 

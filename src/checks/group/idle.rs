@@ -55,8 +55,7 @@ pub(super) fn on_success(
             group,
             long = Extent::HowLong
         );
-        let remedy =
-            "That is so if the group has more members than partitions, or if no topic matches the subscription";
+        let remedy = "Compare the number of members with the number of partitions that they subscribe to";
 
         let failure = Failure::new(&MEMBER_WITHOUT_PARTITION, context.pdu_ref())
             .saying(text, remedy)
@@ -72,8 +71,9 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         for member in group.live_members(state.now) {
             if let Some(failure) = idle_member(name, member, state) {
                 let heartbeats = Component::Client(member.client, Some(HEARTBEAT_REQUEST.key));
-                out.failure(Component::Group(name), failure)
-                    .inherit(heartbeats, Detail::Whole, &[&NO_COMMON_VERSION]);
+                if let Some(mut episode) = out.silence(Component::Group(name), failure) {
+                    episode.inherit(heartbeats, Detail::Whole, &[&NO_COMMON_VERSION]);
+                }
                 break;
             }
         }
@@ -101,7 +101,7 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
         let has_open_fetch = connection.exchanges.next_expected().is_some_and(is_fetch);
         !connection.is_closed() && (has_open_fetch || connection.gaps.may_hide_response())
     });
-    if is_usual || !has_partitions || may_be_fetching || state.clock.is_interrupted_since(since.frame) {
+    if is_usual || !has_partitions || may_be_fetching {
         return None;
     }
 
@@ -115,8 +115,7 @@ fn idle_member(group: Name, member: &GroupMember, state: &State) -> Option<Failu
         group,
         seconds = Extent::Seconds
     );
-    let remedy =
-        "Has it paused its partitions, or does it hang on a record? See its log, and what its threads wait for";
+    let remedy = "See its log, and what its threads wait for";
     let failure = Failure::new(&MEMBER_IDLE, member.last_request)
         .saying(text, remedy)
         .since(since)

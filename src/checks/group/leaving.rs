@@ -83,7 +83,10 @@ fn on_join(context: &Context, group: Name, request: &GroupRequest, out: &mut Rec
     let was_settled = MemberId::of(request.member_id).is_some_and(|id| context.state.rebalances.is_settled(id));
     let has_left = connection.left_group == Some(group);
     let is_consumer = context.kind.id != JOIN_GROUP_REQUEST.id || request.subscription().is_some();
-    if (was_settled || has_left) && is_consumer && connection.is_complete() {
+    // A member is prompted by the response to its last request.
+    let member = context.state.member(group, MemberId::of(request.member_id));
+    let is_unprompted = was_settled && member.is_none_or(|member| context.state.would_show_requests_of(member));
+    if (is_unprompted || has_left) && is_consumer && connection.is_complete() {
         let text = say!(
             "{who} rejoined group {group} unprompted {often}",
             who = consumer(client),
@@ -124,7 +127,9 @@ pub(super) fn on_response(
             .get(&group)?
             .unlisted_members(response.listed_members(context.kind))
         {
-            on_dropped(context, group, member, out);
+            if context.state.would_show_requests_of(member) {
+                on_dropped(context, group, member, out);
+            }
         }
     }
     if !UNKNOWN_MEMBER_ERRORS.contains(&error) {
@@ -190,7 +195,7 @@ fn on_dropped(context: &Context, group: Name, member: &GroupMember, out: &mut Re
         often = Extent::HowOften,
         client
     );
-    let remedy = "See in the consumer logs whether they crash, are killed, or time out";
+    let remedy = "See the end of the logs of these consumers";
 
     let failure = Failure::new(&MEMBERS_DROPPED, context.pdu_ref()).saying(text, remedy);
     out.episode(Component::Group(group), failure.of_client(client).setback())
@@ -247,7 +252,7 @@ fn session_expired(group: Name, client: ClientKey, timeouts: MemberTimeouts, ran
         group,
         limit = shown(timeouts.session)
     );
-    let remedy = "Was it stopped or paused, or its machine overloaded? Otherwise raise `session.timeout.ms`";
+    let remedy = "See in its log, and in that of its machine, why it paused for longer than `session.timeout.ms`";
     MEMBER_SESSION_EXPIRED.at(range, text, remedy)
 }
 

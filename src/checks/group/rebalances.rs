@@ -22,7 +22,7 @@ rules! {
 }
 
 const WAITS_FOR_MEMBER: &str = "The coordinator waits for a member that does not join again: one that is busy (up to `max.poll.interval.ms`) or dead (up to `session.timeout.ms`)";
-const NO_ASSIGNMENT: &str = "No member gets an assignment. Check in their logs whether the leader fails while it assigns the partitions, or whether they exit before that";
+const NO_ASSIGNMENT: &str = "Members have joined, but none gets an assignment: see the log of the group's leader";
 
 /// Checks how long a successful JoinGroup request has waited.
 pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
@@ -43,8 +43,8 @@ pub(super) fn on_joined(context: &Context, group: Name, out: &mut Recorder) {
 /// Adds the groups that do not come to rest.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     for (name, group) in state.groups.iter() {
-        if let Some(failure) = stuck_rebalance(name, group, state) {
-            let mut episode = out.failure(Component::Group(name), failure);
+        let stuck = stuck_rebalance(name, group, state);
+        if let Some(mut episode) = stuck.and_then(|failure| out.absence(Component::Group(name), failure)) {
             if let (Some(client), Some(code)) = (episode.involved.client, episode.involved.error) {
                 let joins = Component::Client(client, Some(JOIN_GROUP_REQUEST.key));
                 episode.inherit_if(joins, Detail::Key(name), |cause| {
@@ -90,7 +90,7 @@ fn stuck_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
             seconds = Extent::Seconds,
             client
         );
-        let is_waiting = has_open_join && occurrences.duration() < STALE;
+        let is_waiting = !group.has_completed_join || (has_open_join && occurrences.duration() < STALE);
         Failure::repeated(&REBALANCE_STUCK, occurrences)
             .saying(text, if is_waiting { WAITS_FOR_MEMBER } else { NO_ASSIGNMENT })
     };
@@ -130,7 +130,7 @@ fn rebalance_storm(name: Name, group: &ConsumerGroup, state: &State) -> Option<F
             often = Extent::HowOften
         )
     };
-    let remedy = "Unless its consumers are being deployed, look for one that keeps restarting or timing out, or that changes its subscription";
+    let remedy = "The table of rebalances (--table rebalances) shows which member starts each one";
     let failure = Failure::repeated(&REBALANCE_STORM, series.all)
         .saying(text, remedy)
         .of_client(client);

@@ -39,7 +39,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
             None => added_since_rebalance(name, group, state),
         };
         for (target, failure) in unassigned.unwrap_or_default() {
-            out.failure(Component::GroupPartition(name, target), failure);
+            out.absence(Component::GroupPartition(name, target), failure);
         }
     }
 }
@@ -119,9 +119,9 @@ fn unassigned_since(
         seconds = Extent::Seconds
     );
     let remedy = if is_topic_assigned {
-        "Was it added later? The group leader has to refresh its metadata: restart a consumer"
+        "Check whether the leader of the group knows this partition. It learns of added ones when it refreshes its metadata"
     } else {
-        "Do the members subscribe to different topics? Some libraries only assign those of the leader: use a group for each application"
+        "Compare the subscriptions of the members: some libraries only assign the topics of the group's leader"
     };
     Failure::new(&PARTITION_UNASSIGNED, member.last_request)
         .saying(text, remedy)
@@ -170,9 +170,10 @@ fn abandoned(name: Name, group: &ConsumerGroup, written: &WrittenPartitions, sta
         return None;
     }
     let is_still_written = |target: &TopicPartition| {
-        written.last.get(target).is_some_and(|(at, host)| {
-            state.clock.observed_time(last.last_request.time, *at) >= PATIENCE && *host != last.client.host
-        })
+        written
+            .last
+            .get(target)
+            .is_some_and(|(at, host)| *at - last.last_request.time >= PATIENCE && *host != last.client.host)
     };
     let target = group
         .partitions

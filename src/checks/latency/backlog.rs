@@ -8,6 +8,7 @@ use super::breakdowns::{AssessedBreakdown, of_clients, unhindered};
 use super::patterns::commits_each;
 use super::requests::where_time_goes;
 use crate::checks::words::consumer;
+use crate::checks::words::{SEE_BREAKDOWN, SEE_BROKER};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::{Failure, Persistence};
 use crate::diagnosis::finding::Finding;
@@ -22,12 +23,13 @@ use crate::state::latency::breakdown::{ConnectionRole, Phase};
 use crate::state::occurrences::Occurrences;
 use crate::state::partition::ConsumedPartition;
 use crate::state::partition::reader_account::ReaderId;
-use crate::thresholds::{BRIEF, REPEATED, STALE};
+use crate::thresholds::{BRIEF, REPEATED};
 use crate::util::name::Name;
 use crate::util::pdu::PduRef;
 
 rules! {
-    symptom BACKLOG_GROWING = "backlog_growing", "Consumer processes records more slowly than they are produced", state;
+    symptom BACKLOG_GROWING = "backlog_growing", "Consumer processes records more slowly than they are produced", state,
+        consequence;
     cause HOT_PARTITION = "hot_partition", "One partition gets most records";
     note CONSUMER_SLOW = "consumer_slow", "Consumer takes most of the time itself";
 }
@@ -77,27 +79,20 @@ fn failure(backlog: &Backlog, busiest: Option<&AssessedBreakdown>) -> Failure {
     let who = backlog
         .group
         .map_or(client.clone(), |group| say!("Group {group}", group));
-    let (place, remedy) = match busiest {
+    let (place, remedy) = match busiest.and_then(|it| where_time_goes(&it.phases, it.key.server)) {
         _ if backlog.is_fetched => (
-            say!("{client} gets them in time, so its application is slow", client),
+            Some(say!(
+                ". {client} fetches the records in time, but commits them later and later",
+                client
+            )),
             PROCESS_FASTER,
         ),
-        Some(it) => {
-            let (place, remedy) = where_time_goes(&it.phases, it.key.server);
-            let remedy = if it.phases.largest() == Phase::Client {
-                PROCESS_FASTER
-            } else {
-                remedy.unwrap_or("Check the load, the disks and the GC pauses of that broker")
-            };
-            (place, remedy)
-        }
-        None => (
-            say!("The capture does not show where the time goes"),
-            "Capture for longer, and without gaps",
-        ),
+        Some(share) if share.phase == Phase::Client => (Some(share.text), PROCESS_FASTER),
+        Some(share) => (Some(share.text), share.remedy.unwrap_or(SEE_BROKER)),
+        None => (None, SEE_BREAKDOWN),
     };
     let text = say!(
-        "{who} falls behind in {target}: its lag has grown from {from} to {to} records. {place}",
+        "{who} falls behind in {target}: its lag has grown from {from} to {to} records{place}",
         who,
         target = backlog.target,
         from = measured(backlog.pace.best.lag),
@@ -148,18 +143,15 @@ impl Backlog {
         let last = reading.last?.response;
         let group = reading.group.or_else(|| state.clients.get(client)?.group());
         let progress = group.and_then(|group| state.groups.get(&group)?.partitions.all().get(&target));
-        let own = reading.backlog_trend.as_deref().filter(|backlog| {
-            backlog.fetches >= REPEATED && backlog.trend.last.time - backlog.trend.best.time >= STALE
-        });
+        let own = reading
+            .backlog_trend
+            .as_deref()
+            .filter(|backlog| backlog.is_falling_behind());
         // Another member may have taken the partition over.
         let of_group = progress
             .and_then(|it| it.fetch_trend)
-            .filter(|pace| pace.last.time == last.time);
-        if let Some(pace) = of_group
-            .into_iter()
-            .chain(own.map(|backlog| backlog.trend))
-            .find(LagTrend::is_growing)
-        {
+            .filter(|pace| pace.last.time == last.time && pace.is_falling_behind());
+        if let Some(pace) = of_group.or(own.map(|backlog| backlog.trend)) {
             return Some(Backlog {
                 client,
                 target,
@@ -174,9 +166,7 @@ impl Backlog {
             commits: seen,
         } = **progress?.commit_trend.as_ref()?;
         let (by, _) = progress?.committed?.by?;
-        let grows =
-            by == client && seen.count >= REPEATED && seen.last.time - pace.best.time >= STALE && pace.is_growing();
-        if !grows {
+        if by != client || seen.count < REPEATED || !pace.is_falling_behind() {
             return None;
         }
         Some(Backlog {

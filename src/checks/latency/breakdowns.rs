@@ -20,7 +20,7 @@ use crate::util::pdu::{FindingId, PduRef};
 use crate::util::time::TimeDelta;
 
 rules! {
-    symptom HELD_UP = "held_up", "Client spends much of its time waiting for one thing", state;
+    symptom HELD_UP = "held_up", "Client spends much of its time waiting for one thing", state, consequence;
 }
 
 /// The thing that a slow client waits for most of the time.
@@ -63,6 +63,7 @@ impl Bottleneck {
             .separate_for(self.activity)
             .since(seen.first)
             .lasting(Persistence::Final)
+            .fading()
             .may_be_intended(self.may_be_intended)
     }
 }

@@ -35,7 +35,7 @@ pub(super) const FULL_WINDOW: Bottleneck = Bottleneck {
 /// Large messages are in transit.
 pub(super) const TRANSFER: Bottleneck = Bottleneck {
     activity: "transferring large messages",
-    remedy: "The link may be full, or one side slow to read or write. Compress the records, and compare with a capture at the other end",
+    remedy: "Check the capacity of the link, and compare with a capture at the other end",
     may_be_intended: true,
 };
 
@@ -78,7 +78,7 @@ fn loss(it: AssessedBreakdown) -> Option<Finding> {
     );
     let remedy = if it.phases.percent(&[Phase::Transfer]) >= 30 {
         say!(
-            "Is the link full? It carries {speed} per second here: compress the records, or send less. Otherwise look for drops (ip -s link)",
+            "Compare the capacity of the link with the {speed} per second that it carries here, and look for drops (ip -s link)",
             speed = Argument::Size(
                 (it.sent.continuation_bytes.max(it.received.continuation_bytes) as f64
                     / it.phases.captured().as_secs_f64()) as i64
@@ -103,7 +103,7 @@ fn unread(it: AssessedBreakdown) -> Option<Finding> {
     );
     Some(ZERO_WINDOW.says(
         cause,
-        "Is the process paused or short of CPU, or does the thread that reads also handle the records?",
+        "Find out what keeps its network thread from reading: take a thread dump",
     ))
 }
 

@@ -212,7 +212,7 @@ fn lingers(client: ClientKey, it: &ProducePattern) -> Option<Finding> {
                 time
             )
             .symptom(),
-            "The time varies, so it is not only `linger.ms`. Is the process suspended after it sends? Then flush first",
+            "The time varies, so it is not only `linger.ms`. Check whether the process runs between a send and its request",
         ),
         Lingering::SingleRecords => (
             say!(
@@ -266,6 +266,6 @@ fn lookups(client: ClientKey, storm: TimedResponses) -> Finding {
         requests,
         share
     );
-    let remedy = "Does it look up the topic before each send, or create a new client for each? Keep one, and let it cache the metadata";
+    let remedy = "Find out in the application what requests the metadata. One client that is kept caches it";
     METADATA_STORM.says(cause, remedy)
 }

@@ -192,8 +192,6 @@ fn broker(it: &Slow, state: &State) -> Finding {
             queue = Argument::Time(it.queue)
         )
     });
-    let fewer =
-        (queued.is_some() && compared.is_none()).then(|| say!(". Fewer, larger requests help, too: raise `linger.ms`"));
     let cause = say!(
         "{server} takes {service} for each Produce request of {client}{compared}{queued}",
         server,
@@ -202,10 +200,6 @@ fn broker(it: &Slow, state: &State) -> Finding {
         compared,
         queued
     );
-    let remedy = say!(
-        "{look}{fewer}",
-        look = where_to_look(&it.of.phases, server, state),
-        fewer
-    );
+    let remedy = where_to_look(&it.of.phases, server, state);
     PRODUCE_SLOW.says(cause.symptom(), remedy)
 }

@@ -4,6 +4,7 @@ use foldhash::HashMap;
 
 use super::breakdowns::{of_clients, where_to_look};
 use super::link::{FULL_WINDOW, RETRANSMISSIONS, TRANSFER};
+use crate::checks::words::SEE_BREAKDOWN;
 use crate::diagnosis::episode::{Detail, Failure, Persistence};
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
@@ -14,7 +15,7 @@ use crate::util::name::Endpoint;
 use crate::util::pdu::FindingId;
 
 rules! {
-    symptom HIGH_LATENCY = "high_latency", "Request latency is several seconds", state;
+    symptom HIGH_LATENCY = "high_latency", "Request latency is several seconds", state, consequence;
 }
 
 /// Adds the clients with such requests, unless a bottleneck says more. `causes` are those of slow writes.
@@ -24,9 +25,12 @@ pub(super) fn at_end(causes: &HashMap<BreakdownKey, FindingId>, state: &State, o
             continue;
         };
         let BreakdownKey { client, server, .. } = it.key;
-        let (place, remedy) = where_time_goes(&slow.phases, server);
+        let (place, remedy) = match where_time_goes(&slow.phases, server) {
+            Some(share) => (Some(share.text), share.remedy),
+            None => (None, Some(SEE_BREAKDOWN)),
+        };
         let text = say!(
-            "Requests of {client} take {each}, and {api} up to {longest}. {place}",
+            "Requests of {client} take {each}, and {api} up to {longest}{place}",
             client,
             each = Argument::Time(slow.phases.total() / slow.responses.count.into()),
             api = api_name(slow.longest_api),
@@ -37,7 +41,8 @@ pub(super) fn at_end(causes: &HashMap<BreakdownKey, FindingId>, state: &State, o
         let failure = Failure::repeated(&HIGH_LATENCY, slow.responses)
             .saying(text, remedy)
             .of(Detail::Server(server))
-            .lasting(Persistence::Final);
+            .lasting(Persistence::Final)
+            .fading();
         let mut episode = if is_over {
             out.episode(it.component(), failure)
         } else {
@@ -47,10 +52,23 @@ pub(super) fn at_end(causes: &HashMap<BreakdownKey, FindingId>, state: &State, o
     }
 }
 
-/// `80 % of the time is spent in the client itself`, and where to look. That is `None` if the time is spent at the server.
-pub(super) fn where_time_goes(phases: &PhaseTimes, server: Endpoint) -> (Sentence, Option<&'static str>) {
+/// The phase in which a client spends most of its time.
+pub(super) struct MajorShare {
+    /// The phase.
+    pub(super) phase: Phase,
+    /// A further sentence for a text: `. 80 % of the time is spent in the client itself`.
+    pub(super) text: Sentence,
+    /// Where to look. `None` if the time is spent at the server.
+    pub(super) remedy: Option<&'static str>,
+}
+
+/// Finds the party to blame for a delay. Returns `None` unless one phase takes at least half of the time.
+pub(super) fn where_time_goes(phases: &PhaseTimes, server: Endpoint) -> Option<MajorShare> {
     let phase = phases.largest();
-    let percent = phases.percent(&[phase]).clamp(0, 100);
+    let percent = phases.percent(&[phase]).min(100);
+    if percent < 50 {
+        return None;
+    }
     let (place, remedy) = match phase {
         Phase::Client | Phase::ClientZeroWindow => (say!("in the client itself"), Some(FULL_WINDOW.remedy)),
         Phase::Network => (
@@ -61,9 +79,7 @@ pub(super) fn where_time_goes(phases: &PhaseTimes, server: Endpoint) -> (Sentenc
         Phase::Retransmission => (say!("waiting for retransmits"), Some(RETRANSMISSIONS.remedy)),
         Phase::Queue => (
             say!("behind earlier requests on the connection"),
-            Some(
-                "Send fewer, larger requests. The latency breakdown (--table latency) shows what the earlier ones wait for",
-            ),
+            Some("The latency breakdown (--table latency) shows what the earlier ones wait for"),
         ),
         Phase::SlowFollower => (
             say!("waiting for a follower"),
@@ -71,12 +87,10 @@ pub(super) fn where_time_goes(phases: &PhaseTimes, server: Endpoint) -> (Sentenc
         ),
         _ => (say!("at {server}", server), None),
     };
-    (
-        say!(
-            "{share} % of the time is spent {place}",
-            share = measured(percent),
-            place
-        ),
-        remedy,
-    )
+    let text = say!(
+        ". {share} % of the time is spent {place}",
+        share = measured(percent),
+        place
+    );
+    Some(MajorShare { phase, text, remedy })
 }

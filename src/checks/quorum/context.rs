@@ -3,6 +3,7 @@
 use crate::checks::context::Context;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::Episode;
+use crate::facts::client::raft_node_id;
 use crate::facts::quorum::{QuorumContent, QuorumMessage};
 use crate::state::State;
 use crate::state::cluster::quorum::{NodeState, Quorum};
@@ -62,4 +63,19 @@ pub(super) fn node_of<'a>(episode: &Episode, state: &'a State) -> Option<&'a Nod
 pub(super) fn has_had_leader(episode: &Episode, state: &State) -> bool {
     quorum_state_of(episode, state)
         .is_some_and(|(_, quorum)| quorum.leaderless().is_none_or(|now| now.began > episode.last.at.time))
+}
+
+/// The `node.id` of a controller that has likely sent the request of an exchange to itself: the server is on its own host,
+/// and the other nodes fetch from other hosts. The broker of a combined node is no such sender: it shares the node's log.
+pub(super) fn self_addressed_node(context: &Context) -> Option<i32> {
+    let node = raft_node_id(&context.state.names.bytes(context.client.id?))?;
+    let is_controller = QuorumContext::of(context)?.quorum?.is_controller(node);
+    let servers = &context.state.servers;
+    let is_alone =
+        servers.only_follower_on(context.client.host) == Some(node) && servers.has_followers_on_several_hosts();
+    if context.is_local && is_controller && is_alone {
+        Some(node)
+    } else {
+        None
+    }
 }

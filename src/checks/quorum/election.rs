@@ -418,7 +418,7 @@ fn two_leaders(context: &Context, out: &mut Recorder) {
         let one = known.node.min(new.node);
         let other = known.node.max(new.node);
         let cause = say!("Nodes {one} and {other} lead the same epoch", one, other);
-        let remedy = "Has a controller lost its metadata log, or do two clusters have the same id?";
+        let remedy = "Compare the metadata logs and controller.quorum.voters of both";
         let finding = TWO_LEADERS
             .says(cause, remedy)
             .citing(known.pdu)

@@ -13,7 +13,7 @@ use crate::schema::messages::{
 use crate::util::name::{Endpoint, NameKind, is_loopback};
 
 rules! {
-    symptom LOCAL_CONTROLLER = "local_controller", Warn, Response,
+    symptom LOCAL_CONTROLLER = "local_controller", Error, Response,
         "Controller address that other machines cannot reach";
     note SHARED_ADDRESS = "shared_address", Note, Response, "One address leads to several controllers";
 }
@@ -53,7 +53,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
 }
 
 /// A controller in the response that only processes on its own machine can reach: its id, its address, and the bytes of the host.
-pub(crate) fn unreachable_controller(context: &Context) -> Option<(i64, Endpoint, ByteRange)> {
+pub(crate) fn unreachable_controller(context: &Context) -> Option<(i32, Endpoint, ByteRange)> {
     let (_, [endpoints, node, host, port]) = LAYOUTS.iter().find(|(message, _)| *message == context.kind.id)?;
     // If all nodes run on the same machine, loopback addresses work.
     if context.is_local {
@@ -67,7 +67,7 @@ pub(crate) fn unreachable_controller(context: &Context) -> Option<(i64, Endpoint
             host: context.name(NameKind::Host, host),
             port,
         };
-        Some((endpoint.int(*node)?, machine, found.range()))
+        Some((endpoint.int(*node)?.try_into().ok()?, machine, found.range()))
     })
 }
 

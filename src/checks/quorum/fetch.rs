@@ -104,14 +104,17 @@ fn not_registered(context: &Context, node: i32, error: i64, out: &mut Recorder) 
     let Some(reader) = context.state.unidentified_log_reader(node) else {
         return out.recovery(Component::Node(node), &[&NODE_NOT_REGISTERED]);
     };
+    let first_response = context.state.pdus.frame_ref(reader.first);
+    if first_response.is_some_and(|since| !context.state.would_show(context.client.into(), since)) {
+        return;
+    }
     let waited = context.now - reader.began;
     // A node that does not get the log has another problem.
     if waited < PATIENCE || (error != 0 && waited >= REGISTRATION) {
         return;
     }
     let cause = say!("Node {node} fetches the metadata log but does not register", node);
-    let remedy =
-        "If it is a broker: does its controller.quorum.voters name the leader? See its log for what it is waiting for";
+    let remedy = "See its log for what it is waiting for. A broker can only register with a leader that its controller.quorum.voters names";
     let cause = NEVER_REGISTERS.says(cause, remedy).citing(reader.first).once();
 
     let text = say!(
@@ -178,7 +181,7 @@ fn lost_log(context: &Context, out: &mut Recorder) -> Option<FindingId> {
         epoch = i64::from(epoch),
         older = i64::from(leader.epoch)
     );
-    let remedy = "Were they formatted again, or do two clusters share an id? Keep the node's copy";
+    let remedy = "Keep the node's copy, and check when the controllers were formatted";
     let cause = if is_proven { cause } else { cause.likely() };
     let finding = CONTROLLERS_LOST_LOG.at(quorum.quorum_message.range, cause, remedy);
     Some(episode.because(finding.once()))

@@ -12,6 +12,7 @@ use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQU
 use crate::state::State;
 use crate::state::cluster::quorum::{NodeState, Quorum, SnapshotFetch};
 use crate::state::cluster::raft::{fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
+use crate::state::gaps::Senders;
 use crate::thresholds::{LONG_FETCH_PAUSE, REPEATED, SLOW_SNAPSHOT};
 use crate::util::name::Endpoint;
 
@@ -256,8 +257,11 @@ fn fetch_gap(context: &Context, out: &mut Recorder) {
     let silent = context.state.silence_since(answered);
     if silent >= LONG_FETCH_PAUSE {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
-        let remedy = "Was its process paused (garbage collection, SIGSTOP, a frozen machine)?";
-        out.report(FETCH_GAP.says(cause, remedy).citing(reading.last));
+        let remedy = "See its log and its GC log for a pause at that time";
+        out.report_absence(
+            context.client.into(),
+            FETCH_GAP.says(cause, remedy).citing(reading.last),
+        );
     }
 }
 
@@ -300,7 +304,7 @@ fn majority_silent(context: &Context, out: &mut Recorder) {
         .citing(last.last)
         .of(quorum_of(context))
         .once_per(last.last);
-    out.report(finding);
+    out.report_absence(Senders::Nodes, finding);
 }
 
 /// Reported once per snapshot.

@@ -1,5 +1,6 @@
 //! A quorum has no leader.
 
+use super::context::self_addressed_node;
 use super::context::{QuorumContext, quorum_of, quorum_state_of};
 use crate::checks::context::Context;
 use crate::diagnosis::episode::{Failure, Persistence};
@@ -60,6 +61,10 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.revise(&[&QUORUM_WITHOUT_LEADER], |episode, engine| {
         let period = quorum_state_of(episode, state).and_then(|(_, quorum)| quorum.leaderless());
         if let (Some(period), true) = (period, episode.is_open()) {
+            if let (Some((text, _)), true) = (&mut episode.failure.words, period.began > episode.failure.first.at.time)
+            {
+                *text = say!("The quorum had no stable leader {long}", long = Extent::HowLong);
+            }
             episode.causes.retain(|id| {
                 engine
                     .log
@@ -92,17 +97,31 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
 
     if !lost.silent_voters.is_empty() {
         let silent = Argument::nodes(lost.silent_voters.iter().copied());
-        let cause = say!(
-            "No leader, because voters {silent} are silent: are these controllers running, and can they be reached?",
-            silent
+        let cause = say!("No leader, because voters {silent} are silent", silent);
+        return say(
+            since,
+            cause,
+            "Check that these controllers are running, and that the others reach them",
         );
-        return say(since, cause, "");
     }
     if let Some(failed) = quorum_case.quorum.and_then(|quorum| quorum.first_server_error) {
         let cause = say!("No leader, because the controllers fail to respond to each other");
         return say(failed, cause, "See their logs. With an authorizer, check super.users");
     }
     let is_one_epoch = first_epoch == last_epoch.max(epoch_of(quorum_case));
+    if let (true, Some(node)) = (is_one_epoch, self_addressed_node(context)) {
+        let cause = say!(
+            "No leader, because controller {node} likely knows no voters: it fetches from itself, and holds no election",
+            node
+        );
+        let remedy =
+            "A static quorum (kraft.version 0) needs controller.quorum.voters, a dynamic one its initial controllers";
+        return NO_LEADER_ELECTED
+            .says(cause.likely(), remedy)
+            .citing(since)
+            .of(quorum_of(context))
+            .once_per((since, node));
+    }
     let lacks_votes = quorum_case.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch;
     if let Some((cause, remedy)) = lacks_votes.then(|| why_nobody_asks_for_votes(context)).flatten() {
         return say(since, Sentence::from(cause).likely(), remedy);
@@ -115,7 +134,7 @@ fn why_no_leader(context: &Context, quorum_case: &QuorumContext, lost: &LostLead
     say(
         since,
         Sentence::from(cause).symptom(),
-        "Check that most controllers are running and can be reached",
+        "See the logs of the controllers",
     )
 }
 

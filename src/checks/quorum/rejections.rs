@@ -4,6 +4,7 @@
 //! The reasons come from Kafka's `ControllerApis` and `KafkaRaftClient`. Some of these errors are normal while the leader
 //! changes.
 
+use super::context::self_addressed_node;
 use super::context::{has_had_leader, quorum_of};
 use crate::bytes::tape::ByteRange;
 use crate::checks::context::Context;
@@ -170,6 +171,19 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
     let key = server_and_node(context, &answer);
     let range = answer.range;
     let server = context.server;
+    if let (Some((voter, _)), Some(node)) = (answer.question.voter, self_addressed_node(context)) {
+        let cause = say!(
+            "Node {node} likely reaches itself at {server}, in place of voter {voter}",
+            node,
+            server,
+            voter
+        );
+        let remedy = say!(
+            "Correct the address of controller {voter}: its advertised.listeners, or controller.quorum.voters",
+            voter
+        );
+        return QUORUM_VOTER_KEY.at(range, cause.likely(), remedy).once_per((key, node));
+    }
     if let Some([one, other]) = context
         .state
         .servers
@@ -197,11 +211,16 @@ fn voter_key(context: &Context, answer: FetchOutcome) -> Finding {
         Some((voter, Some(directory))) => {
             let directory = Argument::Uuid(directory);
             let cause = say!(
-                "This node is not voter {voter} with directory id {directory}",
+                "Controller {server} is not voter {voter} with directory id {directory}",
+                server,
                 voter,
                 directory
             );
-            let remedy = say!("Was its storage reformatted? {describe}", describe);
+            let cause = cause.symptom();
+            let remedy = say!(
+                "Compare directory.id in its meta.properties with the voter's. {describe}",
+                describe
+            );
             QUORUM_VOTER_KEY.at(range, cause, remedy).once_per(key)
         }
         _ => {

@@ -2,8 +2,12 @@
 //!
 //! The reasons come from Kafka's `AddVoterHandler`, `RemoveVoterHandler` and `UpdateVoterHandler`.
 
+use super::context::quorum_state_of;
 use crate::checks::context::Context;
+use crate::checks::controller::CONTROLLER_ERROR;
+use crate::diagnosis::episode::Detail;
 use crate::diagnosis::finding::Finding;
+use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, say};
 use crate::facts::quorum::PendingQuorumRequest;
@@ -35,6 +39,23 @@ pub(super) fn cause(context: &Context) -> Option<Finding> {
         UNSUPPORTED_VERSION => Some(unsupported(context)),
         _ => None,
     }
+}
+
+/// Ends the errors of a node that was not in the voter set, if any node has since shown that it is.
+pub(super) fn at_end(out: &mut Recorder) {
+    out.resolve(&[&CONTROLLER_ERROR], |episode, state| {
+        let is_update = episode.detail == Detail::Api(UPDATED.key) && episode.involved.error == Some(VOTER_NOT_FOUND);
+        let (true, Some(node), Some((_, quorum))) =
+            (is_update, episode.component.node_id(), quorum_state_of(episode, state))
+        else {
+            return false;
+        };
+        let is_newly_elected = quorum
+            .leader()
+            .is_some_and(|leader| leader.began > episode.last.at.time);
+        let (voters, listed_in) = quorum.voters();
+        (is_newly_elected && quorum.is_controller(node)) || (voters.contains(&node) && listed_in > episode.last.pdu)
+    });
 }
 
 fn asked(context: &Context) -> PendingQuorumRequest {

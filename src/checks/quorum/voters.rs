@@ -90,7 +90,7 @@ fn controller_unregistered(context: &Context, out: &mut Recorder) {
                     "Controller {controller} cannot register, because it gets no response",
                     controller
                 );
-                let remedy = "Does the quorum have a leader?";
+                let remedy = "Check the quorum (kafka-metadata-quorum.sh describe --status)";
                 out.report_for(context.api(), CONTROLLER_UNREGISTERED.says(cause, remedy).citing(first));
             }
         }

@@ -9,6 +9,7 @@ use crate::facts::errors::{ResponseError, TopicPartition};
 use crate::schema;
 use crate::schema::error_codes::code;
 use crate::schema::messages::*;
+use crate::state::connection::ClientRole;
 use crate::util::name::{Name, NameKind};
 
 rules! {
@@ -39,7 +40,7 @@ const RIGHTS: [(i16, &str); 14] = [
     (INCREMENTAL_ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
 ];
 
-const ADD: &str = "Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce";
+const ADD: &str = "Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it";
 const IDEMPOTENT: &str =
     "Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but no cluster ACL is needed";
 
@@ -55,12 +56,14 @@ pub(super) fn denied(context: &Context, error: &ResponseError) -> Option<Finding
     }
     let (missing, remedy) = missing(context, error);
     let cause = say!("{who} {missing}", who = user_or_client(context), missing);
-    Some(
-        ACCESS_DENIED
-            .at(error.range, cause, remedy)
-            .about(error.topic.map(TopicPartition::topic))
-            .once(),
-    )
+    let finding = ACCESS_DENIED.at(error.range, cause, remedy);
+    // The name of a topic may be learned between two errors, so the text does not identify the finding.
+    Some(match error.topic {
+        Some(topic) => finding
+            .about(TopicPartition::topic(topic))
+            .once_per((context.user, error.code)),
+        None => finding.once(),
+    })
 }
 
 /// The resource of an error that does not name one: the last one that the client has requested.
@@ -83,6 +86,11 @@ fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static 
         None => say!("is not authorized for {right} on its {kind}", right, kind),
     };
     match rejection.code {
+        // Kafka denies each partition to a follower that lacks the right on the cluster (`KafkaApis.handleFetchRequest`).
+        TOPIC if context.state.role_of(context.client) == ClientRole::Follower => (
+            say!("cannot replicate: it is not authorized for ClusterAction on the cluster"),
+            "Allow ClusterAction on the cluster to the principal of the brokers, or add that to super.users",
+        ),
         TOPIC => {
             let right = RIGHTS
                 .iter()

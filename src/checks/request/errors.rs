@@ -17,6 +17,7 @@ use crate::facts::sasl::SaslStep;
 use crate::schema::Direction;
 use crate::schema::error_codes::{ClientReaction, code};
 use crate::schema::errors::client_reaction;
+use crate::schema::messages::{CONSUMER_GROUP_DESCRIBE_REQUEST, DESCRIBE_GROUPS_REQUEST};
 use crate::schema::messages::{
     DESCRIBE_TOPIC_PARTITIONS_REQUEST, FETCH_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
     SHARE_FETCH_REQUEST,
@@ -24,7 +25,8 @@ use crate::schema::messages::{
 use crate::state::State;
 use crate::state::connection::{Connection, is_regular_api};
 use crate::state::partition::topic::UNKNOWN_TOPIC;
-use crate::thresholds::{BRIEF, GIVING_UP, LONG, PATIENCE, REPEATED};
+use crate::thresholds::STALE;
+use crate::thresholds::{BRIEF, GIVING_UP, LONG, REPEATED};
 use crate::util::pdu::FindingId;
 use crate::util::time::TimeDelta;
 
@@ -74,7 +76,9 @@ const FAILS_FOR_UNKNOWN_TOPICS: [i16; 6] = [
 
 /// Records the errors and the successes in a response. `timeout` is the reason why its group does not know the member.
 pub(super) fn on_response(context: &Context, timeout: Option<FindingId>, out: &mut Recorder) {
-    on_successes(context, out);
+    if !context.is_too_late() {
+        on_successes(context, out);
+    }
     if context.errors.with_code(&[NOT_LEADER]).next().is_some() {
         misdirected::on_redirects(context, out);
     }
@@ -175,13 +179,18 @@ fn failure(context: &Context, error: &ResponseError, reaction: ClientReaction) -
         return failure.of(detail).lasting(Persistence::Final).setback();
     }
 
-    let failure = error_failure(&REQUESTS_RETRIED, context, error.code, target).of(detail);
+    let failure = error_failure(&REQUESTS_RETRIED, context, error.code, target)
+        .of(detail)
+        .fading();
 
     if reaction == ClientReaction::Expected {
-        return failure.normal_for(PATIENCE).may_be_intended(true);
+        return failure.only_for_cause();
     }
-    // Brokers get retriable errors whenever a partition moves.
-    if PASSING_ERRORS.contains(&error.code) || is_node(context.client, context.state) {
+    // Brokers get retriable errors whenever a partition moves. They retry at once, and mostly succeed at another broker.
+    if is_node(context.client, context.state) {
+        return failure.normal_for(BRIEF).max_gap(STALE);
+    }
+    if PASSING_ERRORS.contains(&error.code) {
         return failure.normal_for(BRIEF);
     }
     failure
@@ -217,6 +226,15 @@ fn on_successes(context: &Context, out: &mut Recorder) {
         }
     }
 
+    // A tool that cannot describe a group as a classic one goes on to the consumer protocol (KIP-848).
+    if is_success && context.kind.key == CONSUMER_GROUP_DESCRIBE_REQUEST.key {
+        let classic = DESCRIBE_GROUPS_REQUEST.key;
+        out.recovery_of(
+            Component::Client(context.client, Some(classic)),
+            Detail::Api(classic),
+            |failure| failure.involved.error == Some(const { code("GROUP_ID_NOT_FOUND") }),
+        );
+    }
     // A client that can use a topic has also found it.
     let apis = [
         context.kind.key,
@@ -241,6 +259,7 @@ fn on_successes(context: &Context, out: &mut Recorder) {
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     unexplained::add_words(
         &[&REQUESTS_REJECTED, &REQUESTS_RETRIED, &irreversible::IRREVERSIBLE_ERROR],
+        state,
         out,
     );
     let missing_topics = topics::missing_at_end(out);
@@ -269,7 +288,8 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         }
         if episode.is_open() && has_given_up(client, episode, state) {
             episode.failure.persistence = Persistence::Final;
-            episode.failure.may_be_intended = episode.grace >= PATIENCE;
+            episode.failure.may_be_intended = false;
+            episode.failure.fades = false;
         }
         true
     });

@@ -115,7 +115,7 @@ fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> 
                 id
             )
             .likely(),
-            "Commit sooner, or raise `transaction.timeout.ms`. Or does another instance use the same transactional.id?",
+            "Commit sooner, or raise `transaction.timeout.ms`",
         ),
     };
     Some(

@@ -178,25 +178,28 @@ fn login_refused(context: &Context) -> Finding {
             "Use PLAIN or mutual TLS between controllers, or kafka-storage.sh format --add-scram on each of them";
         return SASL_FAILED.at(place, cause, remedy).once_per(key);
     }
-    let is_known = user.is_some_and(|user| context.state.clients.users.get(&user).is_some());
+    let is_known = user.is_some_and(|user| context.state.clients.users.get(&(user, context.is_local)).is_some());
     if is_known && needs_log(context) && is_quorum_silent(context) {
         let cause = say!(
             "SCRAM authentication worked earlier but now fails: the passwords are in the metadata log, and there is likely no leader"
         )
         .likely();
-        let remedy = "Were all controllers down at once? Use PLAIN or mutual TLS between them";
+        let remedy = "Use PLAIN or mutual TLS between the controllers";
         return SASL_FAILED.at(place, cause, remedy).once_per(key);
     }
     let cause = match user {
         Some(user) if is_known => say!("SASL user {user} failed to authenticate, but succeeded earlier", user),
         Some(user) => say!("SASL user {user} failed to authenticate", user),
-        None => say!("SASL authentication failed"),
+        None => say!("SASL authentication failed").symptom(),
     };
     let check = what_to_check(context, is_known);
     let said = said.map_or(say!("See the server log"), |said| {
         say!("The server says: {words}", words = words::said(context, said))
     });
-    let remedy = say!("{check} {said}", check, said);
+    let remedy = match check {
+        Some(check) => say!("{check} {said}", check, said),
+        None => said,
+    };
     SASL_FAILED.at(place, cause, remedy).once_per(key)
 }
 
@@ -276,24 +279,26 @@ fn session_expired(context: &Context, out: &mut Recorder) {
     out.report(finding);
 }
 
-/// The advice for rejected credentials. Only some mechanisms have a password.
-fn what_to_check(context: &Context, has_logged_in: bool) -> &'static str {
-    match context
-        .session
-        .mechanism
-        .map(|name| context.state.names.bytes(name))
-        .as_deref()
-    {
-        Some(b"OAUTHBEARER") => {
-            "Compare audience, issuer, scope and signing key of the token with sasl.oauthbearer.* of the server."
-        }
-        Some(b"GSSAPI") => "Check the Kerberos principals and keytabs, sasl.kerberos.service.name, and the clocks.",
-        None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") if has_logged_in => {
-            "Has its password changed, or does this client have another one?"
-        }
-        None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") => {
-            "Check user and password (`sasl.jaas.config`) on both sides."
-        }
-        Some(_) => "Check the credentials of the client.",
-    }
+/// The advice for rejected credentials. Returns `None` for an unknown mechanism, which may fail for any reason.
+fn what_to_check(context: &Context, has_logged_in: bool) -> Option<&'static str> {
+    Some(
+        match context
+            .session
+            .mechanism
+            .map(|name| context.state.names.bytes(name))
+            .as_deref()
+        {
+            Some(b"OAUTHBEARER") => {
+                "Compare the claims of the token, such as its audience, with sasl.oauthbearer.* of the server."
+            }
+            Some(b"GSSAPI") => "Check the Kerberos principals and keytabs, sasl.kerberos.service.name, and the clocks.",
+            None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") if has_logged_in => {
+                "Compare the password of this client with the current one."
+            }
+            None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") => {
+                "Check user and password (`sasl.jaas.config`) on both sides."
+            }
+            Some(_) => return None,
+        },
+    )
 }

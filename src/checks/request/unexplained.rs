@@ -2,7 +2,7 @@
 
 use super::operations::wish;
 use crate::checks::context::{Context, is_node};
-use crate::checks::words::{error_message, said, the_client, user_or_client};
+use crate::checks::words::{error_message, said, sender, user_or_client};
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::Failure;
 use crate::diagnosis::finding::Finding;
@@ -12,6 +12,7 @@ use crate::diagnosis::sentence::{Argument, Extent, Sentence, api_name, say};
 use crate::facts::errors::{ResponseError, TopicPartition};
 use crate::schema::error_codes::{ClientReaction, ErrorCode};
 use crate::schema::errors::client_reaction;
+use crate::state::State;
 
 rules! {
     cause REQUEST_FAILED = "request_failed", Warn, Response, "Request failed", repeats_error;
@@ -34,13 +35,20 @@ pub(super) fn error_failure(
 }
 
 /// Gives the episodes of these symptoms the words for their latest error.
-pub(super) fn add_words(symptoms: &[&Rule], out: &mut Recorder) {
+pub(super) fn add_words(symptoms: &[&Rule], state: &State, out: &mut Recorder) {
     out.revise(symptoms, |episode, _| {
         if let (Component::Client(client, Some(api)), Some(code)) = (episode.component, episode.involved.error) {
+            let error = Argument::Error(code);
+            let (errors, last) = if episode.has_mixed_errors {
+                (say!("different errors"), Some(say!(", the last time {error}", error)))
+            } else {
+                (say!("{error}", error), None)
+            };
             let text = say!(
-                "{who} got {error} in the {api} response{about} {often}",
-                who = the_client(client),
-                error = Argument::Error(code),
+                "{who} got {errors} in the {api} response{about} {often}{last}",
+                who = sender(client, state),
+                errors,
+                last,
                 api = api_name(api),
                 about = episode.involved.target.map(|target| say!(" for {target}", target)),
                 often = Extent::HowOften

@@ -593,6 +593,13 @@ fn normalize(sentence: &str) -> &str {
 
 /// Removes the sentences at the end of a text that are in `known`, in their [normalized](normalize) form.
 fn strip_known_sentences<'a>(text: &'a str, known: &HashSet<&str>) -> &'a str {
+    // The rest is the remedy, which an entry lacks if it follows from another one.
+    if sentences(text)
+        .first()
+        .is_some_and(|first| known.contains(normalize(first)))
+    {
+        return "";
+    }
     let mut end = text.len();
     for sentence in sentences(text).into_iter().rev() {
         if !known.contains(normalize(sentence)) {

@@ -295,8 +295,9 @@ pub(crate) struct Clients {
     pub(crate) lost_requests: BoundedMap<(Name, Endpoint), (ConnectionId, PduId), MAX_CLIENTS>,
     /// The clients that use versions which Kafka 4 has removed.
     pub(crate) outdated: BoundedMap<ClientKey, OutdatedRequests, MAX_OUTDATED_CLIENTS>,
-    /// The users that have authenticated with SASL.
-    pub(crate) users: BoundedMap<Name, (), MAX_CLIENTS>,
+    /// The users that have authenticated with SASL, each with whether that was within one host. That a node accepts its own
+    /// password says nothing about other nodes.
+    pub(crate) users: BoundedMap<(Name, bool), (), MAX_CLIENTS>,
     /// Whether any client has got beyond bootstrapping, and so has found a broker.
     pub(crate) has_any_bootstrapped: bool,
     /// The time of the last successful Produce or Fetch response to any client.

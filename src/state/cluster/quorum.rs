@@ -621,6 +621,11 @@ pub struct Quorums {
 }
 
 impl Quorums {
+    /// The last Fetch request of each node, from which its silence counts.
+    pub(crate) fn last_fetches(&self) -> impl Iterator<Item = PduId> {
+        self.nodes.values().filter_map(|node| Some(node.progress?.last))
+    }
+
     /// The quorum of a cluster, or `None` if no quorum message of that cluster was captured.
     pub fn get(&self, cluster: Name) -> Option<&Quorum> {
         self.quorums.get(&cluster)

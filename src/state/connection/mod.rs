@@ -15,7 +15,7 @@ pub(super) mod update_session;
 use smallvec::SmallVec;
 
 use crate::decode::records::RecordSample;
-use crate::facts::client::{ClientKey, ForwardedClient, is_replica_fetcher};
+use crate::facts::client::{ClientKey, ForwardedClient, is_node_client_id, is_replica_fetcher};
 use crate::facts::fetch::FetchConfig;
 use crate::facts::message::RequestInfo;
 use crate::facts::partitions::{PartitionEntry, PartitionKey};
@@ -57,6 +57,30 @@ pub(crate) enum Requester {
     /// A node that fetches the metadata log or takes part in elections. For an admin client: the voter that is added or
     /// removed.
     Node(QuorumNodeId),
+}
+
+/// The kind of program that sends the requests on a connection. The words and the advice of a report depend on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClientRole {
+    /// A producer, a consumer or a tool.
+    Application,
+    /// A broker that replicates partitions.
+    Follower,
+    /// A broker or a voter that talks to a controller.
+    Node,
+    /// The controller of a ZooKeeper cluster, which sends its decisions to the brokers.
+    Controller,
+}
+
+impl ClientRole {
+    /// The role that a client id suggests.
+    pub(crate) fn of_client_id(id: Option<Name>, names: &NameTable) -> ClientRole {
+        match id.map(|id| names.bytes(id)) {
+            Some(id) if is_replica_fetcher(&id) => ClientRole::Follower,
+            Some(id) if is_node_client_id(&id) => ClientRole::Node,
+            _ => ClientRole::Application,
+        }
+    }
 }
 
 /// A value that seldom changes, stored with the PDU at which each change happened.
@@ -522,6 +546,35 @@ impl Connection {
         self.fetch_config.replica_id.is_some() || client_id.is_some_and(|id| is_replica_fetcher(&names.bytes(id)))
     }
 
+    /// The role of the client. Its requests count for more than its client id.
+    pub(crate) fn role(&self, names: &NameTable) -> ClientRole {
+        if self.is_cluster_member() {
+            ClientRole::Node
+        } else if self.fetch_config.replica_id.is_some() {
+            ClientRole::Follower
+        } else if self.is_from_zookeeper_controller() {
+            ClientRole::Controller
+        } else {
+            ClientRole::of_client_id(self.client_ids.last().flatten(), names)
+        }
+    }
+
+    /// Whether the client registers as a broker or fetches the metadata log.
+    fn is_cluster_member(&self) -> bool {
+        matches!(self.requesters.last(), Some(Requester::Broker(_))) || self.session.replica.is_some()
+    }
+
+    /// Whether the last workload request is LeaderAndIsr, StopReplica or UpdateMetadata.
+    pub(crate) fn is_from_zookeeper_controller(&self) -> bool {
+        self.activity.is_some_and(|activity| (4..=6).contains(&activity.api.0))
+    }
+
+    /// The client's side. Without any other hint, that is the side with the higher port.
+    pub(crate) fn likely_client(&self) -> Side {
+        let of_tls = self.undecrypted().map(|session| session.client);
+        of_tls.or(self.client).or(self.expected_client).unwrap_or(Side::B)
+    }
+
     /// Applies the offsets of a Fetch request.
     pub(crate) fn apply_fetch_offsets(&mut self, changes: impl Iterator<Item = FetchOffsetChange>) {
         for (partition, offset) in changes {
@@ -585,6 +638,11 @@ impl Connection {
     /// Whether a side has closed the connection.
     pub(crate) const fn is_closed(&self) -> bool {
         self.closed_by.is_some()
+    }
+
+    /// Whether the client has closed the connection, and has done so first.
+    pub(crate) fn is_closed_by_client(&self) -> bool {
+        self.closed_by() == Some(Direction::Request)
     }
 
     /// The direction in which the connection was closed first: `Request` for the client, `Response` for the server.

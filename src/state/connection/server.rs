@@ -173,6 +173,11 @@ impl Servers {
         *self.followers.get(&host)?
     }
 
+    /// Whether followers fetch from more than one host, so that the cluster does not run on a single machine.
+    pub(crate) fn has_followers_on_several_hosts(&self) -> bool {
+        self.followers.len() > 1
+    }
+
     /// Records that a server has accepted a TCP connection.
     pub(crate) fn record_accept(&mut self, address: Endpoint, at: FrameRef, names: &NameTable) {
         if !is_ipv6(address, names) {

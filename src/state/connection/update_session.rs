@@ -95,7 +95,7 @@ pub(crate) fn on_sasl_step(facts: &Facts, step: SaslStep, state: &mut State) {
             if is_success {
                 session.expires = lifetime.map(|lifetime| (facts.now + lifetime, facts.id));
                 if let Some(user) = session.user {
-                    state.clients.users.insert(user, ());
+                    state.clients.users.insert((user, facts.is_local), ());
                 }
             }
         }

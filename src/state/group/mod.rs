@@ -15,7 +15,7 @@ use crate::facts::fetch::FetchedPartition;
 use crate::facts::group::{MemberId, MemberTimeouts};
 use crate::facts::partitions::PartitionKey;
 use crate::state::occurrences::{Occurrences, RepeatedOffset};
-use crate::thresholds::{ADDED_LAG, LARGE_LAG, REPEATED, SHORTEST_BREAKDOWN, STALE};
+use crate::thresholds::{ADDED_LAG, LARGE_LAG, LATE_RESPONSE, LONG_WAIT, REPEATED};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
@@ -176,6 +176,11 @@ impl LagSample {
             lag: fetched.lag(),
         }
     }
+
+    /// The offset up to which the consumer may read.
+    const fn end_offset(&self) -> i64 {
+        self.offset.saturating_add(self.lag)
+    }
 }
 
 /// The development of consumer lag since it was last at its lowest.
@@ -187,6 +192,10 @@ pub(crate) struct LagTrend {
     pub(crate) last: LagSample,
     /// The highest lag from `best` to `last`.
     peak: i64,
+    /// The sample whose records are being timed, until the consumer has reached their end.
+    timed: LagSample,
+    /// The time for which the last of the records that were timed before was seen waiting.
+    previous_wait: TimeDelta,
 }
 
 impl LagTrend {
@@ -196,43 +205,51 @@ impl LagTrend {
             best: sample,
             last: sample,
             peak: sample.lag,
+            timed: sample,
+            previous_wait: TimeDelta::ZERO,
         }
     }
 
     /// Returns `previous` with one more sample. The trend starts again unless the lag is above its lowest.
-    pub(super) fn after(previous: Option<LagTrend>, sample: LagSample) -> LagTrend {
-        match previous {
-            Some(trend) if trend.best.lag < sample.lag => LagTrend {
-                best: trend.best,
-                last: sample,
-                peak: trend.peak.max(sample.lag),
-            },
-            _ => LagTrend::new(sample),
+    pub(crate) fn after(previous: Option<LagTrend>, sample: LagSample) -> LagTrend {
+        let Some(mut trend) = previous.filter(|trend| trend.best.lag < sample.lag) else {
+            return LagTrend::new(sample);
+        };
+        if sample.offset >= trend.timed.end_offset() {
+            trend.previous_wait = trend.last.time - trend.timed.time;
+            trend.timed = sample;
         }
+        trend.last = sample;
+        trend.peak = trend.peak.max(sample.lag);
+        trend
     }
 
-    /// Whether the lag is still growing, and either has grown for 10 s or is [large](LagTrend::is_behind).
-    pub(crate) fn is_growing(&self) -> bool {
+    /// The least time for which recent records have waited, by the capture's clock: from a sample in which they existed
+    /// to a later one in which the consumer had not reached them. Missing samples can only shorten it.
+    fn wait(&self) -> TimeDelta {
+        self.previous_wait.max(self.last.time - self.timed.time)
+    }
+
+    /// Whether the lag grows, and records are seen waiting for long.
+    pub(crate) fn is_falling_behind(&self) -> bool {
+        self.grows_with_wait(self.wait())
+    }
+
+    /// Like [`is_falling_behind`](LagTrend::is_falling_behind), for records that are known to have waited for this long.
+    pub(crate) fn grows_with_wait(&self, wait: TimeDelta) -> bool {
         // After a burst of records, the lag shrinks again.
         let is_near_peak = self.last.lag >= self.peak - self.peak / 10;
-        let has_lasted = self.last.time - self.best.time >= STALE;
-        let has_grown = self.takes_at_least(self.last.lag - self.best.lag, ADDED_LAG, self.last);
-        is_near_peak && ((has_lasted && has_grown) || self.is_behind(self.last))
+        let added = self.last.lag - self.best.lag;
+        // A capture may be too short to see the whole wait.
+        let will_wait_long = added >= LARGE_LAG.into() && wait >= LATE_RESPONSE && self.time_to_catch_up() >= LONG_WAIT;
+        is_near_peak && added >= ADDED_LAG.into() && (wait >= LONG_WAIT || will_wait_long)
     }
 
-    /// Whether the lag in `sample` has been above its lowest for 2 s, and would take 10 s to consume.
-    pub(crate) fn is_behind(&self, sample: LagSample) -> bool {
-        sample.lag > self.best.lag
-            && sample.time - self.best.time >= SHORTEST_BREAKDOWN
-            && self.takes_at_least(sample.lag, LARGE_LAG, sample)
-    }
-
-    /// Whether consuming `records` takes at least `duration`, at the rate measured from `self.best` to `sample`.
-    fn takes_at_least(&self, records: i64, duration: TimeDelta, sample: LagSample) -> bool {
-        let elapsed = sample.time - self.best.time;
-        let consumed = sample.offset.saturating_sub(self.best.offset).max(1);
-        // This is `records / (consumed / elapsed) >= duration` without a division.
-        i128::from(records) * i128::from(elapsed.0) >= i128::from(consumed) * i128::from(duration.0)
+    /// The time that the last lag takes to consume, at the rate since the lowest one.
+    fn time_to_catch_up(&self) -> TimeDelta {
+        let consumed = self.last.offset.saturating_sub(self.best.offset).max(1);
+        let elapsed = self.last.time - self.best.time;
+        TimeDelta((elapsed.0 as f64 * self.last.lag as f64 / consumed as f64) as i64)
     }
 }
 
@@ -336,8 +353,6 @@ pub(crate) struct GroupProgress {
     pub(super) is_commit_short: bool,
     /// The number of offsets that were committed like that.
     short_commits: u8,
-    /// Whether any commit has covered all records that had been delivered.
-    has_caught_up: bool,
 }
 
 /// The number of records from a `committed` offset to `log_end`. Returns `None` without a commit, unless the partition
@@ -353,24 +368,10 @@ pub(crate) fn consumer_lag(log_end: i64, committed: Option<i64>) -> Option<i64> 
 impl GroupProgress {
     /// Compares the `offset` that was just committed with that of the last record that the consumer has received.
     pub(super) fn compare_commit(&mut self, offset: i64, last_record: i64) {
-        self.has_caught_up |= offset > last_record;
         if offset == last_record && !self.is_commit_short {
             self.is_commit_short = true;
             self.short_commits = self.short_commits.saturating_add(1);
         }
-    }
-
-    /// Whether the group has several times committed the offset of the last delivered record, and never one beyond it.
-    pub(crate) fn commits_one_short(&self) -> bool {
-        !self.has_caught_up && u32::from(self.short_commits) >= REPEATED
-    }
-
-    /// The committed offset, if it is one short and the group [always commits so](GroupProgress::commits_one_short).
-    pub(crate) fn habitual_short_commit(&self) -> Option<i64> {
-        if !self.is_commit_short || !self.commits_one_short() {
-            return None;
-        }
-        Some(self.committed?.offset)
     }
 
     /// Records how far the group has fetched.
@@ -468,8 +469,7 @@ impl GroupProgress {
 
     /// The offset up to which the group may read, according to its last Fetch response. `None` if none was captured.
     fn log_end(&self) -> Option<i64> {
-        let fetched = self.fetch_trend?.last;
-        Some(fetched.offset.saturating_add(fetched.lag))
+        Some(self.fetch_trend?.last.end_offset())
     }
 
     /// The consumer lag in records as of the last Fetch response: from the committed offset to the end of the partition.
@@ -596,6 +596,8 @@ pub(crate) struct ConsumerGroup {
     /// The messages since a client has begun to wait for an assignment; `None` if none waits. Unlike the history of
     /// rebalances, this includes rejected joins, and lasts until a SyncGroup response.
     pub(crate) rebalance: Option<ClientOccurrences>,
+    /// Whether the coordinator has accepted a JoinGroup request since `rebalance` began.
+    pub(crate) has_completed_join: bool,
     /// The last client whose JoinGroup request was rejected, and the error code, until that client is accepted.
     pub(crate) rejected_join: Option<(ClientKey, i64)>,
     /// The last assignment of the group leader, if it was captured.
@@ -606,6 +608,9 @@ pub(crate) struct ConsumerGroup {
     pub(crate) advanced_at: Option<Timestamp>,
     /// Whether the group has sent a commit, whether or not it has succeeded.
     pub(crate) has_tried_commit: bool,
+    /// Whether a commit has covered all records that a partition had delivered. The group then knows which offset to
+    /// commit, and a lower one only means that a record was fetched but not processed.
+    pub(super) has_exact_commit: bool,
     /// Whether the group is a streams application whose source topics are missing.
     pub(crate) lacks_topics: bool,
     /// The members.
@@ -626,6 +631,9 @@ impl ConsumerGroup {
 
     /// Records a message that shows that the group is rebalancing.
     pub(crate) fn record_rebalancing(&mut self, client: ClientKey, pdu: PduRef) {
+        if self.rebalance.is_none() {
+            self.has_completed_join = false;
+        }
         self.rebalance = Some(ClientOccurrences::after(self.rebalance, client, pdu));
     }
 
@@ -666,6 +674,22 @@ impl ConsumerGroup {
         } else {
             GroupState::Stable
         }
+    }
+
+    /// Whether the group has several times committed the offset of the last record that a partition has delivered, and
+    /// has never committed the one after such a record.
+    pub(crate) fn commits_one_short(&self, target: TopicPartition) -> bool {
+        let progress = self.partitions.all().get(&target);
+        !self.has_exact_commit && progress.is_some_and(|progress| u32::from(progress.short_commits) >= REPEATED)
+    }
+
+    /// The committed offset of a partition, if it is one short and the group [always commits so](Self::commits_one_short).
+    pub(crate) fn habitual_short_commit(&self, target: TopicPartition) -> Option<i64> {
+        let progress = self.partitions.all().get(&target)?;
+        if !progress.is_commit_short || !self.commits_one_short(target) {
+            return None;
+        }
+        Some(progress.committed?.offset)
     }
 
     /// Whether the group has fetched, and has left no record waiting that it is known not to have processed.

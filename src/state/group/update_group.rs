@@ -80,7 +80,7 @@ fn to_pending(facts: &Facts, request: &GroupRequest, state: &State) -> PendingGr
         assignors,
         timeouts: request.timeouts,
         is_join: request.action == MemberAction::Join,
-        had_session_expired: member.is_some_and(|member| member.is_session_expired(facts.now)),
+        had_session_expired: member.is_some_and(|member| state.has_timed_out(member)),
         time: facts.now,
     }
 }
@@ -252,6 +252,7 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
     let completes_join = request.is_join && response.generation.is_some() && !has_left_since(facts, request, state);
     let group = state.groups.entry(request.group);
 
+    group.has_completed_join |= completes_join;
     let joined_id = if completes_join {
         MemberId::of(response.member_id)
     } else {

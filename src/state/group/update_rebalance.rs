@@ -260,7 +260,7 @@ fn on_join_response(facts: &Facts, request: &PendingGroupRequest, response: &Gro
         return;
     };
     let mut unlisted = group.unlisted_members(response.listed_members(facts.kind));
-    if let Some((_, silent)) = unlisted.find(|(_, member)| member.is_session_expired(facts.now)) {
+    if let Some((_, silent)) = unlisted.find(|(_, member)| state.has_timed_out(member)) {
         let trigger = RebalanceTrigger {
             member: MemberLabel::Client(silent.client),
             kind: TriggerKind::SessionTimeout,

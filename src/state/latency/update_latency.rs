@@ -64,8 +64,9 @@ pub(crate) fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &m
 /// Records a complete request with the API key `api`. Returns whether it shared a segment with the previous request.
 pub(crate) fn on_request(api: i16, times: MessageTimes, connection: &mut Connection) -> bool {
     let is_node = connection.fetch_config.replica_id.is_some() || connection.requesters.last().is_some();
+    let is_controller = connection.is_from_zookeeper_controller();
     let tracker = &mut connection.latency;
-    if is_node {
+    if is_node || is_controller {
         tracker.role = ConnectionRole::Cluster;
     } else if tracker.role == ConnectionRole::Other {
         if api == PRODUCE_REQUEST.key {

@@ -17,7 +17,7 @@ use crate::facts::fetch::FetchedPartition;
 use crate::facts::partitions::PartitionKey;
 use crate::state::group::{LagSample, LagTrend};
 use crate::state::occurrences::RepeatedOffset;
-use crate::thresholds::LONG;
+use crate::thresholds::{LONG, NOTICEABLE_DELAY, REPEATED};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name};
 use crate::util::pdu::{ConnectionId, PduId, PduRef};
@@ -184,6 +184,16 @@ pub(crate) struct BacklogTrend {
     pub(crate) trend: LagTrend,
     /// The number of fetches since the consumer last kept up.
     pub(crate) fetches: u32,
+    /// The time that the consumer has let pass before its last fetch.
+    pause: TimeDelta,
+}
+
+impl BacklogTrend {
+    /// Whether the backlog keeps growing, and waits for long: in the log, or for the consumer's next fetch.
+    pub(crate) fn is_falling_behind(&self) -> bool {
+        let waits_for_fetch = self.trend.grows_with_wait(self.pause);
+        self.fetches >= REPEATED && (waits_for_fetch || self.trend.is_falling_behind())
+    }
 }
 
 /// The progress of one consumer in one partition.
@@ -281,11 +291,12 @@ impl ConsumedPartition {
         self.open_transaction = first_offset.map(|offset| Box::new(RepeatedOffset::after(None, offset, response)));
     }
 
-    /// Records the backlog that was waiting for a fetch. `has_paused` is true if the consumer paused before the fetch.
+    /// Records the backlog that was waiting for a fetch. `pause` is the time from the previous response to its request.
     ///
     /// With the default fetch limits, a slow consumer leaves nothing behind for a long time: it just gets more with
     /// each fetch, and pauses for longer.
-    pub(crate) fn update_backlog_trend(&mut self, fetched: &FetchedPartition, time: Timestamp, has_paused: bool) {
+    pub(crate) fn update_backlog_trend(&mut self, fetched: &FetchedPartition, time: Timestamp, pause: TimeDelta) {
+        let has_paused = pause >= NOTICEABLE_DELAY;
         let waiting = fetched.end_offset.saturating_sub(fetched.fetch_offset).max(0);
         let sample = LagSample {
             time,
@@ -296,6 +307,7 @@ impl ConsumedPartition {
         let restarted = BacklogTrend {
             trend: LagTrend::new(sample),
             fetches: 1,
+            pause,
         };
 
         let Some(backlog) = self.backlog_trend.as_deref_mut() else {
@@ -309,6 +321,7 @@ impl ConsumedPartition {
         if leaves_records || gets_more_than_before {
             backlog.trend = LagTrend::after(Some(backlog.trend), sample);
             backlog.fetches = backlog.fetches.saturating_add(1);
+            backlog.pause = pause;
         } else {
             *backlog = restarted;
         }
@@ -361,9 +374,10 @@ impl ConsumedPartition {
     }
 
     /// Whether the consumer has fetched the records before `offset`, so that it may commit it. Returns `None` if no
-    /// response was captured.
-    pub(crate) fn has_fetched(&self, offset: i64) -> Option<bool> {
-        Some((self.first_fetch_offset..=self.last?.next_offset).contains(&offset))
+    /// response was captured. If the capture `may_lack_records` of later responses, any later offset is possible.
+    pub(crate) fn has_fetched(&self, offset: i64, may_lack_records: impl FnOnce(&LastFetch) -> bool) -> Option<bool> {
+        let last = self.last.as_ref()?;
+        Some(offset >= self.first_fetch_offset && (offset <= last.next_offset || may_lack_records(last)))
     }
 
     /// The offset of the last record that was delivered for the application. Returns `None` if none was.

@@ -82,6 +82,11 @@ fn on_fetched(partition: &PartitionEntry, response: &Facts, state: &mut State) {
 }
 
 fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, state: &mut State) {
+    let previous_frame = state
+        .reader_accounts
+        .get(&key)
+        .map(|account| account.last_response.frame_ref());
+    let follows_gap = previous_frame.is_some_and(|since| state.gap_after(response.client.into(), since).is_some());
     let mut on_change = |change| state.transitions.push(Transition::Reader(key, change));
     let connection = state.connections.get(response.connection);
     let config = connection.fetch_config;
@@ -122,7 +127,8 @@ fn count_fetched(key: ReaderKey, partition: &PartitionEntry, response: &Facts, s
     let consumed = state.consumed.get(&(client, target));
     // A request that did not wait for the previous response is that of another reader on the same connection.
     let is_pipelined = response.request.is_some_and(|request| request < previous_response.pdu);
-    let is_continuous = previous.is_some() && !is_pipelined && response.now - previous_response.time <= LATE_RESPONSE;
+    let is_prompt = response.now - previous_response.time <= LATE_RESPONSE;
+    let is_continuous = previous.is_some() && !is_pipelined && !follows_gap && is_prompt;
     let skipped = match consumed {
         Some(consumed) if is_continuous => account.count_skipped(&fetched, consumed),
         _ => None,

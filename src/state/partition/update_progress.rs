@@ -17,7 +17,6 @@ use crate::state::group::{CommittedOffset, GroupFetch, GroupProgress, LagSample,
 use crate::state::latency::patterns::CommitProgress;
 use crate::state::latency::tracker::FetchStats;
 use crate::state::occurrences::RepeatedOffset;
-use crate::thresholds::NOTICEABLE_DELAY;
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
@@ -25,6 +24,7 @@ use crate::util::time::TimeDelta;
 /// Applies a Fetch response to a consumer.
 pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
     let response = facts.pdu_ref();
+    let pause = pause_before_fetch(facts, state);
     let client = state.clients.all.entry(facts.client);
     let longest_pause = match client.fetches {
         Some(previous) => previous.longest_pause.max(response.time - previous.last.time),
@@ -53,9 +53,6 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
     } else {
         None
     };
-    let has_paused = tracker
-        .accounted_until
-        .is_some_and(|previous_response| tracker.last_request_at - previous_response >= NOTICEABLE_DELAY);
 
     let mut last_group = None;
     for fetched in partitions {
@@ -64,7 +61,7 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
         let previous = consumed.last;
         let resuming = consumed.resuming;
         consumed.record_fetch(fetched, facts.connection, response);
-        consumed.update_backlog_trend(fetched, facts.now, has_paused);
+        consumed.update_backlog_trend(fetched, facts.now, pause);
 
         let group = consumed.group.or(client_group);
 
@@ -81,6 +78,20 @@ pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPa
     if let Some(group) = last_group {
         record_lag(&mut state.groups, group, facts.now);
     }
+}
+
+/// The time from the previous response on a connection to the request of this one. It is zero if the capture may lack
+/// exchanges in between.
+fn pause_before_fetch(facts: &Facts, state: &State) -> TimeDelta {
+    let tracker = &state.connection(facts.connection).latency;
+    let previous_fetch = state.clients.get(facts.client).and_then(|client| client.fetches);
+    let (Some(previous_response_at), Some(fetches)) = (tracker.accounted_until, previous_fetch) else {
+        return TimeDelta::ZERO;
+    };
+    if state.gap_after(facts.client.into(), fetches.last.frame_ref()).is_some() {
+        return TimeDelta::ZERO;
+    }
+    tracker.last_request_at - previous_response_at
 }
 
 /// Records that a partition ends before the records that the `last` response has delivered.
@@ -275,6 +286,7 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
         }
 
         total.has_backlog |= has_backlog;
+        group.has_exact_commit |= last_record.is_some_and(|last| offset > last);
         group.partitions.update(target, |progress| {
             if let Some(previous) = progress.committed {
                 let records = offset.saturating_sub(previous.offset).max(0);
@@ -295,10 +307,30 @@ pub(in crate::state) fn on_commit_response(facts: &Facts, pending: &PendingCommi
             group.members.record_advance(id, response);
         }
     }
-    let has_fetched = |target, offset| state.consumed.get(&(facts.client, target))?.has_fetched(offset);
-    state.inferred_topics.on_commit(facts.client, &advanced, has_fetched);
+    // From version 10 on, OffsetCommit has topic ids itself (KIP-848), so two ids are two topics.
+    if commit.is_transactional || facts.version < 10 {
+        infer_topic_names(facts.client, &advanced, state);
+    }
     record_lag(&mut state.groups, commit.group, facts.now);
     state.connection_mut(facts.connection).latency.outcome.commit = Some(total);
+}
+
+/// Compares the offsets that a commit has advanced with those of the topic ids that its client fetches.
+fn infer_topic_names(client: ClientKey, advanced: &[(TopicPartition, i64)], state: &mut State) {
+    // A gap must not rule out the right name, because a wrong one could then be the only match.
+    let last_gap = state.last_gap(client.into());
+    let connections = &state.connections;
+    let may_lack_records = |last: &LastFetch| {
+        connections.get(last.connection).gaps.is_truncated
+            || last_gap.is_some_and(|gap| gap.frame > last.response.frame)
+    };
+    let has_fetched = |target, offset| {
+        state
+            .consumed
+            .get(&(client, target))?
+            .has_fetched(offset, may_lack_records)
+    };
+    state.inferred_topics.on_commit(client, advanced, has_fetched);
 }
 
 /// Applies the offsets in a Produce response.

@@ -1,0 +1,156 @@
+//! Where the capture lacks traffic, and whose.
+//!
+//! Something that was not seen only proves anything if the capture would have shown it. The engine asks this module
+//! before it accepts such a claim.
+
+use std::collections::VecDeque;
+use std::ops::RangeInclusive;
+
+use crate::facts::client::ClientKey;
+use crate::state::State;
+use crate::state::connection::ClientRole;
+use crate::state::group::GroupMember;
+use crate::thresholds::{SAME_EVENT, STALE};
+use crate::util::bounded::BoundedMap;
+use crate::util::name::Name;
+use crate::util::pdu::{ConnectionId, FrameRef};
+use crate::util::time::Timestamp;
+
+/// The maximum number of hosts whose last gap is stored.
+const MAX_HOSTS: usize = 10_000;
+/// The maximum number of periods with dropped packets that are told apart.
+const MAX_DROPS: usize = 1_000;
+
+/// The senders whose connections a claim depends on.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Senders {
+    /// The clients on a host. A gap may hide the client id of a connection, so they count together.
+    Host(Name),
+    /// The brokers and controllers, any of which may tell the state of their cluster.
+    Nodes,
+}
+
+impl From<ClientKey> for Senders {
+    fn from(client: ClientKey) -> Senders {
+        Senders::Host(client.host)
+    }
+}
+
+/// The latest gaps in Kafka's connections: dropped packets, packets that a snap length has cut, and unreadable bytes.
+#[derive(Debug, Default)]
+pub(crate) struct RecentGaps {
+    /// For each client host, the frame that shows its last gap.
+    by_host: BoundedMap<Name, FrameRef, MAX_HOSTS>,
+    /// The last gap of a host that was evicted from `by_host`.
+    evicted: Option<FrameRef>,
+    /// The last gap in a connection that a node may have opened.
+    of_nodes: Option<FrameRef>,
+    /// The periods in which the capture has dropped packets of any connection, in order.
+    drops: VecDeque<RangeInclusive<Timestamp>>,
+}
+
+impl RecentGaps {
+    /// Records that the capture has dropped packets at some time from `start` to `end`.
+    pub(crate) fn record_drop(&mut self, mut start: Timestamp, mut end: Timestamp) {
+        while let Some(previous) = self.drops.back().filter(|it| start - *it.end() < SAME_EVENT) {
+            start = start.min(*previous.start());
+            end = end.max(*previous.end());
+            self.drops.pop_back();
+        }
+        self.drops.push_back(start..=end);
+
+        if self.drops.len() > MAX_DROPS {
+            self.drops[1] = *self.drops[0].start()..=*self.drops[1].end();
+            self.drops.pop_front();
+        }
+    }
+
+    fn has_drop_between(&self, start: Timestamp, end: Timestamp) -> bool {
+        let index = self.drops.partition_point(|drop| *drop.end() <= start);
+        self.drops.get(index).is_some_and(|drop| *drop.start() < end)
+    }
+}
+
+impl State {
+    /// Records that the frame `at` shows a gap in a connection.
+    pub(crate) fn record_gap(&mut self, id: ConnectionId, at: FrameRef) {
+        let connection = self.connection(id);
+        if connection.is_copy() {
+            return;
+        }
+        let host = connection.endpoints[connection.likely_client() as usize].host;
+        let may_be_node = connection.client.is_none() || connection.role(&self.names) != ClientRole::Application;
+
+        if may_be_node {
+            self.gaps.of_nodes = Some(at);
+        }
+        if let Some((_, evicted)) = self.gaps.by_host.insert(host, at) {
+            self.gaps.evicted = Some(evicted);
+        }
+    }
+
+    /// The frame that ends the last gap in the connections of some senders. An interruption of the whole capture counts, too.
+    pub(crate) fn last_gap(&self, senders: Senders) -> Option<FrameRef> {
+        let own = match senders {
+            Senders::Host(host) => self.gaps.by_host.get(&host).copied().or(self.gaps.evicted),
+            Senders::Nodes => self.gaps.of_nodes,
+        };
+        own.into_iter()
+            .chain(self.clock.resumed_at())
+            .max_by_key(|gap| gap.frame)
+    }
+
+    /// The [last gap](State::last_gap), if it lies after `since`.
+    pub(crate) fn gap_after(&self, senders: Senders, since: FrameRef) -> Option<FrameRef> {
+        self.last_gap(senders).filter(|gap| gap.frame > since.frame)
+    }
+
+    /// Whether the capture would have each message that some senders have sent or received after `since`.
+    pub(crate) fn would_show(&self, senders: Senders, since: FrameRef) -> bool {
+        // Only a later segment shows a gap. If the end of a connection is dropped, only other connections tell.
+        let may_lack_end = self.gaps.has_drop_between(since.time, since.time + STALE);
+        !may_lack_end && self.gap_after(senders, since).is_none()
+    }
+
+    /// Whether the last captured request of a group member is really its last one.
+    pub(crate) fn would_show_requests_of(&self, member: &GroupMember) -> bool {
+        self.would_show(member.client.into(), member.last_request.frame_ref())
+    }
+
+    /// Whether the capture shows that a group member has been silent for its session timeout.
+    pub(crate) fn has_timed_out(&self, member: &GroupMember) -> bool {
+        member.is_session_expired(self.now) && self.would_show_requests_of(member)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(seconds: i64) -> Timestamp {
+        Timestamp::from_secs(seconds)
+    }
+
+    #[test]
+    fn a_drop_is_only_found_in_its_period() {
+        let mut gaps = RecentGaps::default();
+        gaps.record_drop(at(10), at(12));
+        gaps.record_drop(at(30), at(31));
+
+        assert!(gaps.has_drop_between(at(5), at(11)));
+        assert!(!gaps.has_drop_between(at(12), at(30)));
+        assert!(gaps.has_drop_between(at(25), at(35)));
+        assert!(!gaps.has_drop_between(at(31), at(99)));
+    }
+
+    #[test]
+    fn the_oldest_drops_are_joined_but_not_forgotten() {
+        let mut gaps = RecentGaps::default();
+        for index in 0..2 * MAX_DROPS as i64 {
+            gaps.record_drop(at(10 * index), at(10 * index + 1));
+        }
+
+        assert_eq!(gaps.drops.len(), MAX_DROPS);
+        assert!(gaps.has_drop_between(at(0), at(1)));
+    }
+}
