@@ -313,7 +313,7 @@ impl Links {
                     Argument::Node(id) => _ = self.named.insert(node(id)),
                     Argument::Target(target) => _ = self.named.insert(Entity::Partition(target)),
                     Argument::Name(name) if name.kind() == NameKind::Group => {
-                        _ = self.named.insert(Entity::Group(name))
+                        _ = self.named.insert(Entity::Group(name));
                     }
                     Argument::Machine(server) if server.port != 0 => {
                         self.named.insert(Entity::server(server, state));

@@ -185,6 +185,12 @@ impl Rule {
         self
     }
 
+    /// Keeps the findings out of the list of events, because healthy clients have them all the time.
+    pub(crate) const fn no_event(mut self) -> Rule {
+        self.is_event = false;
+        self
+    }
+
     /// Sets the severity of a rule without an expert item.
     pub(crate) const fn severity(mut self, severity: Severity) -> Rule {
         self.info.severity = severity;

@@ -1,9 +1,11 @@
 //! Reads Fetch messages: the settings of a client, the offsets that it fetches from, and the records that it gets.
 
+use std::ops::Range;
+
 use super::errors::TopicPartition;
 use super::partitions::{ABORTED, PartitionEntry, PartitionKey, partition_key};
 use crate::bytes::tape::{ByteRange, StructView};
-use crate::decode::records;
+use crate::decode::records::{self, count_records};
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE};
 use crate::util::name::NameTable;
 use crate::util::time::TimeDelta;
@@ -80,6 +82,26 @@ impl<'a> PartitionEntry<'a> {
         self.view
             .structs(RANGES)
             .filter_map(|range| AcquiredRecords::read(&range))
+    }
+
+    /// The number of records in a Fetch or ShareFetch response that the consumer has asked for, including those of aborted
+    /// transactions. `fetch_offset` is `None` if it is unknown.
+    pub(crate) fn consumed_count(&self, fetch_offset: Option<i64>) -> u32 {
+        if self.is_in(&FETCH_RESPONSE) {
+            let wanted = fetch_offset.unwrap_or(i64::MIN)..i64::MAX;
+            return count_records(self.batches(), self.size, &[wanted]);
+        }
+        count_records(self.batches(), self.size, &self.acquired_offsets())
+    }
+
+    /// The offsets of the [acquired records](PartitionEntry::acquired_records), sorted by their start.
+    pub(crate) fn acquired_offsets(&self) -> Vec<Range<i64>> {
+        let mut ranges: Vec<Range<i64>> = self
+            .acquired_records()
+            .map(|range| range.first_offset..range.first_offset.saturating_add_unsigned(range.count))
+            .collect();
+        ranges.sort_unstable_by_key(|range| range.start);
+        ranges
     }
 }
 

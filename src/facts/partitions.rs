@@ -9,7 +9,8 @@ use smallvec::SmallVec;
 use super::errors::TopicPartition;
 use super::metadata::resolve_topic;
 use crate::bytes::tape::{ByteRange, FieldId, FoundValue, StructView};
-use crate::decode::records::{BatchHeader, batch_headers, count_records};
+use crate::decode::records::{ALL_OFFSETS, BatchHeader, batch_headers, count_records};
+use crate::schema::MessageSpec;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SHARE_FETCH_RESPONSE};
 use crate::util::name::NameTable;
 
@@ -200,9 +201,14 @@ impl<'a> PartitionEntry<'a> {
         batch_headers(self.batches).next()
     }
 
-    /// The number of records that are meant for an application.
+    /// The number of records in the batches, without control records.
     pub(crate) fn record_count(&self) -> u32 {
-        count_records(self.batches, self.size, self.aborted_transactions())
+        count_records(self.batches, self.size, &[ALL_OFFSETS])
+    }
+
+    /// Whether the partition is part of a message of this type.
+    pub(super) const fn is_in(&self, message: &MessageSpec) -> bool {
+        self.fields.message == message.id
     }
 
     /// The field with the records, unless its batches are decoded. Null and empty records never are.
@@ -216,7 +222,7 @@ impl<'a> PartitionEntry<'a> {
             .ord("Responses.Response.Partitions.Partition.AbortedTransactions.AbortedTransaction.ProducerId");
         const FIRST_OFFSET: u16 = FETCH_RESPONSE
             .ord("Responses.Response.Partitions.Partition.AbortedTransactions.AbortedTransaction.FirstOffset");
-        if self.fields.message != FETCH_RESPONSE.id {
+        if !self.is_in(&FETCH_RESPONSE) {
             return BTreeSet::new();
         }
         self.view

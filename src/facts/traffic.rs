@@ -55,6 +55,8 @@ pub(crate) struct MessageTraffic {
     pub(crate) group: Option<Name>,
     /// The topics with records or errors.
     pub(crate) topics: SmallVec<[TopicTraffic; 1]>,
+    /// All topics whose partitions the message lists, also those without records and errors.
+    pub(crate) named_topics: SmallVec<[Name; 2]>,
     /// The first error code of a response, at any depth. Routine error codes do not count.
     pub(crate) error: Option<i16>,
     /// The errors of a response, each once for its topic or group.
@@ -92,6 +94,7 @@ impl MessageTraffic {
         view: &StructView,
         is_complete: bool,
         dropped: &[u32],
+        fetch_offset_of: impl Fn(&PartitionEntry) -> Option<i64>,
         names: &NameTable,
     ) -> MessageTraffic {
         const METADATA_OFFSET: u16 = BROKER_HEARTBEAT_REQUEST.ord("CurrentMetadataOffset");
@@ -99,6 +102,7 @@ impl MessageTraffic {
         let mut traffic = MessageTraffic::default();
         if message.id == FETCH_REQUEST.id {
             traffic.fetch_config = FetchConfig::read(message.id, view);
+            traffic.named_topics = topics_of_full_fetch(view, names);
             return traffic;
         }
         traffic.group = GroupRequest::read(message, view).map(|request| names.intern(NameKind::Group, request.group));
@@ -122,7 +126,10 @@ impl MessageTraffic {
         };
         partitions.retain(|partition| dropped.binary_search(&partition.view.range().at).is_err());
         for of_topic in partitions.chunk_by(|one, next| one.topic.at == next.topic.at) {
-            traffic.topics.extend(TopicTraffic::read(of_topic, usage, names));
+            traffic.named_topics.extend(resolve_topic(&of_topic[0].topic, names));
+            traffic
+                .topics
+                .extend(TopicTraffic::read(of_topic, usage, &fetch_offset_of, names));
         }
         traffic
     }
@@ -155,9 +162,27 @@ fn count_errors(response: &ResponseErrors, names: &NameTable) -> Vec<CountedErro
     distinct.values().copied().collect()
 }
 
+/// The topics of a full Fetch request. An incremental one is not read: its responses name the topics of its session.
+fn topics_of_full_fetch(request: &StructView, names: &NameTable) -> SmallVec<[Name; 2]> {
+    const SESSION_EPOCH: u16 = FETCH_REQUEST.ord("SessionEpoch");
+    if request.int(SESSION_EPOCH).is_some_and(|epoch| epoch > 0) {
+        return SmallVec::new();
+    }
+    let partitions = read_partitions(FETCH_REQUEST.id, request);
+    let by_topic = partitions.chunk_by(|one, next| one.topic.at == next.topic.at);
+    by_topic
+        .filter_map(|of_topic| resolve_topic(&of_topic[0].topic, names))
+        .collect()
+}
+
 impl TopicTraffic {
     /// Adds up the partitions of one topic. Returns `None` if they have neither records nor errors.
-    fn read(partitions: &[PartitionEntry], usage: TopicUse, names: &NameTable) -> Option<TopicTraffic> {
+    fn read(
+        partitions: &[PartitionEntry],
+        usage: TopicUse,
+        fetch_offset_of: impl Fn(&PartitionEntry) -> Option<i64>,
+        names: &NameTable,
+    ) -> Option<TopicTraffic> {
         let id_or_name = partitions.first()?.topic;
         let topic = resolve_topic(&id_or_name, names);
         let is_unresolved = topic.is_some_and(|name| name.kind() == NameKind::Id);
@@ -177,7 +202,12 @@ impl TopicTraffic {
                 traffic.failed_partitions.push(partition.key());
             }
             traffic.bytes = traffic.bytes.saturating_add(partition.size);
-            traffic.records = traffic.records.saturating_add(partition.record_count());
+            let records = match usage {
+                TopicUse::Produce => partition.record_count(),
+                TopicUse::Consume if partition.size == 0 => 0,
+                TopicUse::Consume => partition.consumed_count(fetch_offset_of(partition)),
+            };
+            traffic.records = traffic.records.saturating_add(records);
             traffic.batch_checksums.extend(batch_checksums(partition.batches()));
         }
         if traffic.bytes == 0 && traffic.failed_partitions.is_empty() {

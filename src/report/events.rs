@@ -19,6 +19,7 @@ use crate::diagnosis::sentence::{Sentence, say};
 use crate::facts::errors::TopicPartition;
 use crate::state::changes::{BrokerChange, Change, ChangeId};
 use crate::state::occurrences::Occurrences;
+use crate::thresholds::STALE;
 use crate::util::name::RedactableText;
 use crate::util::pdu::{FindingId, FrameRef, PduId};
 use crate::util::time::Timestamp;
@@ -117,6 +118,8 @@ type LatestConnectionEvents = HashMap<(&'static str, EventKey), EventKey>;
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
     events: Rows<EventKey, PendingEvent, MAX_EVENTS>,
+    /// The events that the current PDU has counted for. Its partitions may all have the same finding.
+    counted_in_pdu: HashSet<EventKey>,
     last_serial: u64,
 }
 
@@ -129,6 +132,7 @@ impl EventLog {
 
         let mut rejection_reason = None;
         let mut listed = Vec::new();
+        self.counted_in_pdu.clear();
         for (id, change) in analysis.state.changes.caused_by(pdu.id) {
             if let Change::RegistrationRejected { .. } = change {
                 rejection_reason = findings.iter().find(|finding| finding.is_reason());
@@ -205,6 +209,9 @@ impl EventLog {
         } else {
             EventKey::for_finding(logged)
         };
+        if !self.counted_in_pdu.insert(key) {
+            return;
+        }
         let event = self.record(key, EventSource::Finding(finding), frame);
         let is_source_evicted = matches!(event.source, EventSource::Finding(first) if log.get(first).is_none());
         if is_source_evicted {
@@ -352,6 +359,10 @@ fn render_text(source: EventSource, time: Timestamp, analysis: &Analysis) -> Opt
 fn describe_recovery(errors: &LoggedFinding, time: Timestamp) -> Option<Sentence> {
     let client = errors.occasion.component.client()?;
     let TopicPartition { topic, partition } = errors.occasion.involved.target?;
+    // After a long pause, the capture does not show when the client could first have used it.
+    if time - errors.occurrences.last.time > STALE {
+        return None;
+    }
     let what = match partition {
         Some(partition) => say!("partition {topic}-{partition}", topic, partition = i64::from(partition)),
         None => say!("topic {topic}", topic),

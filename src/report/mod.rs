@@ -22,7 +22,7 @@ pub mod text;
 pub mod timeline;
 pub(crate) mod updates;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, io};
 
 use self::entry::{Entry, EntryBuilder, EntryRoom, MAX_ENTRIES, MAX_ENTRIES_SHOWN};
@@ -125,9 +125,9 @@ pub struct CaptureSummary {
     pub records_consumed: u64,
     /// The number of voters in the controller quorum, or else of the controllers that were seen.
     pub controllers: usize,
-    /// The number of brokers that register, send heartbeats, or are in the metadata log.
+    /// The number of brokers in their table, which has those that register or send heartbeats.
     pub brokers: usize,
-    /// The number of clients. This includes brokers and controllers, which are clients of each other.
+    /// The number of clients in their table, without brokers and controllers.
     pub clients: usize,
     /// The number of groups.
     pub groups: usize,
@@ -198,7 +198,7 @@ impl Report {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             verdict,
             masked: false,
-            capture: CaptureSummary::new(&analysis.state, selection),
+            capture: CaptureSummary::new(&analysis.state, selection, &tables, &rows_omitted),
             problems,
             warnings,
             resolved,
@@ -303,7 +303,21 @@ fn entries_and_timeline(
 }
 
 impl CaptureSummary {
-    fn new(state: &State, selection: &Selection) -> CaptureSummary {
+    /// Counts the participants in the `tables`, so that both have the same numbers.
+    fn new(
+        state: &State,
+        selection: &Selection,
+        tables: &BTreeMap<String, Vec<Cells>>,
+        rows_omitted: &BTreeMap<String, u64>,
+    ) -> CaptureSummary {
+        let rows = |table: &str| tables.get(table).into_iter().flatten();
+        let omitted = |table: &str| rows_omitted.get(table).map_or(0, |count| *count as usize);
+        let applications = rows("clients").filter(|client| !overview::is_node(client));
+        // Each process of a broker has a row.
+        let mut brokers = BTreeSet::new();
+        for process in rows("brokers") {
+            brokers.insert(["broker", "cluster"].map(|key| process.get(key).map(ToString::to_string)));
+        }
         let Coverage { start, frames, .. } = state.coverage;
         CaptureSummary {
             start: if frames > 0 { Some(start) } else { None },
@@ -314,9 +328,9 @@ impl CaptureSummary {
             records_produced: selection.records_produced,
             records_consumed: selection.records_consumed,
             controllers: state.count_controllers(),
-            brokers: state.count_brokers(),
-            clients: state.clients.all.len(),
-            groups: state.groups.len(),
+            brokers: brokers.len(),
+            clients: applications.count() + omitted("clients"),
+            groups: rows("groups").count() + omitted("groups"),
         }
     }
 }

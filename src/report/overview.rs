@@ -29,8 +29,6 @@ struct Excerpt {
     rank: &'static str,
     /// Whether a row tells nothing unless it has a status.
     is_routine: RowTest,
-    /// Whether a row without a status is only shown if no other row is.
-    is_filler: RowTest,
 }
 
 impl Excerpt {
@@ -42,7 +40,6 @@ impl Excerpt {
             unless_zero: &[],
             rank,
             is_routine: |_| false,
-            is_filler: |_| false,
         }
     }
 
@@ -53,11 +50,6 @@ impl Excerpt {
 
     const fn only_if(mut self, conditions: &'static [(&'static str, RowTest)]) -> Excerpt {
         self.conditions = conditions;
-        self
-    }
-
-    const fn filled_with(mut self, is_filler: RowTest) -> Excerpt {
-        self.is_filler = is_filler;
         self
     }
 
@@ -74,9 +66,10 @@ const EXCERPTS: [Excerpt; 14] = [
         .without(is_node),
     Excerpt::new("errors", "Responses", &[
         "Client", "Status", "API", "Error", "Resource", "Responses", "First", "Last", "Server", "Message",
-    ]),
+    ])
+    .without(is_first_epoch_error),
     Excerpt::new("producers", "Sent", &[
-        "Client", "Status", "Topic", "Sent", "Acknowledged", "Failed", "Sent again", "Acks", "Queue time", "Latency", "Last",
+        "Client", "Status", "Topic", "Sent", "Acknowledged", "Failed", "Sent again", "Acks", "Record age", "Latency", "Last",
         "Pause", "Records/request",
     ])
     .unless_zero(&["Failed", "Sent again"]),
@@ -90,7 +83,7 @@ const EXCERPTS: [Excerpt; 14] = [
         "Group", "Status", "State", "Protocol", "Assignor", "Generation", "Members", "Rebalances", "Lag",
     ]),
     Excerpt::new("members", "Last", &[
-        "Group", "Client", "Status", "State", "First", "Last", "Subscription", "Assignment", "Max poll interval",
+        "Group", "Client", "Status", "State", "First", "Last", "Subscription", "Assignment", "Rebalance timeout",
     ]),
     Excerpt::new("offsets", "Lag", &[
         "Group", "Status", "Partition", "Owner", "Committed", "Last advance", "Position", "Log end", "Lag", "Last fetch",
@@ -102,8 +95,7 @@ const EXCERPTS: [Excerpt; 14] = [
     ])
     .unless_zero(&["Under-replicated", "Offline", "Bytes produced"])
     .only_if(&[("Last metadata", lacks_replicas)])
-    .without(|topic| is_internal(topic) && is_unused(topic))
-    .filled_with(is_unused),
+    .without(is_unused),
     Excerpt::new("brokers", "Last seen", &[
         "Broker", "Status", "Address", "Source", "State", "Last seen", "Heartbeats", "Longest gap", "Metadata offset", "Attempts",
         "Cluster",
@@ -122,13 +114,15 @@ const EXCERPTS: [Excerpt; 14] = [
 ];
 
 /// Whether a client is a broker or a controller. Those have tables of their own.
-fn is_node(client: &Cells) -> bool {
+pub(super) fn is_node(client: &Cells) -> bool {
     client.get("role").is_some_and(|role| *role == "cluster")
 }
 
-/// Whether a topic is one of Kafka's own.
-fn is_internal(topic: &Cells) -> bool {
-    matches!(topic.get("topic"), Some(Cell::Text(name)) if name.starts_with("__"))
+/// Whether an error only tells a node that has just started which epoch the quorum is in.
+fn is_first_epoch_error(error: &Cells) -> bool {
+    let is_fenced = error.get("error").is_some_and(|name| *name == "FENCED_LEADER_EPOCH");
+    let is_of_log = matches!(error.get("resource"), Some(Cell::Text(name)) if name.starts_with("__cluster_metadata"));
+    is_fenced && is_of_log && number_in(error, "responses") == 1
 }
 
 /// Whether a topic is only listed in Metadata responses, and has all its replicas.
@@ -206,10 +200,6 @@ impl Excerpt {
         let rank = json_key(self.rank);
         let is_telling = |row: &Cells| status_of(row) != Status::Ok || !(self.is_routine)(row);
         let mut rows: Vec<(usize, &Cells)> = all.iter().enumerate().filter(|(_, row)| is_telling(row)).collect();
-        let is_filler = |row: &Cells| status_of(row) == Status::Ok && (self.is_filler)(row);
-        if !rows.iter().all(|(_, row)| is_filler(row)) {
-            rows.retain(|(_, row)| !is_filler(row));
-        }
         rows.sort_by_cached_key(|(_, row)| (status_of(row), Reverse(number_in(row, &rank))));
         rows.truncate(MAX_OVERVIEW_ROWS);
         rows.sort_by_key(|(index, row)| (status_of(row), *index));

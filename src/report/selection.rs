@@ -11,6 +11,7 @@ use crate::diagnosis::log::Site;
 use crate::diagnosis::problems::JudgedCapture;
 use crate::facts::client::ClientKey;
 use crate::facts::group::is_member_api;
+use crate::facts::partitions::PartitionEntry;
 use crate::facts::traffic::{MessageTraffic, TopicUse};
 use crate::net::pdus::{ForwardedHeader, PduKind};
 use crate::schema::Direction;
@@ -217,16 +218,29 @@ fn read_traffic(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Opt
             &body,
             is_complete,
             &[],
+            |_| None,
             &state.names,
         ));
     }
-    let dropped = state.pdus.dropped_partitions(summary.id?);
-    let mut traffic = MessageTraffic::read(summary.body?, &body, is_complete, dropped, &state.names);
+    let id = summary.id?;
+    let dropped = state.pdus.dropped_partitions(id);
+    let fetch_offset_of = |entry: &PartitionEntry| state.lags.fetch_offset(id, entry.range.at, entry.offset);
+    let mut traffic = MessageTraffic::read(
+        summary.body?,
+        &body,
+        is_complete,
+        dropped,
+        fetch_offset_of,
+        &state.names,
+    );
     if !summary.has_credible_throttle(tape, state.connection(pdu.connection)) {
         traffic.throttle = TimeDelta::ZERO;
     }
     let has_failed = traffic.topics.iter().any(|topic| !topic.failed_partitions.is_empty());
-    if let (Some(request), true) = (summary.request, has_failed) {
+    // A producer that has closed its connection does not learn the result.
+    let connection = state.connection(pdu.connection);
+    let is_too_late = connection.is_closed() && pdu.frame.frame > connection.close_frame;
+    if let (Some(request), true) = (summary.request, has_failed && !is_too_late) {
         state.appends.count_rejected(request, &mut traffic.topics);
     }
     Some(traffic)

@@ -140,10 +140,7 @@ impl Tap {
     pub fn sections(&mut self, analysis: &Analysis) -> Vec<TableSection> {
         self.count_suspects(analysis);
         let [table] = &mut self.tables[..] else {
-            // The window for the report has no overview, because each table has a window of its own.
-            let report = Report::new(analysis, &self.selection, &mut [], None);
-            let events = self.events.get_or_insert_default().events(analysis, &self.selection);
-            return diagnosis_table::sections(report.with_events(events));
+            return diagnosis_table::sections(self.report(analysis));
         };
         let judged = self.selection.judge(analysis);
         let diagnosis = Diagnosis::new(&judged, &analysis.state);

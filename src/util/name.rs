@@ -298,6 +298,12 @@ impl NameTable {
             Some(bytes) if name.kind() == NameKind::Client && bytes.len() > MAX_LENGTH => {
                 out.write_name(name.kind(), |text| write_both_ends(bytes, text));
             }
+            // A space at an end would be invisible.
+            Some(bytes) if name.kind() == NameKind::Topic && (bytes.starts_with(b" ") || bytes.ends_with(b" ")) => {
+                out.text().push('"');
+                out.write_name(name.kind(), |text| write_text(bytes, text));
+                out.text().push('"');
+            }
             Some(bytes) => out.write_name(name.kind(), |text| write_text(bytes, text)),
             None => out.text().push_str("(unknown)"),
         });

@@ -309,13 +309,14 @@ fn deliveries_are_accounted_for() {
         let report = report_of_case(name);
         columns.map(|column| report.tables[table][0][column].to_string())
     };
+    // The responses to the 18 records came after the producer had closed its connection.
     assert_eq!(
         numbers(
             "symptom-retry-duplicates",
             "produced",
             ["sent", "acknowledged", "sent_again"]
         ),
-        ["154", "154", "18"]
+        ["154", "136", "18"]
     );
     let [_, again, aborted] = numbers(
         "symptom-reads-aborted",

@@ -302,7 +302,7 @@ const REPORTED: [(&str, ReportSection, &str, &str); 22] = [
         "poison-pill",
         Problems,
         "group_stuck",
-        "offset 3 of pill-0, while 64 records wait",
+        "offset 3 of pill-0, while at least 64 records wait",
     ),
     (
         "unknown-magic-byte",

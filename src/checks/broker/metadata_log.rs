@@ -24,18 +24,16 @@ pub(super) fn on_records(context: &Context, out: &mut Recorder) {
     another_process(context, out);
 }
 
-/// The records with new information.
+/// The records that were written during the capture, and were not fetched before.
 fn news<'a>(context: &Context<'a>) -> impl Iterator<Item = &'a LogEntry> {
     let progress = context
         .state
         .log(context.state.cluster_of_log(context.connection))
         .map(|log| log.progress)
         .unwrap_or_default();
-    let connection = context.connection;
-    context
-        .log
-        .iter()
-        .filter(move |entry| progress.is_new(entry, connection))
+    let Context { facts, state, .. } = *context;
+    let entries = facts.log.iter();
+    entries.filter(move |entry| progress.is_new(entry, facts.connection) && !state.is_replayed(entry, facts))
 }
 
 /// The controller that wrote a record: the leader of its epoch, if that is known.

@@ -209,10 +209,18 @@ impl Progress<'_> {
 
     /// `Group billing is stuck at offset 3 of orders-0, while 64 records wait`.
     fn describe(&self, client: ClientKey, offset: i64, is_uncertain: bool) -> Sentence {
+        // The log may have grown since the consumer last fetched.
+        let last = self.state.consumed.get(&(client, self.target)).and_then(|it| it.last);
+        let is_old = last.is_some_and(|last| self.state.now - last.response.time > STALE);
+        let at_least = if is_old { "at least " } else { "" };
         let backlog = match self.end_for(client).map_or(0, |end| end.saturating_sub(offset)) {
             ..=0 => None,
             1 => Some(say!(", while a record waits")),
-            records => Some(say!(", while {records} records wait", records = measured(records))),
+            records => Some(say!(
+                ", while {at_least}{records} records wait",
+                at_least,
+                records = measured(records)
+            )),
         };
         say!(
             "Group {group} {is} at {place}{backlog}",

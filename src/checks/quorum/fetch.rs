@@ -85,7 +85,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) -> bool {
         None
     };
     let text = say!(
-        "{who} got {error} instead of the metadata log {often}",
+        "{who} got an error instead of the metadata log {often}, the last time {error}",
         who = say!("Node {id}", id = node),
         error = Argument::Error(error),
         often = Extent::HowOften

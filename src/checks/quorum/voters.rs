@@ -13,8 +13,8 @@ use crate::state::cluster::quorum::ControllerRegistrations;
 use crate::state::cluster::raft::MANY_REGISTRATION_ATTEMPTS;
 
 rules! {
-    event VOTER_ADDED = "voter_added", Note, Response, "Voter was added";
-    event VOTER_REMOVED = "voter_removed", Note, Response, "Voter was removed";
+    lint VOTER_ADDED = "voter_added", Note, Response, "Voter was added";
+    lint VOTER_REMOVED = "voter_removed", Note, Response, "Voter was removed";
     lint VOTER_UPDATED = "voter_updated", Chat, Response, "Voter was updated";
     symptom CONTROLLER_UNREGISTERED = "controller_unregistered", Warn, Sequence,
         "Controller cannot register", observation, can_end;

@@ -126,9 +126,6 @@ pub(super) fn no_member(context: &Context, error: &ResponseError) -> Option<Find
     )
 }
 
-/// The number of members among which the one with the same instance id is searched: those that were heard last.
-const SEARCHED: usize = 1000;
-
 /// The cause for a static member that another one has replaced.
 pub(super) fn instance_id_twice(context: &Context, error: &ResponseError) -> Option<Finding> {
     if !DUPLICATE_INSTANCE_ERRORS.contains(&error.code) {
@@ -137,14 +134,9 @@ pub(super) fn instance_id_twice(context: &Context, error: &ResponseError) -> Opt
     let asked = context.request_info.group_request()?;
     let instance = asked.instance_id?;
     // The other one has just joined.
-    let members = context
-        .state
-        .groups
-        .get(&asked.group)
-        .into_iter()
-        .flat_map(|group| group.members.all().iter().rev().take(SEARCHED));
-    let others = members.filter(|(id, other)| Some(*id) != asked.member && other.instance_id == Some(instance));
-    let other = others.map(|(_, other)| other).max_by_key(|other| other.first_request);
+    let group = context.state.groups.get(&asked.group);
+    let other = group.and_then(|group| group.members.static_member(instance, asked.member));
+    let other = other.map(|(_, other)| other);
     let both = match (context.client.id, other.and_then(|other| other.client.id)) {
         (Some(one), Some(other)) if one != other => {
             say!(

@@ -213,7 +213,15 @@ fn on_successes(context: &Context, out: &mut Recorder) {
         return;
     }
 
-    let is_over = |failure: &Failure| failure.is_in_scope(context.user);
+    // A node that logs in to itself uses one password for both ends, which says nothing about other servers.
+    let is_own_login = context.is_local && matches!(context.content, MessageContent::Sasl(_));
+    let is_elsewhere = |failure: &Failure| {
+        failure
+            .involved
+            .server
+            .is_some_and(|server| server.host != context.server.host)
+    };
+    let is_over = |failure: &Failure| failure.is_in_scope(context.user) && !(is_own_login && is_elsewhere(failure));
     // After a SASL challenge, the authentication may still fail.
     let is_challenge = matches!(
         context.content,

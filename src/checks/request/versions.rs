@@ -16,7 +16,7 @@ use crate::state::State;
 
 rules! {
     note API_VERSIONS_UNSUPPORTED = "api_versions_unsupported", Note, Response,
-        "ApiVersions version is not supported by the server", can_end;
+        "ApiVersions version is not supported by the server", can_end, no_event;
     cause API_VERSIONS_FAILED = "api_versions_failed", Error, Response,
         "ApiVersions request was rejected", repeats_error;
     note CLIENT_BLOCKS_UPGRADE = "client_blocks_upgrade",

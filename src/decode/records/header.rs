@@ -28,6 +28,8 @@ pub(crate) struct BatchHeader<'a> {
     attributes: u16,
     /// All bytes of the batch; `None` unless the magic is 2.
     bytes: Option<&'a [u8]>,
+    /// The captured bytes of the batch, in any format.
+    pub(super) captured: &'a [u8],
 }
 
 /// Iterates over the headers of the complete batches at the start of `bytes`.
@@ -48,6 +50,7 @@ impl<'a> BatchHeader<'a> {
                 is_transactional: false,
                 attributes: 0,
                 bytes: None,
+                captured: batch,
             });
         }
 
@@ -60,6 +63,7 @@ impl<'a> BatchHeader<'a> {
             is_transactional: i64::from(attributes) & TRANSACTIONAL_BIT != 0,
             attributes,
             bytes: Some(batch),
+            captured: batch,
         })
     }
 
@@ -254,37 +258,6 @@ impl CompressedBatch {
             _ => None,
         }
     }
-}
-
-/// Counts the records that an application gets from these batches, according to their headers. `length` is the size of
-/// the batches on the wire. `aborted` has the producer id and the first offset of each aborted transaction.
-///
-/// A batch that the broker has cut off does not count, because the next response repeats it. Nor does one whose header
-/// was not captured. A message of magic 0 or 1 counts as one record, even if it wraps compressed messages.
-pub(crate) fn count_records(bytes: &[u8], length: u32, mut aborted: BTreeSet<(i64, i64)>) -> u32 {
-    let mut at = 0;
-    let mut total = 0_u32;
-    while let Some(size) = bytes.get(at..).and_then(batch_size) {
-        if at + size > length as usize {
-            break;
-        }
-        let count = count_batch(&bytes[at..], &mut aborted).unwrap_or(0);
-        total = total.saturating_add(count);
-        at += size;
-    }
-    total
-}
-
-/// Counts the records that an application gets from one batch. Returns `None` if the header is incomplete or the count
-/// is negative.
-fn count_batch(batch: &[u8], aborted: &mut BTreeSet<(i64, i64)>) -> Option<u32> {
-    if *batch.get(MAGIC_AT)? < 2 {
-        return Some(1);
-    }
-    let count = u32::try_from(i32::from_be_bytes(bytes_at(batch, RECORD_COUNT_AT)?)).ok()?;
-    let header = BatchHeader::parse(batch)?;
-    let is_skipped = header.is_aborted(aborted) || header.is_control;
-    Some(if is_skipped { 0 } else { count })
 }
 
 /// Iterates over the checksums of the complete batches of magic 2. A checksum does not cover the offset, so a consumer

@@ -13,6 +13,7 @@ mod check;
 mod compressed;
 mod control;
 mod coordinator;
+mod count;
 mod cursor;
 mod decoder;
 mod fields;
@@ -28,6 +29,7 @@ pub(crate) use self::check::RecordSample;
 #[cfg(feature = "plugin")]
 pub(crate) use self::control::CONTROL_VALUES;
 pub(super) use self::coordinator::recognize_topic;
+pub(crate) use self::count::{ALL_OFFSETS, count_records};
 pub(crate) use self::cursor::{BatchError, RawRecord, RecordCursor, RecordTime};
 pub(super) use self::decoder::BatchDecoder;
 pub(crate) use self::decoder::BatchOrigin;
@@ -36,9 +38,7 @@ pub(crate) use self::fields::{
     RECORD_KEY, RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_VALUE, SET_KEY,
 };
 pub use self::fields::{RECORD_BATCH, SET_VALUE};
-pub(crate) use self::header::{
-    BatchHeader, CompressedBatch, batch_checksums, batch_headers, count_records, has_wrong_checksum,
-};
+pub(crate) use self::header::{BatchHeader, CompressedBatch, batch_checksums, batch_headers, has_wrong_checksum};
 pub(crate) use self::layout::{batch_size, may_start_batch};
 pub(super) use self::offsets::RecordOffsets;
 pub(crate) use self::tally::{OffsetRange, RecordTally};

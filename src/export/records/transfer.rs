@@ -214,12 +214,7 @@ impl RecordMessage<'_> {
                 aborted: entry.aborted_transactions(),
             };
         }
-        let mut ranges: Vec<Range<i64>> = entry
-            .acquired_records()
-            .map(|range| range.first_offset..range.first_offset.saturating_add_unsigned(range.count))
-            .collect();
-        ranges.sort_unstable_by_key(|range| range.start);
-        Delivery::Acquired(ranges)
+        Delivery::Acquired(entry.acquired_offsets())
     }
 }
 

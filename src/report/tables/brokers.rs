@@ -35,6 +35,8 @@ pub(crate) struct BrokerRow {
     logged: Option<FrameRef>,
     unfenced: Option<FrameRef>,
     last_request_at: Option<Timestamp>,
+    /// Whether the controller has granted its shutdown.
+    has_shut_down: bool,
     /// The offset in the metadata log that its last heartbeat reports.
     metadata_offset: Option<i64>,
     heartbeats: u32,
@@ -90,6 +92,7 @@ impl BrokerRow {
             logged: None,
             unfenced: None,
             last_request_at: None,
+            has_shut_down: false,
             metadata_offset: None,
             heartbeats: 0,
             last_heartbeat: None,
@@ -119,7 +122,7 @@ impl BrokerRow {
             ProcessStatus::SessionEnded(_, SessionEnd::FencedInLog(_)) => {
                 out.text.push_str(BrokerStatus::Fenced.name());
             }
-            ProcessStatus::SessionEnded(_, SessionEnd::TimedOut(_)) => out.text.push_str(BrokerStatus::Gone.name()),
+            ProcessStatus::SessionEnded(_, SessionEnd::TimedOut(_)) => out.text.push_str("no heartbeats"),
             ProcessStatus::NoController(response) => {
                 let frame = analysis.state.pdus.frame(response).unwrap_or_default();
                 let _ = write!(out.text, "unknown since frame {frame}");
@@ -150,6 +153,10 @@ impl BrokerRow {
 
     /// Counts a request of the process, or the response to it.
     fn count(&mut self, pdu: &TappedPdu) {
+        // A new process fetches the metadata log before it registers, which is when it can be told from this one.
+        if self.has_shut_down && !pdu.is_request_of(HEARTBEAT.key) {
+            return;
+        }
         if pdu.direction == Direction::Request {
             self.last_request_at = Some(pdu.frame_ref.time);
         }
@@ -186,6 +193,7 @@ impl BrokerTable {
     fn count_change(&mut self, change: Change, process: Option<ProcessId>, at: FrameRef) {
         let Some(row) = self.row(process) else { return };
         match change {
+            Change::Broker(_, BrokerChange::ShutdownGranted) => row.has_shut_down = true,
             Change::RegistrationAccepted(_) => row.accepted = Some(at),
             Change::Broker(_, BrokerChange::RegisteredInLog { .. }) => row.logged = Some(at),
             Change::Broker(_, BrokerChange::Unfenced | BrokerChange::FencingInLog { is_fenced: false, .. }) => {

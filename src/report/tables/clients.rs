@@ -328,6 +328,16 @@ impl ClientRow {
         self.identity.with(analysis.state.connection(self.connection))
     }
 
+    /// Whether the row only has successful logins. Java clients send these without their client id.
+    fn is_login_of_others(&self, analysis: &Analysis) -> bool {
+        let has_regular_request = self.apis.iter().any(|usage| is_regular_api(usage.api.request.key));
+        let is_anonymous = self
+            .client
+            .id
+            .is_none_or(|id| analysis.state.names.bytes(id).is_empty());
+        is_anonymous && !has_regular_request && self.errors == Some(0) && self.identity(analysis).is_complete
+    }
+
     fn write_producer(&self, out: &mut RedactableText, write: fn(&ProducerProfile, &mut RedactableText)) {
         if let Some(producer) = &self.producer {
             write(producer, out);
@@ -431,6 +441,8 @@ impl Table for ClientTable {
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
-        vec![self.clients.section(context)]
+        let rows = self.clients.iter().map(|(_, row)| row);
+        let clients = rows.filter(|row| !row.is_login_of_others(context.analysis));
+        vec![context.section::<ClientRow>(clients, self.clients.omitted())]
     }
 }

@@ -1,6 +1,6 @@
 //! The consumers table: what each consumer has fetched, by topic and by partition.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::counters::{ClientTimes, TopicCounters, TopicsByClient, latest_name, sum_of};
 use super::replication::ReaderPosition;
@@ -13,26 +13,52 @@ use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchConfig;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, count, observed, optional_seconds, optional_timestamp,
-    status, text, to_total, total, write_client, write_client_filter, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, observed, optional_seconds, optional_timestamp, status, text,
+    to_total, total, write_client, write_client_filter, write_name,
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
 use crate::state::partition::reader_account::ReaderAccount;
 use crate::util::name::Name;
+use crate::util::pdu::ConnectionId;
 use crate::util::pdu::Direction;
 use crate::util::time::Timestamp;
 
-/// The counters of a consumer for all its topics. One request may fetch several of them.
+/// The maximum number of connections whose fetches are counted.
+const MAX_CONNECTIONS: usize = 20_000;
+
+/// The counters of the Fetch requests on one connection, or on several. One request may fetch several topics.
 #[derive(Clone, Copy, Debug, Default)]
-struct Consumer {
-    /// The settings in the last Fetch request. A share consumer has none.
-    config: Option<FetchConfig>,
+struct Fetches {
+    /// The time and the settings of the last request. A share consumer has no settings.
+    last_request: Option<(Timestamp, Option<FetchConfig>)>,
     /// The number of responses.
-    fetches: u32,
-    last_request_at: Option<Timestamp>,
+    responses: u32,
     /// The pauses are those after responses with records.
     times: ClientTimes,
+}
+
+impl Fetches {
+    fn merge(&mut self, other: &Fetches) {
+        let time_of = |fetches: &Fetches| fetches.last_request.map(|(time, _)| time);
+        if time_of(other) > time_of(self) {
+            self.last_request = other.last_request;
+        }
+        self.responses = self.responses.saturating_add(other.responses);
+        self.times.merge(&other.times);
+    }
+
+    fn config(&self) -> Option<FetchConfig> {
+        self.last_request.and_then(|(_, config)| config)
+    }
+}
+
+/// The fetches of a connection. In a fetch session, most messages do not name the topics that they are about (KIP-227).
+#[derive(Debug, Default)]
+struct FetchingConnection {
+    fetches: Fetches,
+    /// The topics that any message has named.
+    topics: BTreeSet<Name>,
 }
 
 /// The counts of delivered records. A count is `None` if it is unknown.
@@ -64,7 +90,8 @@ struct ConsumerRow {
     partitions: Option<usize>,
     /// The number of records that the consumer has yet to fetch.
     unfetched: Option<i64>,
-    consumer: Consumer,
+    /// The fetches on the connections that carry the topic. `None` if there are too many connections.
+    fetches: Option<Fetches>,
 }
 
 impl Row for ConsumerRow {
@@ -85,19 +112,21 @@ impl Row for ConsumerRow {
         total("Aborted", |row, _| row.deliveries.aborted),
         total("Unfetched", |row, _| row.unfetched),
         observed("Bytes", |row| to_total(row.received.bytes)),
-        count("Fetches", |row| row.consumer.fetches),
+        total("Fetches", |row, _| to_total(row.fetches?.responses)),
         observed("With records", |row| to_total(row.received.messages)),
-        optional_seconds("Latency", |row| row.consumer.times.latency.mean()),
-        optional_seconds("Pause", |row| row.consumer.times.pause.mean()),
+        optional_seconds("Latency", |row| row.fetches?.times.latency.mean()),
+        optional_seconds("Pause", |row| row.fetches?.times.pause.mean()),
         optional_timestamp("Last record", |row| Some(row.received.period?.last)),
-        optional_timestamp("Last fetch", |row| row.consumer.last_request_at),
-        text("Isolation", |row, _, out| match row.consumer.config {
-            Some(config) if config.is_read_committed => out.text.push_str("read_committed"),
-            Some(_) => out.text.push_str("read_uncommitted"),
-            None => {}
+        optional_timestamp("Last fetch", |row| row.fetches?.last_request.map(|(time, _)| time)),
+        text("Isolation", |row, _, out| {
+            match row.fetches.and_then(|fetches| fetches.config()) {
+                Some(config) if config.is_read_committed => out.text.push_str("read_committed"),
+                Some(_) => out.text.push_str("read_uncommitted"),
+                None => {}
+            }
         }),
-        total("Min bytes", |row, _| to_total(row.consumer.config?.min_bytes)),
-        optional_seconds("Max wait", |row| Some(row.consumer.config?.max_wait)),
+        total("Min bytes", |row, _| to_total(row.fetches?.config()?.min_bytes)),
+        optional_seconds("Max wait", |row| Some(row.fetches?.config()?.max_wait)),
         text("Filter", |row, analysis, out| {
             write_client_filter(row.client, analysis, out);
         }),
@@ -165,29 +194,49 @@ type TopicAccounts<'a> = Vec<(TopicPartition, &'a ReaderAccount)>;
 /// shown: they are if its last response passes it.
 #[derive(Debug, Default)]
 pub(crate) struct ConsumerTable {
-    consumers: CountedRows<ClientKey, Consumer>,
+    connections: CountedRows<(ClientKey, ConnectionId), FetchingConnection, MAX_CONNECTIONS>,
     topics: TopicsByClient,
 }
 
 impl ConsumerTable {
-    fn row(
-        &self,
+    /// The fetches of each consumer in each topic. Returns none if any connection was not counted.
+    fn fetches_by_topic(&self, analysis: &Analysis) -> BTreeMap<(ClientKey, Name), Fetches> {
+        let mut by_topic = BTreeMap::<_, Fetches>::new();
+        if self.connections.omitted() > 0 {
+            return by_topic;
+        }
+        for ((client, _), connection) in self.connections.iter() {
+            let name_of = |topic: &Name| latest_name(TopicPartition::topic(*topic), analysis).topic;
+            let topics: BTreeSet<Name> = connection.topics.iter().map(name_of).collect();
+            for topic in topics {
+                by_topic.entry((client, topic)).or_default().merge(&connection.fetches);
+            }
+        }
+        by_topic
+    }
+}
+
+impl ConsumerRow {
+    fn new(
         (client, topic): (ClientKey, Name),
         received: TopicCounters,
-        accounts: &[&ReaderAccount],
+        fetches: Option<Fetches>,
+        accounts: &[(TopicPartition, &ReaderAccount)],
         analysis: &Analysis,
     ) -> ConsumerRow {
+        let reader = ReaderId::Consumer(client);
         let lags = accounts
             .iter()
-            .map(|account| ReaderPosition::of(ReaderId::Consumer(client), account, analysis)?.lag);
+            .map(|&(target, account)| ReaderPosition::of((reader, target), account, analysis)?.lag);
+        let of_topic: Vec<_> = accounts.iter().map(|(_, account)| *account).collect();
         ConsumerRow {
             client,
             topic,
             received,
-            deliveries: Deliveries::of(accounts),
+            deliveries: Deliveries::of(&of_topic),
             partitions: Some(accounts.len()).filter(|count| *count > 0),
             unfetched: sum_of(lags),
-            consumer: self.consumers.get(&client).copied().unwrap_or_default(),
+            fetches,
         }
     }
 }
@@ -226,23 +275,24 @@ impl Table for ConsumerTable {
         if !is_fetch || pdu.is_replica {
             return;
         }
-        let Some(consumer) = self.consumers.get_or_insert_with(pdu.client, Consumer::default) else {
-            return;
-        };
-        if pdu.direction == Direction::Request {
-            consumer.last_request_at = Some(pdu.frame_ref.time);
-            if let Some(config) = pdu.traffic.fetch_config {
-                consumer.config = Some(config);
-            }
-            return;
-        }
-
-        consumer.fetches += 1;
-        let has_records = pdu.traffic.topics.iter().any(|traffic| traffic.records > 0);
-        consumer.times.add_response(pdu, has_records);
         for traffic in &pdu.traffic.topics {
             self.topics.add(pdu, traffic);
         }
+        let key = (pdu.client, pdu.connection);
+        let Some(connection) = self.connections.get_or_insert_with(key, FetchingConnection::default) else {
+            return;
+        };
+        connection.topics.extend(&pdu.traffic.named_topics);
+        let fetches = &mut connection.fetches;
+        if pdu.direction == Direction::Request {
+            let config = pdu.traffic.fetch_config.or(fetches.config());
+            fetches.last_request = Some((pdu.frame_ref.time, config));
+            return;
+        }
+
+        fetches.responses += 1;
+        let has_records = pdu.traffic.topics.iter().any(|traffic| traffic.records > 0);
+        fetches.times.add_response(pdu, has_records);
     }
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
@@ -259,15 +309,17 @@ impl Table for ConsumerTable {
                 reader,
                 target,
                 deliveries: Deliveries::of(&[account]),
-                position: ReaderPosition::of(reader, account, analysis),
+                position: ReaderPosition::of((reader, target), account, analysis),
             }));
         }
         by_partition.sort_by_key(|row| (row.reader, row.target));
 
+        let fetches = self.fetches_by_topic(analysis);
         let by_topic = received.into_iter().map(|((client, topic), received)| {
-            let of_topic = accounts.get(&(ReaderId::Consumer(client), topic)).into_iter().flatten();
-            let of_topic: Vec<_> = of_topic.map(|(_, account)| *account).collect();
-            self.row((client, topic), received, &of_topic, analysis)
+            let of_topic = accounts.get(&(ReaderId::Consumer(client), topic));
+            let of_topic = of_topic.map_or(&[][..], Vec::as_slice);
+            let fetches = fetches.get(&(client, topic)).copied();
+            ConsumerRow::new((client, topic), received, fetches, of_topic, analysis)
         });
         vec![
             context.section::<ConsumerRow>(by_topic, self.topics.omitted()),

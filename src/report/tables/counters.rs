@@ -86,6 +86,12 @@ pub(super) struct ClientTimes {
 }
 
 impl ClientTimes {
+    /// Adds the times of other requests.
+    pub(super) fn merge(&mut self, other: &ClientTimes) {
+        self.latency.merge(other.latency);
+        self.pause.merge(other.pause);
+    }
+
     /// Counts a response. `counts_pause` says whether the pause after it is of interest.
     pub(super) fn add_response(&mut self, response: &TappedPdu, counts_pause: bool) {
         if let Some(latency) = response.latency() {

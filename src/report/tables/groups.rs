@@ -15,7 +15,7 @@ use crate::report::rows::{
     write_list, write_name,
 };
 use crate::report::selection::TappedPdu;
-use crate::state::group::ConsumerGroup;
+use crate::state::group::{ConsumerGroup, GroupState};
 use crate::util::name::{Name, RedactableText};
 
 /// A group.
@@ -33,7 +33,7 @@ impl Row for GroupRow {
         text("Group", |row, analysis, out| analysis.state.names.write(row.group, out)),
         status(),
         text("State", |row, analysis, out| {
-            if let Some(group) = row.group(analysis) {
+            if let Some(group) = row.with_known_members(analysis) {
                 out.text.push_str(group.state(analysis.state.now).name());
             }
         }),
@@ -48,7 +48,8 @@ impl Row for GroupRow {
             analysis.state.rebalances.generation(row.group)
         }),
         number("Members", |row, analysis| {
-            let members = row.group(analysis)?.live_members(analysis.state.now).count();
+            let group = row.with_known_members(analysis)?;
+            let members = group.live_members(analysis.state.now).count();
             Some(members.try_into().unwrap_or(i32::MAX))
         }),
         text("Clients", GroupRow::write_clients),
@@ -71,6 +72,16 @@ impl Row for GroupRow {
 impl GroupRow {
     fn group<'a>(&self, analysis: &'a Analysis) -> Option<&'a ConsumerGroup> {
         analysis.state.groups.get(&self.group)
+    }
+
+    /// The group, unless it only looks empty: the coordinator may hold a JoinGroup request for members that were not captured.
+    fn with_known_members<'a>(&self, analysis: &'a Analysis) -> Option<&'a ConsumerGroup> {
+        let group = self.group(analysis)?;
+        let is_joining = group.rebalance.is_some() && !group.has_completed_join;
+        if is_joining && group.state(analysis.state.now) == GroupState::Empty {
+            return None;
+        }
+        Some(group)
     }
 
     fn write_clients(&self, analysis: &Analysis, out: &mut RedactableText) {

@@ -37,7 +37,7 @@ impl Row for MemberRow {
         timestamp("First", |row| row.member.began),
         timestamp("Last", |row| row.member.last_request.time),
         optional_seconds("Session timeout", |row| row.member.timeouts.session),
-        optional_seconds("Max poll interval", |row| row.member.timeouts.max_poll_interval),
+        optional_seconds("Rebalance timeout", |row| row.member.timeouts.max_poll_interval),
         text("Subscription", |row, analysis, out| {
             let topics = row.member.subscription.iter().flat_map(|topics| topics.iter());
             write_list(topics, out, |topic, out| write_name(Some(*topic), analysis, out));

@@ -92,7 +92,8 @@ impl OffsetRow {
         let connection = analysis.state.connection(fetch.connection);
         let fetched_at = connection.last_fetch_of(fetch.key, trend.last.time);
         self.owner = Some(fetch.client);
-        self.position = Some(trend.last.offset);
+        let is_refetching = analysis.state.is_refetching(fetch.client, self.target);
+        self.position = if is_refetching { None } else { Some(trend.last.offset) };
         self.log_end = Some(fetch.high_watermark);
         self.is_log_end_recent = is_recent(fetched_at, fetch.connection, analysis);
         self.fetched_at = Some(fetched_at);

@@ -20,14 +20,22 @@ use crate::state::partition::producer_account::ProducerAccount;
 use crate::util::name::Name;
 use crate::util::pdu::Direction;
 
-/// The counters of a producer for all its topics. One request may carry several of them.
+/// The counters of the requests of a producer that carry one topic.
 #[derive(Clone, Copy, Debug, Default)]
 struct Producer {
     /// The `acks` of the last request.
     acks: Option<i16>,
     /// The age of the first record of each request when it was sent. This compares two clocks, so it may be negative.
-    queue_time: Durations,
+    record_age: Durations,
     times: ClientTimes,
+}
+
+impl Producer {
+    fn merge(&mut self, later: &Producer) {
+        self.acks = later.acks.or(self.acks);
+        self.record_age.merge(later.record_age);
+        self.times.merge(&later.times);
+    }
 }
 
 /// The outcomes of some records. A count is `None` if it is unknown.
@@ -80,7 +88,7 @@ impl Row for ProducerRow {
                 write_acks(acks, out);
             }
         }),
-        optional_seconds("Queue time", |row| row.producer.queue_time.mean()),
+        optional_seconds("Record age", |row| row.producer.record_age.mean()),
         optional_seconds("Latency", |row| row.producer.times.latency.mean()),
         optional_seconds("Max latency", |row| row.producer.times.latency.max),
         optional_seconds("Pause", |row| row.producer.times.pause.mean()),
@@ -125,7 +133,7 @@ impl Row for ProducedPartitionRow {
 /// The table `-z kraft,producers`.
 #[derive(Debug, Default)]
 pub(crate) struct ProducerTable {
-    producers: CountedRows<ClientKey, Producer>,
+    producers: CountedRows<(ClientKey, Name), Producer>,
     topics: TopicsByClient,
 }
 
@@ -137,20 +145,48 @@ impl ProducerTable {
         let Some(settings) = &request.traffic.producer else {
             return;
         };
-        let Some(producer) = self.producers.get_or_insert_with(request.client, Producer::default) else {
-            return;
-        };
-        producer.acks = Some(settings.acks);
-        if let Some(created_at) = settings.first_batch.as_ref().and_then(|batch| batch.created_at) {
-            producer.queue_time.add(request.frame_ref.time - created_at);
+        let mut created_at = settings.first_batch.as_ref().and_then(|batch| batch.created_at);
+        for &topic in &request.traffic.named_topics {
+            let Some(producer) = self
+                .producers
+                .get_or_insert_with((request.client, topic), Producer::default)
+            else {
+                return;
+            };
+            producer.acks = Some(settings.acks);
+            // The first batch belongs to the first topic.
+            if let Some(created_at) = created_at.take() {
+                producer.record_age.add(request.frame_ref.time - created_at);
+            }
         }
+    }
+
+    fn add_response(&mut self, response: &TappedPdu) {
+        for &topic in &response.traffic.named_topics {
+            if let Some(producer) = self
+                .producers
+                .get_or_insert_with((response.client, topic), Producer::default)
+            {
+                producer.times.add_response(response, true);
+            }
+        }
+    }
+
+    /// The counters under the latest name of each topic.
+    fn by_latest_name(&self, analysis: &Analysis) -> HashMap<(ClientKey, Name), Producer> {
+        let mut merged = HashMap::<_, Producer>::default();
+        for ((client, topic), producer) in self.producers.iter() {
+            let topic = latest_name(TopicPartition::topic(topic), analysis).topic;
+            merged.entry((client, topic)).or_default().merge(producer);
+        }
+        merged
     }
 
     /// The row of a producer in a topic, and its rows for the partitions.
     fn rows(
-        &self,
         (client, topic): (ClientKey, Name),
         sent: TopicCounters,
+        producer: Producer,
         accounts: &[(TopicPartition, &ProducerAccount)],
     ) -> (ProducerRow, Vec<ProducedPartitionRow>) {
         // The accounts lack records if some were evicted, and have more if a filter has excluded requests.
@@ -174,7 +210,7 @@ impl ProducerTable {
             sent,
             outcomes: Outcomes::of(&of_topic),
             partitions: Some(partitions.len()).filter(|count| *count > 0),
-            producer: self.producers.get(&client).copied().unwrap_or_default(),
+            producer,
         };
         (row, partitions)
     }
@@ -195,8 +231,8 @@ impl Table for ProducerTable {
         }
         if pdu.direction == Direction::Request {
             self.add_request(pdu);
-        } else if let Some(producer) = self.producers.get_mut(&pdu.client) {
-            producer.times.add_response(pdu, true);
+        } else {
+            self.add_response(pdu);
         }
     }
 
@@ -211,12 +247,14 @@ impl Table for ProducerTable {
                 .push((target, account));
         }
 
+        let producers = self.by_latest_name(analysis);
         let mut by_topic = Vec::new();
         let mut by_partition = Vec::new();
         for (key, sent) in self.topics.by_latest_name(analysis) {
             let mut accounts = accounts.remove(&key).unwrap_or_default();
             accounts.sort_by_key(|(target, _)| *target);
-            let (row, partitions) = self.rows(key, sent, &accounts);
+            let (row, partitions) =
+                ProducerTable::rows(key, sent, producers.get(&key).copied().unwrap_or_default(), &accounts);
             by_topic.push(row);
             by_partition.extend(partitions);
         }

@@ -24,7 +24,7 @@ use crate::util::time::Timestamp;
 pub(super) struct ReaderPosition {
     server: Endpoint,
     /// For a consumer, the offset after the records that it has received. A follower may fail to append them, so for it this
-    /// is the fetch offset. `None` if it was only sent before the capture began.
+    /// is the fetch offset. `None` if it was only sent before the capture began, or if the consumer keeps going back.
     pub(super) next_offset: Option<i64>,
     /// The high watermark in the last response. `None` if that had an error.
     pub(super) end_offset: Option<i64>,
@@ -35,12 +35,17 @@ pub(super) struct ReaderPosition {
 
 impl ReaderPosition {
     /// The position in an account. Returns `None` if the capture lacks a part of the last response.
-    pub(super) fn of(reader: ReaderId, account: &ReaderAccount, analysis: &Analysis) -> Option<ReaderPosition> {
+    pub(super) fn of(
+        (reader, target): (ReaderId, TopicPartition),
+        account: &ReaderAccount,
+        analysis: &Analysis,
+    ) -> Option<ReaderPosition> {
         let cursor = account.cursor?;
         let connection = analysis.state.connection(cursor.connection);
         let fetched_at = connection.last_fetch_of(cursor.key, account.last_response.time);
         let next_offset = match reader {
             ReaderId::Replica(_) => cursor.position,
+            ReaderId::Consumer(client) if analysis.state.is_refetching(client, target) => None,
             _ => cursor.next_offset,
         };
         let lag = match (next_offset, cursor.end_offset) {
@@ -136,7 +141,7 @@ impl Table for ReplicationTable {
         let mut rows = BTreeMap::new();
         for ((reader, target), account) in analysis.state.reader_accounts.iter() {
             let ReaderId::Replica(follower) = reader else { continue };
-            let Some(position) = ReaderPosition::of(reader, account, analysis) else {
+            let Some(position) = ReaderPosition::of((reader, target), account, analysis) else {
                 continue;
             };
             if !context.selection.contains(account.last_response.pdu) {

@@ -15,6 +15,7 @@ use crate::report::rows::{
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
+use crate::state::State;
 use crate::util::name::Endpoint;
 use crate::util::pdu::Direction;
 use crate::util::time::{TimeDelta, Timestamp};
@@ -31,7 +32,7 @@ struct ServerRow {
     requests: u32,
     errors: u32,
     latency: Durations,
-    /// The longest round-trip time of any client.
+    /// The median of the round-trip times of the clients. A single estimate may include a delayed ACK.
     round_trip: Option<TimeDelta>,
     last_response_at: Option<Timestamp>,
 }
@@ -83,8 +84,8 @@ impl ServerRow {
     }
 }
 
-/// The table `-z kraft,servers`. An advertised host name has a row of its own without counts, because the capture does not
-/// tell which IP address it resolves to.
+/// The table `-z kraft,servers`. Advertised host names that share their port have rows of their own without counts,
+/// because the capture does not tell which IP address each one resolves to.
 #[derive(Debug, Default)]
 pub(crate) struct ServerTable {
     servers: CountedRows<Endpoint, ServerRow, MAX_SERVERS>,
@@ -108,6 +109,21 @@ impl ServerTable {
         }
         rows
     }
+}
+
+fn median_round_trips(state: &State) -> HashMap<Endpoint, TimeDelta> {
+    let mut estimates = HashMap::<Endpoint, Vec<TimeDelta>>::default();
+    for (key, breakdown) in state.latency.breakdowns.iter() {
+        if let Some(round_trip) = breakdown.round_trip {
+            estimates.entry(key.server).or_default().push(round_trip);
+        }
+    }
+    let mut medians = HashMap::default();
+    for (server, mut times) in estimates {
+        times.sort_unstable();
+        medians.insert(server, times[(times.len() - 1) / 2]);
+    }
+    medians
 }
 
 impl Table for ServerTable {
@@ -145,26 +161,21 @@ impl Table for ServerTable {
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let state = &context.analysis.state;
-        let mut round_trips = HashMap::<Endpoint, Option<TimeDelta>>::default();
-        for (key, breakdown) in state.latency.breakdowns.iter() {
-            let longest = round_trips.entry(key.server).or_default();
-            *longest = breakdown.round_trip.max(*longest);
-        }
-
+        let round_trips = median_round_trips(state);
         let mut rows = Vec::new();
         let mut listed = HashSet::default();
         let blamed = self.blamed_without_row(context);
         for row in self.servers.iter().map(|(_, row)| row).chain(&blamed) {
             let address = row.address;
             listed.insert(address);
-            let advertised = state
-                .advertised
-                .find(address, &state.names)
-                .filter(|found| found.is_certain);
+            let advertised = state.advertised.find(address, &state.names);
+            // A host name that may be this address gets no second row.
             listed.extend(advertised.map(|found| found.address));
             rows.push(ServerRow {
-                advertised_by: advertised.and_then(|found| found.broker),
-                round_trip: round_trips.get(&address).copied().flatten(),
+                advertised_by: advertised
+                    .filter(|found| found.is_certain)
+                    .and_then(|found| found.broker),
+                round_trip: round_trips.get(&address).copied(),
                 ..*row
             });
         }

@@ -15,7 +15,7 @@ use crate::report::events::Event;
 use crate::report::overview::MAX_OVERVIEW_ROWS;
 use crate::report::tables::layouts;
 use crate::report::updates::ProblemUpdate;
-use crate::report::{CaptureSummary, EVENTS_TABLE, Report, Verdict};
+use crate::report::{CaptureSummary, EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict};
 
 const INDENT: &str = "  ";
 const SENTENCE_ENDS: [char; 2] = ['.', '?'];
@@ -117,6 +117,22 @@ impl Report {
             .flat_map(|list| (0..list.entries.len()).map(move |index| (list, index)))
     }
 
+    /// `67 records produced, 3 consumed`. If the capture lacks packets or parts of them, those are only the least numbers.
+    fn record_counts(&self) -> String {
+        let produced = self.capture.records_produced;
+        let consumed = self.capture.records_consumed;
+        let counts = format!("{} produced, {consumed} consumed", pluralize(produced, "record"));
+        let is_lacking =
+            |entry: &NotRead| [NotReadReason::PacketsMissing, NotReadReason::PacketsCut].contains(&entry.reason);
+        if !self.not_read.iter().any(is_lacking) {
+            counts
+        } else if produced == 0 && consumed == 0 {
+            "an unknown number of records".to_owned()
+        } else {
+            format!("at least {counts}")
+        }
+    }
+
     /// Describes the capture: `Kafka, 2026-12-25 12:04:10 to 12:05:12 UTC: 1 broker, 67 records produced, 3 consumed`.
     /// Returns `None` if it has no frames.
     pub(crate) fn capture_line(&self) -> Option<String> {
@@ -132,9 +148,8 @@ impl Report {
         let counts = if capture.messages == 0 {
             pluralize(capture.frames.into(), "frame")
         } else {
-            let produced = pluralize(capture.records_produced, "record");
             let mut counts = participants(capture);
-            counts.push(format!("{produced} produced, {} consumed", capture.records_consumed));
+            counts.push(self.record_counts());
             counts.join(", ")
         };
         Some(format!("{subject}, {start} to {end} UTC: {counts}"))
@@ -547,13 +562,10 @@ pub(crate) const fn verdict_text(verdict: Verdict) -> Option<&'static str> {
 /// The counts of the participants: `3 controllers`, `2 brokers`. A count of 0 is left out, because a capture at a
 /// client does not show how many brokers there are.
 pub(crate) fn participants(capture: &CaptureSummary) -> Vec<String> {
-    // Brokers and controllers are clients of each other, so with them the number of clients would mislead.
-    let has_nodes = capture.controllers > 0 || capture.brokers > 0;
-    let clients = if has_nodes { 0 } else { capture.clients };
     let counts = [
         (capture.controllers, "controller"),
         (capture.brokers, "broker"),
-        (clients, "client"),
+        (capture.clients, "client"),
         (capture.groups, "group"),
     ];
     counts

@@ -344,7 +344,8 @@ impl NodeState {
         Some(progress.high_watermark?.saturating_sub(progress.offset).max(0))
     }
 
-    fn raise_epoch(&mut self, epoch: i32) {
+    /// Records that the node knows this epoch.
+    pub(super) fn raise_epoch(&mut self, epoch: i32) {
         self.epoch = self.epoch.max(epoch);
     }
 

@@ -226,14 +226,6 @@ impl State {
         !process.is_only_known_by_fetch() || !(is_in_quorum || self.is_identified(process.broker))
     }
 
-    /// The number of broker ids that register, send heartbeats, or are in the metadata log.
-    pub(crate) fn count_brokers(&self) -> usize {
-        self.processes
-            .newest()
-            .filter(|(_, process)| self.is_broker(process))
-            .count()
-    }
-
     /// The number of controllers: those of each quorum, or else the hosts that have responded as controllers.
     pub(crate) fn count_controllers(&self) -> usize {
         let voters = self

@@ -9,6 +9,7 @@ use crate::state::changes::{BrokerChange, Change};
 use crate::state::partition::replicas::IsrSource;
 use crate::state::{State, Transition};
 use crate::util::name::Name;
+use crate::util::time::Timestamp;
 
 /// Applies the part of the metadata log that a message contains, if any.
 pub(in crate::state) fn on_message(facts: &Facts, state: &mut State) {
@@ -47,6 +48,18 @@ fn apply_records(facts: &Facts, live_from: i64, state: &mut State) {
 
         update_process(facts, entry, cluster, state);
         state.logs.entry(cluster).apply(entry, facts.connection, facts.id);
+    }
+}
+
+impl State {
+    /// Whether a record of a response was written before the capture began, so that it is no event of the capture. The
+    /// controller has its own clock, so the record must also have been committed when the log was first seen.
+    pub(crate) fn is_replayed(&self, entry: &LogEntry, response: &Facts) -> bool {
+        let log = self.logs.get(&self.cluster_of_log(response.connection));
+        let high_watermark = response.partitions.first().map(|partition| partition.offset);
+        let live_from = log.and_then(|log| log.live_from).or(high_watermark);
+        let is_old = Timestamp::from_millis(entry.time_ms) < self.coverage.start;
+        is_old && live_from.is_none_or(|live_from| entry.offset < live_from)
     }
 }
 
@@ -118,6 +131,9 @@ fn update_broker_status(facts: &Facts, entry: &LogEntry, cluster: Name, live_fro
         Some(broker) => broker.set_status_from_log(status, offset),
         None => true,
     };
+    if state.is_replayed(entry, facts) {
+        return;
+    }
     if has_changed || matches!(change, BrokerChange::RegisteredInLog { .. }) {
         state.changes.record(facts.id, Change::Broker(id, change));
     } else if matches!(status, BrokerStatus::Fenced | BrokerStatus::Gone) {

@@ -217,18 +217,25 @@ impl QuorumUpdater<'_> {
         }
     }
 
+    /// The node that has sent this response, if the exchange proves it.
+    fn responder(&self) -> Option<i32> {
+        let message = self.message;
+        match self.request_content() {
+            // The request may have reached another node than the one that it was meant for.
+            _ if message.error == const { code("INVALID_VOTER_KEY") } => None,
+            Some(QuorumContent::VoteRequest(vote)) => vote.voter,
+            Some(QuorumContent::BeginEpoch { voter }) => voter,
+            // Only the leader responds without an error.
+            _ if message.content.is_log_response() && message.error == 0 => message.leader_id(),
+            _ => None,
+        }
+    }
+
     /// Records the cluster of the connection, and the nodes at its two ends.
     fn update_connection(&mut self) {
         let facts = self.facts;
         let content = self.message.content;
-        let server_node = match content {
-            QuorumContent::VoteRequest(vote) => vote.voter,
-            QuorumContent::BeginEpoch { voter } => voter,
-            // Only the leader responds without an error.
-            _ if content.is_log_response() && self.message.error == 0 => self.message.leader_id(),
-            _ => None,
-        };
-        if let Some(node) = server_node {
+        if let Some(node) = self.responder() {
             let id = self
                 .state
                 .quorum_nodes
@@ -238,6 +245,9 @@ impl QuorumUpdater<'_> {
             connection.session.node = Some(node);
             if content.is_log_response() {
                 self.state.servers.all.entry(facts.server).node = Some(id);
+            }
+            if let Some(leader) = self.message.leader {
+                self.node(node).raise_epoch(leader.epoch);
             }
         }
 
@@ -373,10 +383,10 @@ impl QuorumUpdater<'_> {
         };
         self.record_change(Change::VoteCast {
             vote: vote.into(),
-            voter: vote.voter,
+            voter: self.responder(),
             granted,
         });
-        if let Some(voter) = vote.voter.or(self.session().node) {
+        if let Some(voter) = self.session().node {
             self.record_sender(voter);
         }
 

@@ -114,6 +114,25 @@ impl GroupMembers {
         true
     }
 
+    /// The member with this `group.instance.id` other than `except`, if it is among the most recently active.
+    pub(crate) fn static_member(&self, instance: Name, except: Option<MemberId>) -> Option<(MemberId, &GroupMember)> {
+        const MAX_SEARCHED: usize = 1000;
+        let mut recent = self.by_id.iter().rev().take(MAX_SEARCHED);
+        recent.find(|(id, member)| Some(*id) != except && member.instance_id == Some(instance))
+    }
+
+    /// Adds a member that has joined, like [`record`](Self::record). A static member replaces the one with its
+    /// `group.instance.id` (KIP-345).
+    pub(crate) fn record_join(&mut self, id: MemberId, member: GroupMember) -> bool {
+        let replaced = member
+            .instance_id
+            .and_then(|instance| self.static_member(instance, Some(id)));
+        if let Some((replaced, _)) = replaced {
+            self.remove(replaced);
+        }
+        self.record(id, member)
+    }
+
     /// Records an assignment, if the member is known. `response` is `None` if the partitions are shared with others.
     pub(crate) fn record_assignment(
         &mut self,

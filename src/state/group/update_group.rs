@@ -259,7 +259,7 @@ fn on_success(facts: &Facts, request: &PendingGroupRequest, response: &GroupResp
         None
     };
     let is_new_member = match joined_id {
-        Some(id) => group.members.record(id, new_member(request, facts)),
+        Some(id) => group.members.record_join(id, new_member(request, facts)),
         None => false,
     };
 

@@ -42,7 +42,8 @@ pub(crate) struct OpenBatch {
 pub(crate) struct ProducerAccount {
     /// The records in all requests. Each attempt counts.
     pub(crate) sent: u64,
-    /// The records in successful responses. `None` if responses could not be matched with their records.
+    /// The records in successful responses that came before their connection was closed. `None` if responses
+    /// could not be matched with their records.
     pub(crate) acknowledged: Option<u64>,
     /// The records in responses with an error. `None` like `acknowledged`.
     pub(crate) failed: Option<u64>,
@@ -171,8 +172,10 @@ impl ProducerAccount {
             return;
         };
         let records = u64::from(self.open[index].records);
+        // A producer that has closed its connection does not learn the result.
+        let told = if is_closed { 0 } else { records };
         if error == 0 {
-            self.acknowledged = self.acknowledged.map(|count| count + records);
+            self.acknowledged = self.acknowledged.map(|count| count + told);
             self.last_acknowledged = Some(request);
             self.open[index].is_acknowledged = true;
             if !is_closed && response.time - self.open[index].request.time < LATE_RESPONSE {
@@ -181,7 +184,7 @@ impl ProducerAccount {
             self.open
                 .retain(|batch| batch.rejection.is_some() || response.time - batch.request.time < WINDOW);
         } else {
-            self.failed = self.failed.map(|count| count + records);
+            self.failed = self.failed.map(|count| count + told);
             self.open[index].rejection = Some((error, response));
         }
     }

@@ -174,13 +174,16 @@ impl ReaderAccount {
     pub(in crate::state) fn count_delivered(&mut self, fetched: &FetchedPartition) -> Option<ReaderChange> {
         let aborted_before = self.aborted;
         for batch in batch_headers(fetched.batches).filter(|batch| batch.next_offset > fetched.fetch_offset) {
-            let offsets = batch.base_offset.max(fetched.fetch_offset)..batch.next_offset;
-            // Compaction leaves gaps within a batch. Its header does not say how many records lie after an offset.
-            let has_gaps = batch.next_offset.abs_diff(batch.base_offset) > batch.record_count().into();
-            if has_gaps && batch.base_offset < fetched.fetch_offset {
+            let wanted = fetched.fetch_offset..i64::MAX;
+            let Some(records) = batch.count_wanted(&[wanted]).map(u64::from) else {
                 self.delivered = None;
-            }
-            let records = offsets.end.abs_diff(offsets.start).min(batch.record_count().into());
+                continue;
+            };
+            // A compressed message of the old formats has the offset of its last record.
+            let base_offset = batch
+                .base_offset
+                .min(batch.next_offset.saturating_sub_unsigned(records));
+            let offsets = base_offset.max(fetched.fetch_offset)..batch.next_offset;
             let again = self.offsets.overlap(&offsets).map(|count| count.min(records));
             if !batch.is_control {
                 self.delivered = sum(self.delivered, Some(records));

@@ -21,6 +21,21 @@ use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
 
+impl State {
+    /// Whether a consumer has gone back to an offset, and has not requested another one since. Its position is then
+    /// unknown, because it may drop these records again.
+    pub(crate) fn is_refetching(&self, client: ClientKey, target: TopicPartition) -> bool {
+        let Some(consumed) = self.consumed.get(&(client, target)) else {
+            return false;
+        };
+        let (Some(last), Some(rewinds)) = (consumed.last, &consumed.rewinds) else {
+            return false;
+        };
+        let requested = self.connection(last.connection).fetch_offsets.get(&last.key);
+        requested.copied().unwrap_or(last.fetch_offset) == rewinds.offset
+    }
+}
+
 /// Applies a Fetch response to a consumer.
 pub(in crate::state) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
     let response = facts.pdu_ref();
