@@ -41,6 +41,7 @@ use crate::state::latency::update_latency;
 use crate::state::partition::update_accounts;
 use crate::state::partition::update_progress;
 use crate::state::update::apply_message;
+use crate::thresholds::STALE;
 use crate::util::pdu::PduRef;
 use crate::util::time::TimeDelta;
 
@@ -186,6 +187,11 @@ fn track_exchange(
         }
     } else if summary.kind == PduKind::Message && summary.direction == Direction::Response {
         update_latency::on_unmatched_response(id, receiver, pdu_ref, state);
+        // Long after the start of the capture, its request was more likely dropped than sent before.
+        let is_late = pdu.frame.time - state.coverage.start > STALE;
+        if is_late && state.connection(id).first_request_at.is_none() {
+            state.record_gap(id, pdu.frame);
+        }
     }
 }
 

@@ -59,7 +59,9 @@ impl State {
         let undecided = in_flight.chain(self.copies.suspects());
         let elections = self.quorums.starts_of_elections();
         let log_readers = self.log_readers.values().flatten().map(|reader| reader.first);
+        let voter_lists = self.quorums.clusters().filter_map(|(_, quorum)| quorum.voters().1);
         of_brokers
+            .chain(voter_lists)
             .chain(log_readers)
             .chain(self.quorums.last_fetches())
             .chain(log_fetches)

@@ -3,7 +3,7 @@
 
 use std::fs::File;
 
-use kraft::{Cell, Entry, Report, Verdict, report_from};
+use kraft::{Cell, Entry, NotReadReason, Reader, Report, Verdict, report_from};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
 use crate::support::frames::{Frame, frames_in, pcap};
@@ -15,6 +15,17 @@ use crate::support::sections::{listed_entries, listed_rules};
 const PLANTED: [(&str, &str); 2] = [
     ("records_rejected", "shipping-changes-api"),
     ("backlog_growing", "payments-audit"),
+];
+
+const HEALTHY: [&str; 8] = [
+    "healthy-batch-job",
+    "healthy-close-dropped",
+    "healthy-lag-of-two",
+    "healthy-one-to-three",
+    "healthy-restart-and-election",
+    "healthy-retry-topics",
+    "healthy-voter-added",
+    "healthy-voter-removed",
 ];
 
 fn recording(name: &str) -> Vec<u8> {
@@ -106,18 +117,34 @@ fn a_damaged_capture_of_a_busy_broker_has_no_false_alarm() {
 
 #[test]
 fn healthy_scenes_have_no_alarm() {
-    for name in [
-        "batch-job",
-        "close-dropped",
-        "lag-of-two",
-        "one-to-three",
-        "restart-and-election",
-        "retry-topics",
-        "voter-added",
-    ] {
-        let report = report_of(&format!("healthy-{name}"));
+    for name in HEALTHY {
+        let report = report_of(name);
         assert_eq!(report.verdict, Verdict::Ok, "{name}: {:?}", listed_rules(&report));
     }
+}
+
+#[test]
+fn healthy_scenes_have_no_problem_if_a_file_of_a_ring_buffer_is_missing() {
+    for name in HEALTHY {
+        let frames = frames_in(&recording(name));
+        for missing in 1..4 {
+            let mut files: Vec<_> = frames.chunks(frames.len().div_ceil(5)).map(pcap).collect();
+            files.remove(missing);
+            let mut reader = Reader::new();
+            for file in &files {
+                reader = reader.stream(name, &file[..]);
+            }
+            let report = reader.report().expect("the files should be valid");
+            assert!(report.problems.is_empty(), "{name} without file {missing}: {report}");
+        }
+    }
+}
+
+#[test]
+fn a_slow_consumer_is_found_although_its_neighbor_lacks_packets() {
+    let report = report_of("slow-consumer-beside-drops");
+    assert_eq!(report.not_read[0].reason, NotReadReason::PacketsMissing);
+    assert_eq!(report.problems[0].symptom, "backlog_growing");
 }
 
 #[test]

@@ -296,6 +296,12 @@ fn majority_silent(context: &Context, out: &mut Recorder) {
         context.state,
     );
     let Some((silent, last)) = silent else { return };
+    // The voters may have changed in a gap of the capture.
+    let listed_in = quorum_case.quorum.and_then(|quorum| quorum.voters().1);
+    let listed_at = listed_in.and_then(|pdu| context.state.pdus.frame_ref(pdu));
+    if listed_at.is_some_and(|since| context.state.gap_after(Senders::Nodes, since).is_some()) {
+        return;
+    }
     let voters = Argument::nodes(silent.iter().copied());
     let cause = say!("No majority, because voters {voters} have stopped fetching", voters);
     let remedy = "Check these controllers: nothing can be committed";

@@ -61,7 +61,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     leaderless::at_end(state, out);
     fetch::at_end(out);
     rejections::at_end(out);
-    voter_errors::at_end(out);
+    voter_errors::at_end(state, out);
     lag::at_end(out);
     listener::at_end(out);
 }

@@ -5,7 +5,7 @@
 use super::context::quorum_state_of;
 use crate::checks::context::Context;
 use crate::checks::controller::CONTROLLER_ERROR;
-use crate::diagnosis::episode::Detail;
+use crate::diagnosis::episode::{Detail, Episode};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
@@ -15,6 +15,9 @@ use crate::schema::error_codes;
 use crate::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE as ADDED, REMOVE_RAFT_VOTER_RESPONSE as REMOVED, UPDATE_RAFT_VOTER_RESPONSE as UPDATED,
 };
+use crate::state::State;
+use crate::state::gaps::Senders;
+use crate::thresholds::STALE;
 use crate::util::name::Endpoint;
 
 rules! {
@@ -41,13 +44,16 @@ pub(super) fn cause(context: &Context) -> Option<Finding> {
     }
 }
 
+/// Whether an episode is about a node that tries to update its entry in the voter set, and has none.
+fn is_missing_voter(episode: &Episode) -> bool {
+    episode.detail == Detail::Api(UPDATED.key) && episode.involved.error == Some(VOTER_NOT_FOUND)
+}
+
 /// Ends the errors of a node that was not in the voter set, if any node has since shown that it is.
-pub(super) fn at_end(out: &mut Recorder) {
+pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&CONTROLLER_ERROR], |episode, state| {
-        let is_update = episode.detail == Detail::Api(UPDATED.key) && episode.involved.error == Some(VOTER_NOT_FOUND);
-        let (true, Some(node), Some((_, quorum))) =
-            (is_update, episode.component.node_id(), quorum_state_of(episode, state))
-        else {
+        let node = episode.component.node_id().filter(|_| is_missing_voter(episode));
+        let (Some(node), Some((_, quorum))) = (node, quorum_state_of(episode, state)) else {
             return false;
         };
         let is_newly_elected = quorum
@@ -55,6 +61,14 @@ pub(super) fn at_end(out: &mut Recorder) {
             .is_some_and(|leader| leader.began > episode.last.at.time);
         let (voters, listed_in) = quorum.voters();
         (is_newly_elected && quorum.is_controller(node)) || (voters.contains(&node) && listed_in > episode.last.pdu)
+    });
+
+    // A node that has stopped trying may have been added in a gap of the capture.
+    out.revise(&[&CONTROLLER_ERROR], |episode, _| {
+        let last = episode.last.at;
+        let may_be_over = state.now - last.time > STALE && state.gap_after(Senders::Nodes, last).is_some();
+        episode.failure.is_uncertain |= episode.is_open() && is_missing_voter(episode) && may_be_over;
+        true
     });
 }
 

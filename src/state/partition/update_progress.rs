@@ -103,7 +103,8 @@ fn pause_before_fetch(facts: &Facts, state: &State) -> TimeDelta {
     let (Some(previous_response_at), Some(fetches)) = (tracker.accounted_until, previous_fetch) else {
         return TimeDelta::ZERO;
     };
-    if state.gap_after(facts.client.into(), fetches.last.frame_ref()).is_some() {
+    let has_holes = state.connection(facts.connection).gaps.has_holes();
+    if has_holes && state.gap_after(facts.client.into(), fetches.last.frame_ref()).is_some() {
         return TimeDelta::ZERO;
     }
     tracker.last_request_at - previous_response_at
