@@ -102,6 +102,8 @@ pub(crate) struct Failure {
     pub(crate) is_setback: bool,
     /// Whether the episode is only worth a note once it lies long in the past, like slowness or a retriable error.
     pub(crate) fades: bool,
+    /// Whether one connection shows the failure and would show its end, so that gaps in others do not matter.
+    pub(super) is_of_one_connection: bool,
 }
 
 impl Failure {
@@ -128,6 +130,7 @@ impl Failure {
             is_uncertain: false,
             is_setback: false,
             fades: false,
+            is_of_one_connection: false,
         }
     }
 
@@ -237,6 +240,12 @@ impl Failure {
     /// Makes the episode serious however short it is.
     pub(crate) const fn setback(mut self) -> Failure {
         self.is_setback = true;
+        self
+    }
+
+    /// Says that the failure shows on one connection, which has no gap since.
+    pub(crate) const fn of_one_connection(mut self) -> Failure {
+        self.is_of_one_connection = true;
         self
     }
 

@@ -227,7 +227,7 @@ fn fold<'a>(groups: Vec<EntryGroup<'a>>, state: &State) -> Vec<EntryGroup<'a>> {
             .filter(|member| is_foldable && !member.is_violation())
         {
             links.add_named(member, has_several_clusters, state);
-            links.add_dependencies(member, state);
+            links.add_dependencies(member, has_several_clusters, state);
         }
         let may_follow_from = |index: &usize| {
             let overlaps =
@@ -331,7 +331,7 @@ impl Links {
 
     /// Adds what the roles imply: a client waits because of its other faults, a broker's clients wait for its followers,
     /// and all nodes need the quorum.
-    fn add_dependencies(&mut self, problem: &Diagnosed, state: &State) {
+    fn add_dependencies(&mut self, problem: &Diagnosed, has_several_clusters: bool, state: &State) {
         let client = problem.episode.involved.client.or(problem.component.client());
         if let Some(client) = client.filter(|client| client.id.is_some()) {
             self.disturbs.insert(Entity::Client(client));
@@ -348,7 +348,7 @@ impl Links {
             self.depends_on.extend(server.map(|server| Entity::Host(server.host)));
         }
 
-        if matches!(problem.component, Component::Quorum(_)) {
+        if matches!(problem.component, Component::Quorum(_)) && !has_several_clusters {
             self.disturbs.insert(Entity::Quorum);
         } else if problem.component.node_id().is_some() && problem.headline.certainty() == Certainty::Symptom {
             self.depends_on.insert(Entity::Quorum);

@@ -140,8 +140,14 @@ impl<'a> Recorder<'a> {
     /// At the end of the capture, limits each held state to its evidence if the capture may lack its end.
     pub(crate) fn release_unconfirmed(&mut self) {
         let is_unconfirmed = |episode: &&Rc<Episode>| {
-            let senders = episode.senders(episode.component);
-            episode.persistence == Persistence::Held && !self.state.would_show(senders, episode.last.at)
+            if episode.persistence != Persistence::Held {
+                false
+            } else if episode.is_of_one_connection {
+                self.state.clock.is_interrupted_since(episode.last.at.frame)
+            } else {
+                let senders = episode.senders(episode.component);
+                !self.state.would_show(senders, episode.last.at)
+            }
         };
         let unconfirmed: Vec<_> = self.open.iter().filter(is_unconfirmed).cloned().collect();
         for mut episode in unconfirmed {

@@ -164,7 +164,7 @@ fn keeps_recurring(total: &Failure, past: &PastEpisodes, now: Timestamp) -> bool
     past.count >= REPEATED && now - total.last.at.time < total.seen().duration() / i64::from(past.count - 1)
 }
 
-/// Whether a failure that passes by itself has stopped long ago. If its retries have never succeeded, it has not passed.
+/// Whether a failure that passes by itself has stopped long ago. For a sender that has never worked, it has not passed.
 fn has_faded(episode: &Failure, has_worked: bool, now: Timestamp) -> bool {
     let has_never_worked = episode.persistence == Persistence::Transient && !has_worked;
     episode.fades && !has_never_worked && now - episode.last.at.time > LONG_AGO

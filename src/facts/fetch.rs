@@ -94,14 +94,12 @@ impl<'a> PartitionEntry<'a> {
         count_records(self.batches(), self.size, &self.acquired_offsets())
     }
 
-    /// The offsets of the [acquired records](PartitionEntry::acquired_records), sorted by their start.
+    /// The offsets of the [acquired records](PartitionEntry::acquired_records), as sorted ranges that do not overlap.
     pub(crate) fn acquired_offsets(&self) -> Vec<Range<i64>> {
-        let mut ranges: Vec<Range<i64>> = self
+        let ranges = self
             .acquired_records()
-            .map(|range| range.first_offset..range.first_offset.saturating_add_unsigned(range.count))
-            .collect();
-        ranges.sort_unstable_by_key(|range| range.start);
-        ranges
+            .map(|range| range.first_offset..range.first_offset.saturating_add_unsigned(range.count));
+        records::wanted_offsets(ranges.collect())
     }
 }
 

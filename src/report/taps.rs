@@ -140,7 +140,15 @@ impl Tap {
     pub fn sections(&mut self, analysis: &Analysis) -> Vec<TableSection> {
         self.count_suspects(analysis);
         let [table] = &mut self.tables[..] else {
-            return diagnosis_table::sections(self.report(analysis));
+            // The window only needs the tables to count their rows, and Wireshark renders it empty at each start.
+            let tables = if self.selection.messages == 0 {
+                &mut [][..]
+            } else {
+                &mut self.tables
+            };
+            let report = Report::new(analysis, &self.selection, tables, None);
+            let events = self.events.get_or_insert_default().events(analysis, &self.selection);
+            return diagnosis_table::sections(report.with_events(events));
         };
         let judged = self.selection.judge(analysis);
         let diagnosis = Diagnosis::new(&judged, &analysis.state);

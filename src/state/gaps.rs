@@ -51,7 +51,9 @@ pub(crate) struct RecentGaps {
 
 impl RecentGaps {
     /// Records that the capture has dropped packets at some time from `start` to `end`.
-    pub(crate) fn record_drop(&mut self, mut start: Timestamp, mut end: Timestamp) {
+    pub(crate) fn record_drop(&mut self, start: Timestamp, mut end: Timestamp) {
+        // A connection that was idle for long does not tell when. Its drop is most likely that of the latest packets.
+        let mut start = if end - start > STALE { end - SAME_EVENT } else { start };
         while let Some(previous) = self.drops.back().filter(|it| start - *it.end() < SAME_EVENT) {
             start = start.min(*previous.start());
             end = end.max(*previous.end());
@@ -107,9 +109,15 @@ impl State {
 
     /// Whether the capture would have each message that some senders have sent or received after `since`.
     pub(crate) fn would_show(&self, senders: Senders, since: FrameRef) -> bool {
-        // Only a later segment shows a gap. If the end of a connection is dropped, only other connections tell.
-        let may_lack_end = self.gaps.has_drop_between(since.time, since.time + STALE);
+        // Nodes never fall silent, so their own connections show each drop.
+        let may_lack_end = matches!(senders, Senders::Host(_)) && self.may_lack_end_after(since);
         !may_lack_end && self.gap_after(senders, since).is_none()
+    }
+
+    /// Whether the capture may have dropped the end of a connection whose last segment is `last`. Only a later segment
+    /// shows a gap, so the other connections have to tell.
+    pub(crate) fn may_lack_end_after(&self, last: FrameRef) -> bool {
+        self.gaps.has_drop_between(last.time, last.time + STALE)
     }
 
     /// Whether the last captured request of a group member is really its last one.

@@ -242,6 +242,34 @@ fn producer(seconds: u32, error_at: impl Fn(u32) -> u8) -> Vec<Frame> {
 }
 
 #[test]
+fn a_hang_is_reported_although_another_connection_lacks_a_packet() {
+    // Right after the request, the capture may also have dropped its response and the end of its connection.
+    for (dropped_at, section) in [(2, Notes), (60, Problems)] {
+        let mut writer = CaptureWriter::new();
+        let mut hung = writer.open(40_000, 9092);
+        let mut other = writer.open(40_001, 9092);
+        writer.send(&mut hung, End::Client, &request(0));
+        writer.send(&mut hung, End::Server, &response(0, 0));
+        for second in 0..90 {
+            writer.send(&mut other, End::Client, &request(second));
+            if second == dropped_at {
+                other.lose(End::Server, response(second, 0).len());
+            } else {
+                writer.send(&mut other, End::Server, &response(second, 0));
+            }
+            writer.send(&mut other, End::Client, &[]);
+            if second == 0 {
+                writer.send(&mut hung, End::Client, &request(1));
+                writer.send(&mut hung, End::Server, &[]);
+            }
+            writer.pause(Duration::from_secs(1));
+        }
+        let report = report_of(&frames_in(&writer.finish()));
+        assert_eq!(listed_rules(&report), [(section, "no_response")], "{report}");
+    }
+}
+
+#[test]
 fn errors_at_the_end_are_a_note_then_a_warning_then_a_problem() {
     // The seconds are those from the first error to the last one.
     for (seconds, section, verdict) in [

@@ -68,8 +68,8 @@ const CLUSTER: &[Pair] = &[
         does_not_trigger: |scenario| elect_after_commit(scenario, 42),
         field: "",
         evidence_frame: Some(3),
-        text: "Node 2 leads with a shorter metadata log: the cluster has lost its metadata. Were controller.quorum.voters changed, or \
-               disks replaced? Stop the controllers, and start the one that has the old log",
+        text: "Node 2 leads with a shorter metadata log: the cluster has lost its metadata. Stop the controllers, and \
+               start the one that has the old log",
     },
     Pair {
         rule: "duplicate_controller_id",

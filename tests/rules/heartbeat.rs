@@ -275,7 +275,7 @@ const RESPONSE: &[Pair] = &[
         },
         field: "IsFenced",
         evidence_frame: Some(4),
-        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log for the errors of its Fetch requests",
+        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log",
     },
     Pair {
         // Another node shows how far the log goes.
@@ -300,7 +300,7 @@ const RESPONSE: &[Pair] = &[
         },
         field: "IsFenced",
         evidence_frame: Some(6),
-        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log for the errors of its Fetch requests",
+        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log",
     },
     Pair {
         rule: "still_fenced",
@@ -349,7 +349,7 @@ const RESPONSE: &[Pair] = &[
         },
         field: "IsFenced",
         evidence_frame: Some(6),
-        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log for the errors of its Fetch requests",
+        text: "Broker 1 stays fenced: it is stuck in the metadata log. See its log",
     },
     Pair {
         rule: "still_fenced",

@@ -262,7 +262,6 @@ fn stuck(context: &Context, beat: &HeartbeatRequest) -> (&'static str, &'static 
         .state
         .quorum_of(beat.cluster)
         .and_then(|cluster| quorums.node(cluster, beat.broker));
-    let is_stuck = ": it is stuck in the metadata log";
     // A Fetch request contains the offset after the last record.
     match node.and_then(|node| node.log_end_offset) {
         _ if node.is_some_and(|node| node.has_fetch_error) => (
@@ -272,8 +271,7 @@ fn stuck(context: &Context, beat: &HeartbeatRequest) -> (&'static str, &'static 
         Some(next) if next > beat.offset.saturating_add(1) => {
             (": it fetches the metadata log, but does not process it", "See its log")
         }
-        _ if is_log_longer(context, beat) => (is_stuck, "See its log for the errors of its Fetch requests"),
-        _ => (is_stuck, "See its log for the errors of its Fetch requests"),
+        _ => (": it is stuck in the metadata log", "See its log"),
     }
 }
 

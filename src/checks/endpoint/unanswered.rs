@@ -420,11 +420,13 @@ fn missing_response(connection: &Connection, state: &State, out: &mut Recorder) 
     } else {
         why_late(request)
     };
+    let is_doubtful = overdue < RESPONSE_TIMEOUT || state.may_lack_end_after(sent.frame_ref());
     let mut failure = Failure::new(&NO_RESPONSE, sent)
         .saying(text, remedy)
         .of(Detail::Server(server))
         .lasting(Persistence::Held)
-        .uncertain(overdue < RESPONSE_TIMEOUT && !is_retransmitted);
+        .of_one_connection()
+        .uncertain(is_doubtful && !is_retransmitted);
     if is_retransmitted {
         failure = failure.outcome(NO_RESPONSE_OUTCOME);
     }

@@ -1,5 +1,6 @@
 //! A client spends much of its time waiting for one thing. This file has what the bottlenecks in the other files share.
 
+use crate::checks::words::SEE_BROKER;
 use crate::checks::words::the_client;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::engine::Engine;
@@ -200,11 +201,11 @@ impl AssessedBreakdown<'_> {
 /// The remedy for slow writes to `server`, if the capture does not tell whether the leader or a follower is slow.
 pub(crate) fn where_to_look(phases: &PhaseTimes, server: Endpoint, state: &State) -> &'static str {
     if phases[Phase::Replication] <= phases[Phase::Broker] {
-        "Check its load, its disks and its GC pauses"
+        SEE_BROKER
     } else if state.latency.follower_acks.get(&server.host).is_none() {
         "With acks=all, the leader or a follower may be slow. Capture at this broker to tell which"
     } else {
-        "Check the load, the disks and the GC pauses of the brokers, and the links between them"
+        "See the logs and the replica fetcher metrics of its followers"
     }
 }
 

@@ -4,6 +4,7 @@ use foldhash::HashMap;
 
 use super::breakdowns::{AssessedBreakdown, Bottleneck, rate, unhindered, where_to_look};
 use crate::checks::endpoint::unanswered::SLOW_RESPONSES;
+use crate::checks::words::SEE_BROKER;
 use crate::diagnosis::component::Component;
 use crate::diagnosis::episode::Detail;
 use crate::diagnosis::finding::Finding;
@@ -26,7 +27,7 @@ rules! {
 
 const BROKER: Bottleneck = Bottleneck {
     activity: "waiting for the broker",
-    remedy: "Check its load, its disks and its GC pauses",
+    remedy: SEE_BROKER,
     may_be_intended: false,
 };
 
@@ -148,7 +149,7 @@ fn follower(it: &Slow, follower: i32, time: TimeDelta) -> Finding {
         service
     );
     let remedy = say!(
-        "Check the load, the disks and the GC pauses of broker {follower}, and its link to the leader",
+        "See the log and the replica fetcher metrics of broker {follower}",
         follower
     );
     FOLLOWER_SLOW.says(cause, remedy)

@@ -351,8 +351,7 @@ fn metadata_lost(context: &Context, out: &mut Recorder) {
             id,
             log
         );
-        let remedy = "Were controller.quorum.voters changed, or disks replaced? Stop the controllers, and start the one that has \
-                      the old log";
+        let remedy = "Stop the controllers, and start the one that has the old log";
         let finding = METADATA_LOST
             .says(cause, remedy)
             .citing(node.last_pdu)

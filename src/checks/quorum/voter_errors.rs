@@ -52,8 +52,10 @@ fn is_missing_voter(episode: &Episode) -> bool {
 /// Ends the errors of a node that was not in the voter set, if any node has since shown that it is.
 pub(super) fn at_end(state: &State, out: &mut Recorder) {
     out.resolve(&[&CONTROLLER_ERROR], |episode, state| {
-        let node = episode.component.node_id().filter(|_| is_missing_voter(episode));
-        let (Some(node), Some((_, quorum))) = (node, quorum_state_of(episode, state)) else {
+        if !is_missing_voter(episode) {
+            return false;
+        }
+        let (Some(node), Some((_, quorum))) = (episode.component.node_id(), quorum_state_of(episode, state)) else {
             return false;
         };
         let is_newly_elected = quorum

@@ -14,6 +14,19 @@ pub(crate) type WantedOffsets = [Range<i64>];
 /// All offsets, as for the batches of a producer.
 pub(crate) const ALL_OFFSETS: Range<i64> = i64::MIN..i64::MAX;
 
+/// Sorts ranges, and merges those that overlap.
+pub(crate) fn wanted_offsets(mut ranges: Vec<Range<i64>>) -> Vec<Range<i64>> {
+    ranges.sort_unstable_by_key(|range| range.start);
+    ranges.dedup_by(|next, previous| {
+        let overlaps = next.start <= previous.end;
+        if overlaps {
+            previous.end = previous.end.max(next.end);
+        }
+        overlaps
+    });
+    ranges
+}
+
 /// Counts the wanted records in `bytes`. `length` is the size of the batches on the wire. Transaction markers do not count.
 ///
 /// A batch that the broker has cut off does not count, because the next response repeats it. Nor does one whose records
@@ -52,11 +65,12 @@ impl BatchHeader<'_> {
 
         let count = self.record_count();
         let offsets = self.next_offset.abs_diff(self.base_offset);
-        let wanted_offsets = count_overlap(self.base_offset..self.next_offset, wanted);
-        if wanted_offsets == offsets || wanted == [ALL_OFFSETS] {
+        let overlap = count_overlap(self.base_offset..self.next_offset, wanted);
+        if wanted == [ALL_OFFSETS] {
             Some(count)
-        } else if wanted_offsets == 0 || offsets == u64::from(count) {
-            wanted_offsets.try_into().ok()
+        } else if overlap == 0 || overlap == offsets || offsets <= u64::from(count) {
+            // A count that exceeds the offsets of its batch is wrong.
+            overlap.min(count.into()).try_into().ok()
         } else {
             // Compaction has removed records, and the header does not say which.
             count_one_by_one(batch, wanted)
@@ -82,4 +96,32 @@ fn count_one_by_one(batch: &[u8], wanted: &WantedOffsets) -> Option<u32> {
         count += u32::from(is_wanted);
     }
     Some(count)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The header of a batch of magic 2 at offset 0.
+    fn header(last_offset_delta: i32, record_count: i32) -> Vec<u8> {
+        let mut bytes = vec![0; RECORDS_AT];
+        bytes[8..12].copy_from_slice(&(RECORDS_AT as i32 - 12).to_be_bytes());
+        bytes[MAGIC_AT] = 2;
+        bytes[23..27].copy_from_slice(&last_offset_delta.to_be_bytes());
+        bytes[RECORDS_AT - 4..].copy_from_slice(&record_count.to_be_bytes());
+        bytes
+    }
+
+    #[test]
+    fn an_offset_in_several_ranges_counts_once() {
+        let wanted = wanted_offsets(vec![8..9, 2..5, 0..4, 2..3]);
+        assert_eq!(wanted, [0..5, 8..9]);
+        assert_eq!(count_records(&header(9, 10), RECORDS_AT as u32, &wanted), 6);
+    }
+
+    #[test]
+    fn a_consumer_gets_no_more_records_than_a_batch_has_offsets() {
+        let wanted = 0..i64::MAX;
+        assert_eq!(count_records(&header(2, i32::MAX), RECORDS_AT as u32, &[wanted]), 3);
+    }
 }

@@ -29,7 +29,7 @@ pub(crate) use self::check::RecordSample;
 #[cfg(feature = "plugin")]
 pub(crate) use self::control::CONTROL_VALUES;
 pub(super) use self::coordinator::recognize_topic;
-pub(crate) use self::count::{ALL_OFFSETS, count_records};
+pub(crate) use self::count::{ALL_OFFSETS, count_records, wanted_offsets};
 pub(crate) use self::cursor::{BatchError, RawRecord, RecordCursor, RecordTime};
 pub(super) use self::decoder::BatchDecoder;
 pub(crate) use self::decoder::BatchOrigin;

@@ -26,6 +26,8 @@ use crate::util::time::Timestamp;
 
 /// The maximum number of connections whose fetches are counted.
 const MAX_CONNECTIONS: usize = 20_000;
+/// The maximum number of topics of all those connections together.
+const MAX_NAMED_TOPICS: usize = 200_000;
 
 /// The counters of the Fetch requests on one connection, or on several. One request may fetch several topics.
 #[derive(Clone, Copy, Debug, Default)]
@@ -195,17 +197,24 @@ type TopicAccounts<'a> = Vec<(TopicPartition, &'a ReaderAccount)>;
 #[derive(Debug, Default)]
 pub(crate) struct ConsumerTable {
     connections: CountedRows<(ClientKey, ConnectionId), FetchingConnection, MAX_CONNECTIONS>,
+    /// The total number of topics in `connections`.
+    named_topics: usize,
+    /// The clients with a connection for which there was no room.
+    uncounted: CountedRows<ClientKey, ()>,
     topics: TopicsByClient,
 }
 
 impl ConsumerTable {
-    /// The fetches of each consumer in each topic. Returns none if any connection was not counted.
+    /// The fetches of each consumer in each topic. Leaves out the consumers with a connection that was not counted.
     fn fetches_by_topic(&self, analysis: &Analysis) -> BTreeMap<(ClientKey, Name), Fetches> {
         let mut by_topic = BTreeMap::<_, Fetches>::new();
-        if self.connections.omitted() > 0 {
+        if self.uncounted.omitted() > 0 {
             return by_topic;
         }
         for ((client, _), connection) in self.connections.iter() {
+            if self.uncounted.get(&client).is_some() {
+                continue;
+            }
             let name_of = |topic: &Name| latest_name(TopicPartition::topic(*topic), analysis).topic;
             let topics: BTreeSet<Name> = connection.topics.iter().map(name_of).collect();
             for topic in topics {
@@ -279,10 +288,15 @@ impl Table for ConsumerTable {
             self.topics.add(pdu, traffic);
         }
         let key = (pdu.client, pdu.connection);
-        let Some(connection) = self.connections.get_or_insert_with(key, FetchingConnection::default) else {
+        let connection = self.connections.get_or_insert_with(key, FetchingConnection::default);
+        let (Some(connection), ..MAX_NAMED_TOPICS) = (connection, self.named_topics) else {
+            self.uncounted.get_or_insert_with(pdu.client, || ());
             return;
         };
-        connection.topics.extend(&pdu.traffic.named_topics);
+        for &topic in &pdu.traffic.named_topics {
+            self.named_topics += usize::from(connection.topics.insert(topic));
+        }
+
         let fetches = &mut connection.fetches;
         if pdu.direction == Direction::Request {
             let config = pdu.traffic.fetch_config.or(fetches.config());

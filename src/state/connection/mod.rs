@@ -17,6 +17,7 @@ use smallvec::SmallVec;
 use crate::decode::records::RecordSample;
 use crate::facts::client::{ClientKey, ForwardedClient, is_node_client_id, is_replica_fetcher};
 use crate::facts::fetch::FetchConfig;
+use crate::facts::group::is_member_api;
 use crate::facts::message::RequestInfo;
 use crate::facts::partitions::{PartitionEntry, PartitionKey};
 use crate::facts::versions::{ApiVersions, Release};
@@ -29,7 +30,8 @@ use crate::net::tls::TlsReader;
 use crate::net::tls_session::{DecryptionStatus, TlsSession};
 use crate::schema::Direction;
 use crate::schema::messages::{
-    API_VERSIONS_REQUEST, FETCH_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST, SHARE_FETCH_REQUEST,
+    API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST,
+    SHARE_FETCH_REQUEST,
 };
 use crate::state::cluster::process::ProcessId;
 use crate::state::cluster::quorum_node::QuorumNodeId;
@@ -548,12 +550,16 @@ impl Connection {
 
     /// The role of the client. Its requests count for more than its client id.
     pub(crate) fn role(&self, names: &NameTable) -> ClientRole {
+        let is_of_application =
+            |activity: Activity| activity.api.0 == PRODUCE_REQUEST.key || is_member_api(activity.api.0);
         if self.is_cluster_member() {
             ClientRole::Node
         } else if self.fetch_config.replica_id.is_some() {
             ClientRole::Follower
         } else if self.is_from_zookeeper_controller() {
             ClientRole::Controller
+        } else if self.activity.is_some_and(is_of_application) {
+            ClientRole::Application
         } else {
             ClientRole::of_client_id(self.client_ids.last().flatten(), names)
         }
