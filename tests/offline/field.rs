@@ -327,3 +327,10 @@ fn a_group_is_not_called_empty_while_a_join_is_pending() {
 fn the_logins_of_brokers_are_no_clients() {
     assert_eq!(report_of("healthy-restart-and-election").capture.clients, 3);
 }
+
+#[test]
+fn a_long_poll_is_no_latency_if_a_snap_length_hides_its_maximum_wait() {
+    let capture = with_snap_length(&frames_in(&recording("healthy-retry-topics")), 128);
+    let report = report_from(&capture[..]).expect("the capture should be valid");
+    assert_eq!(report.verdict, Verdict::Incomplete, "{report}");
+}

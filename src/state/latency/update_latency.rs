@@ -200,7 +200,7 @@ pub(crate) fn on_exchange_end(
             last_byte: last_pdu.time,
         }),
         phase_before: phase_before(exchange, tracker, client_side),
-        max_long_poll: max_long_poll(api, tracker, &fetch_config),
+        max_long_poll: max_long_poll(exchange, tracker, &fetch_config),
         service_phase: service_phase(exchange),
     };
     let exchange_latency = tracker.account_exchange(&times);
@@ -269,9 +269,14 @@ fn phase_before(exchange: &Exchange<PendingRequest>, tracker: &LatencyTracker, c
 }
 
 /// The longest time for which the broker may have held a request in a long poll.
-fn max_long_poll(api: i16, tracker: &LatencyTracker, config: &FetchConfig) -> TimeDelta {
+fn max_long_poll(exchange: &Exchange<PendingRequest>, tracker: &LatencyTracker, config: &FetchConfig) -> TimeDelta {
+    let (api, _) = exchange.api;
     if !is_fetch_api(api) {
         return TimeDelta::ZERO;
+    }
+    // A snap length may have cut the request off before its maximum wait.
+    if !exchange.fact.is_complete && config.max_wait == TimeDelta::ZERO {
+        return TimeDelta::MAX;
     }
     // If enough records were already waiting, the broker had no reason to hold the request.
     let fetched_bytes = tracker.outcome.fetch.map_or(0, |fetch| fetch.bytes);
