@@ -102,7 +102,10 @@ impl MessageTraffic {
         let mut traffic = MessageTraffic::default();
         if message.id == FETCH_REQUEST.id {
             traffic.fetch_config = FetchConfig::read(message.id, view);
-            traffic.named_topics = topics_of_full_fetch(view, names);
+            // The responses to incremental requests name the topics of their session.
+            if traffic.fetch_config.is_some_and(|config| !config.is_incremental()) {
+                traffic.named_topics = requested_topics(view, names);
+            }
             return traffic;
         }
         traffic.group = GroupRequest::read(message, view).map(|request| names.intern(NameKind::Group, request.group));
@@ -162,12 +165,8 @@ fn count_errors(response: &ResponseErrors, names: &NameTable) -> Vec<CountedErro
     distinct.values().copied().collect()
 }
 
-/// The topics of a full Fetch request. An incremental one is not read: its responses name the topics of its session.
-fn topics_of_full_fetch(request: &StructView, names: &NameTable) -> SmallVec<[Name; 2]> {
-    const SESSION_EPOCH: u16 = FETCH_REQUEST.ord("SessionEpoch");
-    if request.int(SESSION_EPOCH).is_some_and(|epoch| epoch > 0) {
-        return SmallVec::new();
-    }
+/// The topics that a Fetch request lists.
+fn requested_topics(request: &StructView, names: &NameTable) -> SmallVec<[Name; 2]> {
     let partitions = read_partitions(FETCH_REQUEST.id, request);
     let by_topic = partitions.chunk_by(|one, next| one.topic.at == next.topic.at);
     by_topic

@@ -7,6 +7,7 @@ use super::row_entries::status_of_word;
 use super::rows::{Cell, Cells, ColumnType, STATUS_COLUMN, json_key};
 use super::tables::Layout;
 use crate::diagnosis::component::Status;
+use crate::summary::phrases::METADATA_TOPIC;
 
 /// The maximum number of rows that the overview shows of one section.
 pub(super) const MAX_OVERVIEW_ROWS: usize = 8;
@@ -121,7 +122,7 @@ pub(super) fn is_node(client: &Cells) -> bool {
 /// Whether an error only tells a node that has just started which epoch the quorum is in.
 fn is_first_epoch_error(error: &Cells) -> bool {
     let is_fenced = error.get("error").is_some_and(|name| *name == "FENCED_LEADER_EPOCH");
-    let is_of_log = matches!(error.get("resource"), Some(Cell::Text(name)) if name.starts_with("__cluster_metadata"));
+    let is_of_log = matches!(error.get("resource"), Some(Cell::Text(name)) if name.starts_with(METADATA_TOPIC));
     is_fenced && is_of_log && number_in(error, "responses") == 1
 }
 

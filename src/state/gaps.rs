@@ -109,7 +109,7 @@ impl State {
 
     /// Whether the capture would have each message that some senders have sent or received after `since`.
     pub(crate) fn would_show(&self, senders: Senders, since: FrameRef) -> bool {
-        // Nodes never fall silent, so their own connections show each drop.
+        // Nodes keep exchanging messages, so a later segment of their own shows a drop. A client may just be gone.
         let may_lack_end = matches!(senders, Senders::Host(_)) && self.may_lack_end_after(since);
         !may_lack_end && self.gap_after(senders, since).is_none()
     }

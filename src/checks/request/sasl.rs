@@ -281,24 +281,19 @@ fn session_expired(context: &Context, out: &mut Recorder) {
 
 /// The advice for rejected credentials. Returns `None` for an unknown mechanism, which may fail for any reason.
 fn what_to_check(context: &Context, has_logged_in: bool) -> Option<&'static str> {
-    Some(
-        match context
-            .session
-            .mechanism
-            .map(|name| context.state.names.bytes(name))
-            .as_deref()
-        {
-            Some(b"OAUTHBEARER") => {
-                "Compare the claims of the token, such as its audience, with sasl.oauthbearer.* of the server."
-            }
-            Some(b"GSSAPI") => "Check the Kerberos principals and keytabs, sasl.kerberos.service.name, and the clocks.",
-            None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") if has_logged_in => {
-                "Compare the password of this client with the current one."
-            }
-            None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") => {
-                "Check user and password (`sasl.jaas.config`) on both sides."
-            }
-            Some(_) => return None,
-        },
-    )
+    let mechanism = context.session.mechanism.map(|name| context.state.names.bytes(name));
+    let advice = match mechanism.as_deref() {
+        Some(b"OAUTHBEARER") => {
+            "Compare the claims of the token, such as its audience, with sasl.oauthbearer.* of the server."
+        }
+        Some(b"GSSAPI") => "Check the Kerberos principals and keytabs, sasl.kerberos.service.name, and the clocks.",
+        None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") if has_logged_in => {
+            "Compare the password of this client with the current one."
+        }
+        None | Some(b"PLAIN" | b"SCRAM-SHA-256" | b"SCRAM-SHA-512") => {
+            "Check user and password (`sasl.jaas.config`) on both sides."
+        }
+        Some(_) => return None,
+    };
+    Some(advice)
 }

@@ -153,7 +153,7 @@ impl BrokerRow {
 
     /// Counts a request of the process, or the response to it.
     fn count(&mut self, pdu: &TappedPdu) {
-        // A new process fetches the metadata log before it registers, which is when it can be told from this one.
+        // Later requests with this broker id come from its successor, which fetches the metadata log before it registers.
         if self.has_shut_down && !pdu.is_request_of(HEARTBEAT.key) {
             return;
         }

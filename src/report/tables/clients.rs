@@ -329,7 +329,7 @@ impl ClientRow {
     }
 
     /// Whether the row only has successful logins. Java clients send these without their client id.
-    fn is_login_of_others(&self, analysis: &Analysis) -> bool {
+    fn has_only_anonymous_logins(&self, analysis: &Analysis) -> bool {
         let has_regular_request = self.apis.iter().any(|usage| is_regular_api(usage.api.request.key));
         let is_anonymous = self
             .client
@@ -442,7 +442,7 @@ impl Table for ClientTable {
 
     fn sections(&mut self, context: &TableContext) -> Vec<TableSection> {
         let rows = self.clients.iter().map(|(_, row)| row);
-        let clients = rows.filter(|row| !row.is_login_of_others(context.analysis));
+        let clients = rows.filter(|row| !row.has_only_anonymous_logins(context.analysis));
         vec![context.section::<ClientRow>(clients, self.clients.omitted())]
     }
 }

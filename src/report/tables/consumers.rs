@@ -288,8 +288,12 @@ impl Table for ConsumerTable {
             self.topics.add(pdu, traffic);
         }
         let key = (pdu.client, pdu.connection);
-        let connection = self.connections.get_or_insert_with(key, FetchingConnection::default);
-        let (Some(connection), ..MAX_NAMED_TOPICS) = (connection, self.named_topics) else {
+        let connection = if self.named_topics < MAX_NAMED_TOPICS {
+            self.connections.get_or_insert_with(key, FetchingConnection::default)
+        } else {
+            None
+        };
+        let Some(connection) = connection else {
             self.uncounted.get_or_insert_with(pdu.client, || ());
             return;
         };

@@ -117,7 +117,7 @@ impl Report {
             .flat_map(|list| (0..list.entries.len()).map(move |index| (list, index)))
     }
 
-    /// `67 records produced, 3 consumed`. If the capture lacks packets or parts of them, those are only the least numbers.
+    /// `67 records produced, 3 consumed`. If the capture lacks packets or parts of them, those are lower bounds.
     fn record_counts(&self) -> String {
         let produced = self.capture.records_produced;
         let consumed = self.capture.records_consumed;
