@@ -480,6 +480,7 @@ fn a_test_cannot_miss_records_by_mistake() {
         .expect("nothing is readable");
     assert_eq!(error.kind(), ErrorKind::InvalidData);
     assert!(error.to_string().contains("are encrypted"), "{error}");
+    assert!(error.to_string().contains("docs/tls.md"), "{error}");
 
     let capture = fs::read(SHOP).expect("readable");
     let truncated = || Reader::new().stream("The file", &capture[..capture.len() / 2]);

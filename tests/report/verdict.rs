@@ -165,6 +165,9 @@ fn the_newest_problems_are_kept_and_the_report_says_that_others_are_missing() {
 
     let listed: Vec<_> = report.problems.iter().flat_map(kraft::Entry::with_related).collect();
     assert!(!listed.iter().any(|entry| entry.headline().ends_with("topic 500")));
+    // The report lists the first 1,000 that remain after 1,300 old ones were evicted.
+    let topic_of = |entry: &&kraft::Entry| entry.headline().rsplit(' ').next()?.parse::<u32>().ok();
+    assert_eq!(listed.iter().filter_map(topic_of).max(), Some(2_299));
     assert_eq!(listed.len(), 1_000);
     assert_eq!(
         count_of("leaves out"),
