@@ -24,7 +24,7 @@ mod demand;
 mod diagnosis;
 mod dissect;
 mod frames;
-mod narrow;
+mod grid;
 mod paint;
 mod panics;
 mod plugin;

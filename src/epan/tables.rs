@@ -8,8 +8,9 @@
 
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::io::{self, BufWriter, ErrorKind, Write};
+use std::sync::OnceLock;
 
-use super::narrow::fit_window;
+use super::grid::{Grid, add_message};
 use super::panics::catch_panic;
 use super::plugin::with_plugin;
 use super::records::{RecordPrinter, take_record_filter};
@@ -20,11 +21,13 @@ use crate::bytes::tape::Tape;
 use crate::decode::avro::AvroDecoder;
 use crate::report::Report;
 use crate::report::mask::NameMasker;
-use crate::report::rows::{Cell, ColumnType, TableSection, omitted_rows_text};
+use crate::report::rows::TableSection;
 use crate::report::selection::TappedPdu;
-use crate::report::taps::{EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap};
+use crate::report::taps::{EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap, TapId};
 use crate::report::text::Style;
-use crate::util::name::RedactableText;
+
+/// The tap of each table that the shim has, in the order of their registration.
+static TABLE_TAPS: OnceLock<Vec<TapId>> = OnceLock::new();
 
 /// Registers the tables, and the options that print the report. Their data is never freed.
 #[unsafe(no_mangle)]
@@ -33,9 +36,14 @@ extern "C" fn kraft_register_reports() {
 }
 
 fn register() {
-    let tables: Vec<sys::kraft_table> = (0..=REPORT_TAP)
-        .map(|number| describe_table(Tap::new(number)))
-        .collect();
+    // SAFETY: the function only reads the name of the program.
+    let is_tshark = unsafe { sys::kraft_is_tshark() } != 0;
+    let (taps, tables): (Vec<_>, Vec<_>) = if is_tshark {
+        (0..EVENTS_TAP).map(describe_printed_table).unzip()
+    } else {
+        describe_windows().into_iter().unzip()
+    };
+    TABLE_TAPS.get_or_init(|| taps);
     let tables = tables.leak();
     // SAFETY: everything in the tables is leaked.
     unsafe { sys::kraft_register_tables(tables.as_ptr(), tables.len() as u32) };
@@ -53,18 +61,47 @@ fn register() {
     }
 }
 
+/// Describes the table of the tap with this index for tshark, which prints all its sections.
+fn describe_printed_table(index: usize) -> (TapId, sys::kraft_table) {
+    let mut tap = Tap::new(index);
+    let (name, title) = tap.names();
+    let grid = Grid::for_printing(tap.sections(&Analysis::new()));
+    (TapId::whole(index), describe_table(name, title, &grid))
+}
+
+/// Describes a window for each section. One that several tables have gets only one.
+fn describe_windows() -> Vec<(TapId, sys::kraft_table)> {
+    let mut names = Vec::new();
+    let mut windows = Vec::new();
+    for index in 0..=EVENTS_TAP {
+        for (position, section) in empty_sections(index).into_iter().enumerate() {
+            let name = section.name;
+            if names.contains(&name) {
+                continue;
+            }
+            names.push(name);
+            let id = TapId {
+                index,
+                section: Some(position),
+            };
+            let title = format!("Kafka KRaft {}", section.title);
+            windows.push((id, describe_table(name, &title, &Grid::for_window(section))));
+        }
+    }
+    windows
+}
+
 /// Describes a table for the shim. All texts and arrays are leaked.
-fn describe_table(mut table: Tap) -> sys::kraft_table {
-    let (name, title) = table.names();
-    let sections = shown_sections(&mut table, &Analysis::new());
-    let columns: Vec<sys::kraft_column> = merge_columns(&sections)
-        .into_iter()
-        .map(|(name, column_type)| sys::kraft_column {
-            name: leak_name(name),
-            kind: column_kind(column_type),
+fn describe_table(name: &str, title: &str, grid: &Grid) -> sys::kraft_table {
+    let columns: Vec<sys::kraft_column> = grid
+        .columns
+        .iter()
+        .map(|column| sys::kraft_column {
+            name: leak_name(&column.heading),
+            is_right_aligned: column.is_right_aligned.into(),
         })
         .collect();
-    let section_titles: Vec<*const c_char> = sections.iter().map(|section| leak_name(section.title)).collect();
+    let section_titles: Vec<*const c_char> = grid.sections.iter().map(|section| leak_name(section.title)).collect();
 
     sys::kraft_table {
         title: leak_name(title),
@@ -76,60 +113,13 @@ fn describe_table(mut table: Tap) -> sys::kraft_table {
     }
 }
 
-/// The sections of a table as this program shows them. tshark prints all columns.
-fn shown_sections(table: &mut Tap, analysis: &Analysis) -> Vec<TableSection> {
-    let mut sections = table.sections(analysis);
-    // SAFETY: the function only reads the name of the program.
-    if unsafe { sys::kraft_is_tshark() } == 0 {
-        let (name, _) = table.names();
-        fit_window(name, &mut sections);
-    }
-    sections
-}
-
 fn leak_name(name: &str) -> *const c_char {
     CString::new(name).expect("no name has a zero byte").into_raw()
 }
 
-fn column_kind(column_type: ColumnType) -> sys::kraft_column_kind {
-    match column_type {
-        // The unit of a duration depends on its value, which a numeric column of epan cannot show.
-        ColumnType::Text | ColumnType::Duration => sys::KRAFT_TEXT,
-        ColumnType::Number => sys::KRAFT_NUMBER,
-        ColumnType::Count => sys::KRAFT_COUNT,
-        ColumnType::Total => sys::KRAFT_TOTAL,
-        ColumnType::Time => sys::KRAFT_SECONDS,
-    }
-}
-
-/// Merges the columns of all sections, because epan has one set of columns per table. A column that the first section
-/// lacks is inserted next to its neighbor. Counts then become plain numbers, which may be empty.
-fn merge_columns(sections: &[TableSection]) -> Vec<(&'static str, ColumnType)> {
-    let mut merged = sections[0].columns.clone();
-    for section in sections {
-        let first_shared = section.columns.iter().find_map(|(name, _)| column_index(&merged, name));
-        let mut insert_at = first_shared.unwrap_or(merged.len());
-        for &(name, column_type) in &section.columns {
-            match column_index(&merged, name) {
-                Some(index) => insert_at = index,
-                None => merged.insert(insert_at, (name, column_type)),
-            }
-            insert_at += 1;
-        }
-    }
-
-    if sections.iter().any(|section| section.columns.len() < merged.len()) {
-        for (_, column_type) in &mut merged {
-            if *column_type == ColumnType::Count {
-                *column_type = ColumnType::Total;
-            }
-        }
-    }
-    merged
-}
-
-fn column_index(columns: &[(&str, ColumnType)], name: &str) -> Option<usize> {
-    columns.iter().position(|(column_name, _)| *column_name == name)
+/// The tap of the shim's table with this index.
+fn tap_of(table: u32) -> TapId {
+    TABLE_TAPS.get().expect("the tables are registered")[table as usize]
 }
 
 /// Stores the PDU that `kraft_decode` has dissected last, until epan says which filters the packet matches.
@@ -148,10 +138,17 @@ extern "C" fn kraft_tap_pdu(packet: *const sys::kraft_pdu) {
     });
 }
 
-/// Counts a frame that has matched the filter of a tap.
+/// Counts a frame that has matched the filter of a table.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_table_packet(tap: u32, frame: u32) {
-    with_plugin(|plugin| plugin.taps.on_filter_match(tap as usize, frame, &plugin.analysis));
+extern "C" fn kraft_table_packet(table: u32, frame: u32) {
+    with_plugin(|plugin| plugin.taps.on_filter_match(tap_of(table), frame, &plugin.analysis));
+}
+
+/// Counts a frame that has matched the filter of a report.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_report_packet(tap: u32, frame: u32) {
+    let id = TapId::whole(tap as usize);
+    with_plugin(|plugin| plugin.taps.on_filter_match(id, frame, &plugin.analysis));
 }
 
 /// Shows the rows of a table, if a packet has matched its filter.
@@ -160,13 +157,13 @@ extern "C" fn kraft_table_show(table: u32) {
     let result = with_plugin(|plugin| {
         // The diagnosis can use the memory of the last message.
         plugin.tape = Tape::new();
-        if let Some(tap) = plugin.taps.get_mut(table as usize) {
-            show_sections(table, shown_sections(tap, &plugin.analysis));
+        if let Some(tap) = plugin.taps.get_mut(tap_of(table)) {
+            show_sections(table, tap.sections(&plugin.analysis));
         }
     });
     // After a panic, the table says so, instead of showing outdated rows.
     if result.is_none() {
-        catch_panic(|| show_sections(table, failure_sections(table)));
+        catch_panic(|| show_sections(table, failure_sections(tap_of(table))));
     }
 }
 
@@ -174,33 +171,21 @@ extern "C" fn kraft_table_show(table: u32) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_reset(table: u32) {
     with_plugin(|plugin| {
-        plugin.taps.close(table as usize);
-        show_sections(table, empty_sections(table));
+        plugin.taps.close(tap_of(table));
+        show_sections(table, empty_sections(tap_of(table).index));
     });
 }
 
-/// The content of a table for an empty capture.
-fn empty_sections(table: u32) -> Vec<TableSection> {
-    shown_sections(&mut Tap::new(table as usize), &Analysis::new())
+/// The content of the tap with this index for an empty capture.
+fn empty_sections(index: usize) -> Vec<TableSection> {
+    Tap::new(index).sections(&Analysis::new())
 }
 
 /// The content of a table on which the plugin has failed.
-fn failure_sections(table: u32) -> Vec<TableSection> {
-    let mut sections = empty_sections(table);
-    sections[0].rows = vec![message_row(&sections[0], INTERNAL_ERROR.summary.into())];
+fn failure_sections(id: TapId) -> Vec<TableSection> {
+    let mut sections = empty_sections(id.index);
+    add_message(&mut sections[id.section.unwrap_or(0)], INTERNAL_ERROR.summary.into());
     sections
-}
-
-/// A row that has only a message, in the first text column.
-fn message_row(section: &TableSection, message: String) -> Vec<Cell> {
-    let skipped = section
-        .columns
-        .iter()
-        .take_while(|(_, column_type)| *column_type != ColumnType::Text)
-        .count();
-    let mut row = vec![Cell::Unknown; skipped];
-    row.push(RedactableText::from(message).into());
-    row
 }
 
 /// Prints the report of a tap to standard output. Returns false if that has failed.
@@ -210,7 +195,10 @@ extern "C" fn kraft_print_report(tap: u32, is_masked: c_int) -> c_int {
     let result = with_plugin(|plugin| {
         // The report can use the memory of the last message.
         plugin.tape = Tape::new();
-        let mut tap = plugin.taps.close(number).unwrap_or_else(|| Tap::new(number));
+        let mut tap = plugin
+            .taps
+            .close(TapId::whole(number))
+            .unwrap_or_else(|| Tap::new(number));
         let mut report = tap.report(&plugin.analysis);
         drop(tap);
         if is_masked != 0 {
@@ -238,58 +226,30 @@ fn print_report(report: &Report, tap: usize) -> io::Result<()> {
     out.flush()
 }
 
-/// Replaces the rows of a table.
-fn show_sections(table: u32, sections: Vec<TableSection>) {
+/// Replaces the rows of a table. `sections` are all those of its tap.
+fn show_sections(table: u32, mut sections: Vec<TableSection>) {
+    let grid = match tap_of(table).section {
+        Some(index) => Grid::for_window(sections.swap_remove(index)),
+        None => Grid::for_printing(sections),
+    };
     // SAFETY: epan has created the table.
     unsafe { sys::kraft_clear_table(table) };
-
-    let merged = merge_columns(&sections);
-    for (section_index, mut section) in (0..).zip(sections) {
-        if section.omitted_rows > 0 {
-            let message = omitted_rows_text(section.omitted_rows);
-            section.rows.push(message_row(&section, message));
-        }
-
-        let columns: Vec<Option<usize>> = section
-            .columns
-            .iter()
-            .map(|(name, _)| column_index(&merged, name))
-            .collect();
-        for (row_index, cells) in (0..).zip(section.rows) {
-            let row = sys::kraft_row {
-                table,
-                section: section_index,
-                row: row_index,
-            };
-            for (index, cell) in cells.into_iter().enumerate() {
-                let Some(column) = columns[index] else { continue };
-                let (_, column_type) = section.columns[index];
-                let (_, merged_type) = merged[column];
-                let is_text = column_kind(merged_type) == sys::KRAFT_TEXT;
-                show_cell(&row, column as u32, column_type, is_text, cell);
-            }
+    for (section, content) in (0..).zip(grid.sections) {
+        for (row, cells) in (0..).zip(content.rows) {
+            show_row(&sys::kraft_row { table, section, row }, cells);
         }
     }
 }
 
-/// Shows one cell. `is_text` says that epan has a text column for it, so that a number has to be formatted here.
-fn show_cell(row: &sys::kraft_row, column: u32, column_type: ColumnType, is_text: bool, cell: Cell) {
-    match cell {
-        Cell::Unknown => {}
-        Cell::Text(text) => show_text(row, column, &text),
-        Cell::Number(_) | Cell::Seconds(_) if is_text => show_text(row, column, &column_type.format(&cell)),
-        // SAFETY: epan has created the table.
-        Cell::Number(number) => unsafe { sys::kraft_show_number(row, column, number as f64) },
-        // SAFETY: as above.
-        Cell::Seconds(seconds) => unsafe { sys::kraft_show_number(row, column, seconds) },
+fn show_row(position: &sys::kraft_row, cells: Vec<String>) {
+    for (column, mut text) in (0..).zip(cells) {
+        if text.is_empty() {
+            continue;
+        }
+        text.push('\0');
+        // SAFETY: epan has created the table, and the shim copies the text.
+        unsafe { sys::kraft_show_text(position, column, text.as_ptr().cast()) };
     }
-}
-
-fn show_text(row: &sys::kraft_row, column: u32, text: &str) {
-    // tshark puts a bar between columns. Control characters were replaced before, so there is no zero byte.
-    let text = text.replace('|', "\u{a6}") + "\0";
-    // SAFETY: epan has created the table, and the shim copies the text.
-    unsafe { sys::kraft_show_text(row, column, text.as_ptr().cast()) };
 }
 
 /// Starts `-z kraft,records`. tshark has opened the file, but has not read a frame. `arguments` follow the name of the

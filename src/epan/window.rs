@@ -8,19 +8,21 @@ use super::diagnosis::NO_VIEW;
 use super::panics::catch_panic;
 use super::plugin::with_plugin;
 use super::sys;
-use crate::report::taps::{DIAGNOSIS_TAP, Tap};
+use crate::report::taps::{DIAGNOSIS_TAP, Tap, TapId};
+
+const TAP: TapId = TapId::whole(DIAGNOSIS_TAP);
 
 /// Resets the window's tap, because the frames are about to be read from the start or the window was
 /// closed.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_window_reset() {
-    with_plugin(|plugin| drop(plugin.taps.close(DIAGNOSIS_TAP)));
+    with_plugin(|plugin| drop(plugin.taps.close(TAP)));
 }
 
 /// Counts a Kafka frame that has been dissected.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_window_packet(frame: u32) {
-    with_plugin(|plugin| plugin.taps.on_filter_match(DIAGNOSIS_TAP, frame, &plugin.analysis));
+    with_plugin(|plugin| plugin.taps.on_filter_match(TAP, frame, &plugin.analysis));
 }
 
 /// Creates a new report after the window has seen all frames up to the one shown as `frame`. Returns false, and keeps the old one, if
@@ -32,7 +34,7 @@ extern "C" fn kraft_window_update(frame: u32) -> c_int {
             return false;
         }
         // After a panic, the window says so, instead of showing an outdated report.
-        let report = catch_panic(|| match plugin.taps.get_mut(DIAGNOSIS_TAP) {
+        let report = catch_panic(|| match plugin.taps.get_mut(TAP) {
             Some(tap) => tap.report(&plugin.analysis),
             None => Tap::new(DIAGNOSIS_TAP).report(&plugin.analysis),
         });

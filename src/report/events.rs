@@ -9,6 +9,7 @@ use foldhash::{HashMap, HashSet};
 use super::changes;
 use super::entry::{with_severity_prefix, write_label};
 use super::rows::Rows;
+use super::rows::{Cell, ColumnType, TableSection};
 use super::selection::{Selection, TappedPdu};
 use crate::analysis::Analysis;
 use crate::diagnosis::component::Component;
@@ -23,6 +24,9 @@ use crate::thresholds::STALE;
 use crate::util::name::RedactableText;
 use crate::util::pdu::{FindingId, FrameRef, PduId};
 use crate::util::time::Timestamp;
+
+/// The name under which the events count as a table.
+pub(super) const EVENTS_TABLE: &str = "events";
 
 /// The maximum number of events. Each tap with a timeline has its own.
 const MAX_EVENTS: usize = 5_000;
@@ -48,6 +52,34 @@ pub(crate) struct EventList {
     pub(crate) events: Vec<Event>,
     /// The number of further events that were evicted.
     pub(crate) evicted: u64,
+}
+
+impl EventList {
+    /// The events as the rows of a table. `start` is the time of the first frame.
+    pub(super) fn into_section(self, start: Timestamp) -> TableSection {
+        let cells = |event: Event| {
+            vec![
+                Cell::Seconds((event.time - start).as_secs_f64()),
+                Cell::Number(event.frame.into()),
+                Cell::Number(event.count.into()),
+                Cell::Number(event.last_frame.into()),
+                Cell::from(event.text),
+            ]
+        };
+        TableSection {
+            name: EVENTS_TABLE,
+            title: "Timeline",
+            columns: vec![
+                ("Time", ColumnType::Time),
+                ("Frame", ColumnType::Count),
+                ("Count", ColumnType::Count),
+                ("Last frame", ColumnType::Count),
+                ("Description", ColumnType::Text),
+            ],
+            rows: self.events.into_iter().map(cells).collect(),
+            omitted_rows: self.evicted,
+        }
+    }
 }
 
 /// Where the text of an event comes from.

@@ -2,7 +2,6 @@
 //! render it.
 
 mod changes;
-pub mod diagnosis_table;
 pub mod entry;
 pub(crate) mod events;
 mod evidence;
@@ -26,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, io};
 
 use self::entry::{Entry, EntryBuilder, EntryRoom, MAX_ENTRIES, MAX_ENTRIES_SHOWN};
-use self::events::{Event, EventList};
+use self::events::{EVENTS_TABLE, Event, EventList};
 use self::evidence::EvidenceLog;
 use self::rows::{Cells, TableContext};
 use self::selection::Selection;
@@ -40,9 +39,6 @@ use crate::state::State;
 use crate::state::coverage::Coverage;
 use crate::util::name::RedactableText;
 use crate::util::time::Timestamp;
-
-/// The name under which the events count as a table.
-const EVENTS_TABLE: &str = "events";
 
 /// The version of the JSON format.
 const FORMAT: u32 = 2;

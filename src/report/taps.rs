@@ -1,23 +1,25 @@
 //! The consumers of dissected PDUs, which Wireshark calls taps: the tables, and the report in its various forms. Each
 //! tap has its own display filter, and is identified by an index.
 
+use std::collections::BTreeMap;
+
 use super::events::EventLog;
 use super::rows::{TableContext, TableSection};
 use super::selection::{Selection, TappedPdu};
 use super::tables::TABLES;
 use super::tables::table::Table;
-use super::{DetailCollectors, Report, diagnosis_table};
+use super::{DetailCollectors, EVENTS_TABLE, Report};
 use crate::analysis::Analysis;
 use crate::diagnosis::fold::Diagnosis;
 use crate::state::connection::copies::OriginalsOnly;
 
-/// The index of the text report. The indexes before it are those of the tables.
-pub const REPORT_TAP: usize = TABLES.len();
-/// The index of the complete list of events.
-pub(crate) const EVENTS_TAP: usize = REPORT_TAP + 1;
+/// The index of the complete list of events. The indexes before it are those of the tables.
+pub const EVENTS_TAP: usize = TABLES.len();
+/// The index of the text report.
+pub const REPORT_TAP: usize = EVENTS_TAP + 1;
 /// The index of the JSON report. This tap and all later ones collect the full report, with evidence and the
 /// data for charts.
-pub(crate) const JSON_TAP: usize = EVENTS_TAP + 1;
+pub(crate) const JSON_TAP: usize = REPORT_TAP + 1;
 /// The index of the HTML report.
 pub(crate) const HTML_TAP: usize = JSON_TAP + 1;
 /// The index of Wireshark's *Diagnosis* window.
@@ -67,11 +69,11 @@ impl Tap {
         }
     }
 
-    /// The name in `-z kraft,NAME` and the title. Only meaningful for a table and for [`REPORT_TAP`].
+    /// The name in `-z kraft,NAME` and the title. Only meaningful for a table and for [`EVENTS_TAP`].
     pub fn names(&self) -> (&'static str, &'static str) {
         match &self.tables[..] {
             [table] => (table.name(), table.title()),
-            _ => ("report", "Kafka KRaft Report"),
+            _ => (EVENTS_TABLE, "Kafka KRaft Timeline"),
         }
     }
 
@@ -136,19 +138,12 @@ impl Tap {
         report.with_events(self.events.get_or_insert_default().events(analysis, &self.selection))
     }
 
-    /// Renders the tap for Wireshark's statistics window. Only meaningful for a table and for [`REPORT_TAP`].
+    /// Renders the tap for Wireshark's statistics window. Only meaningful for a table and for [`EVENTS_TAP`].
     pub fn sections(&mut self, analysis: &Analysis) -> Vec<TableSection> {
         self.count_suspects(analysis);
         let [table] = &mut self.tables[..] else {
-            // The window only needs the tables to count their rows, and Wireshark renders it empty at each start.
-            let tables = if self.selection.messages == 0 {
-                &mut [][..]
-            } else {
-                &mut self.tables
-            };
-            let report = Report::new(analysis, &self.selection, tables, None);
             let events = self.events.get_or_insert_default().events(analysis, &self.selection);
-            return diagnosis_table::sections(report.with_events(events));
+            return vec![events.into_section(analysis.state.coverage.start)];
         };
         let judged = self.selection.judge(analysis);
         let diagnosis = Diagnosis::new(&judged, &analysis.state);
@@ -156,10 +151,26 @@ impl Tap {
     }
 }
 
+/// Identifies an open tap. Each section of a table has its own window, and therefore its own filter and counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TapId {
+    /// The argument of [`Tap::new`].
+    pub(crate) index: usize,
+    /// The index of the only section that is shown; `None` for all.
+    pub(crate) section: Option<usize>,
+}
+
+impl TapId {
+    /// The tap with this index, for a whole table or report.
+    pub const fn whole(index: usize) -> TapId {
+        TapId { index, section: None }
+    }
+}
+
 /// The open taps, and the PDUs of the packet that is being dissected.
 #[derive(Default)]
 pub struct Taps {
-    open: [Option<Tap>; DIAGNOSIS_TAP + 1],
+    open: BTreeMap<TapId, Box<Tap>>,
     pdus: Vec<TappedPdu>,
 }
 
@@ -172,7 +183,7 @@ impl Taps {
     /// Adds a PDU of the current packet. A tap that has a request also gets its response, whatever its filter says.
     pub fn add_pdu(&mut self, pdu: TappedPdu, analysis: &Analysis) {
         if let Some(request) = pdu.request {
-            for tap in self.open.iter_mut().flatten() {
+            for tap in self.open.values_mut() {
                 if tap.selection.contains(request) {
                     tap.add_pdu(&pdu, analysis);
                 }
@@ -182,8 +193,8 @@ impl Taps {
     }
 
     /// Passes the PDUs of the current packet to the tap whose filter it has matched. This opens the tap if necessary.
-    pub fn on_filter_match(&mut self, index: usize, frame: u32, analysis: &Analysis) {
-        let tap = self.open[index].get_or_insert_with(|| Tap::new(index));
+    pub fn on_filter_match(&mut self, id: TapId, frame: u32, analysis: &Analysis) {
+        let tap = self.open.entry(id).or_insert_with(|| Box::new(Tap::new(id.index)));
         for pdu in &self.pdus {
             if pdu.frame_ref.frame == frame {
                 tap.add_pdu(pdu, analysis);
@@ -194,13 +205,13 @@ impl Taps {
         }
     }
 
-    /// The tap with this index. Returns `None` if no packet has matched its filter.
-    pub fn get_mut(&mut self, index: usize) -> Option<&mut Tap> {
-        self.open[index].as_mut()
+    /// The tap with this id. Returns `None` if no packet has matched its filter.
+    pub fn get_mut(&mut self, id: TapId) -> Option<&mut Tap> {
+        Some(self.open.get_mut(&id)?)
     }
 
     /// Closes a tap and returns it. Returns `None` if it was not open.
-    pub(crate) fn close(&mut self, index: usize) -> Option<Tap> {
-        self.open[index].take()
+    pub(crate) fn close(&mut self, id: TapId) -> Option<Tap> {
+        Some(*self.open.remove(&id)?)
     }
 }

@@ -113,11 +113,15 @@ fn a_table_in_the_gui_draws_its_rows_once() {
     let file = tshark().write("last-frame.pcap", &TrafficWriter::capture(FULL_LAST_FRAME.write));
     let requests = [
         ("load", json!({"file": file})),
-        ("tap", json!({"tap0": "nstat:kraft,report"})),
+        ("tap", json!({"tap0": "nstat:kraft,events"})),
     ];
-    let ([_, report], stderr) = tshark().sharkd_under(&INSTRUCTION_COUNTER, requests);
+    let ([_, timeline], stderr) = tshark().sharkd_under(&INSTRUCTION_COUNTER, requests);
 
-    assert_eq!(report["taps"][0]["tables"][0]["i"].as_array().map(Vec::len), Some(1000));
+    // The last row says how many events are left out.
+    assert_eq!(
+        timeline["taps"][0]["tables"][0]["i"].as_array().map(Vec::len),
+        Some(5001)
+    );
     let instructions = instructions_in(&stderr);
     assert!(instructions < MAX_INSTRUCTIONS, "{instructions} instructions");
 }

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use expect_test::expect_file;
 use kraft::Style;
-use kraft::internals::report::taps::{REPORT_TAP, Tap};
+use kraft::internals::report::taps::{EVENTS_TAP, Tap};
 
 use super::report::tshark_report;
 use super::text::table_of;
@@ -96,7 +96,7 @@ fn report_text(capture: &Path) -> String {
 /// Returns the plugin's tables that have rows. They are not aligned, so that a longer cell changes only its own line.
 fn tables(capture: &Path) -> String {
     let mut text = String::new();
-    for title in (0..REPORT_TAP).map(|number| Tap::new(number).names().1) {
+    for title in (0..EVENTS_TAP).map(|number| Tap::new(number).names().1) {
         let lines = table(&totals(capture).statistics, title);
         if !lines[1..].iter().any(|line| line.ends_with('|')) {
             continue;

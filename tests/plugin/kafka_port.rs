@@ -4,11 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::internals::report::diagnosis_table;
-use kraft::internals::report::rows::Cell;
-use serde_json::{Value, json};
-
 use super::report::read;
+use super::tables::window_columns;
 use crate::support::capture_writer::{syn_destination_ports, with_broker_on_port};
 use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::tshark::{Tshark, tshark};
@@ -41,8 +38,18 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
                 &format!("{port}-{}", name(path)),
                 &with_broker_on_port(&capture, recorded, port),
             );
-            let report = report_of_tshark(&file);
-            assert_eq!(report_of_gui(&file), report, "{file}: window and tshark");
+            let report = read(&["-r", &file, "-z", "kraft,json"]);
+            let events: Vec<&str> = report.events.iter().map(|event| &*event.text).collect();
+            assert_eq!(
+                window_columns(&file, "events")["Description"],
+                events,
+                "{file}: window and tshark"
+            );
+            let mut verdict = Vec::new();
+            report
+                .write_verdict(kraft::Style::PLAIN, &mut verdict)
+                .expect("a vector can be written");
+            let report = String::from_utf8_lossy(&verdict).into_owned() + &events.join("\n");
             // Run without taps, as when a user applies a filter from the report.
             let packets = tshark().run(&["-n", "-r", &file, "-Y", "kraft", "-T", "fields", "-e", "frame.number"]);
             (without_ports(&report, [recorded, port]), packets)
@@ -60,46 +67,6 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
         different.len() > 25,
         "each problem should have a distinct report: {different:#?}"
     );
-}
-
-/// Returns tshark's report as the sections and rows that the GUI would show.
-fn report_of_tshark(file: &str) -> String {
-    let sections = diagnosis_table::sections(read(&["-r", file, "-z", "kraft,json"]));
-    let mut texts = Vec::new();
-    for section in sections.iter().filter(|section| !section.rows.is_empty()) {
-        texts.push(section.title.to_owned());
-        texts.extend(section.rows.iter().flatten().map(Cell::to_string));
-    }
-    words(&texts)
-}
-
-/// Returns the report from sharkd, which like the GUI reads the whole file before it opens statistics.
-fn report_of_gui(file: &str) -> String {
-    let [_, report] = tshark().sharkd([
-        ("load", json!({"file": file})),
-        ("tap", json!({"tap0": "nstat:kraft,report"})),
-    ]);
-    let list = |value: &Value| value.as_array().unwrap_or_else(|| panic!("{file}: {report}")).clone();
-    let mut cells = Vec::new();
-    for section in list(&report["taps"][0]["tables"]) {
-        cells.push(section["t"].clone());
-        for row in list(&section["i"]) {
-            cells.extend(list(&row));
-        }
-    }
-    let texts = cells
-        .iter()
-        .map(|cell| cell.as_str().map_or_else(|| cell.to_string(), str::to_owned));
-    words(&texts.collect::<Vec<_>>())
-}
-
-/// Joins the texts and normalizes their whitespace.
-fn words(texts: &[String]) -> String {
-    texts
-        .iter()
-        .flat_map(|text| text.split_whitespace())
-        .collect::<Vec<_>>()
-        .join(" ")
 }
 
 fn without_ports(text: &str, ports: [u16; 2]) -> String {

@@ -7,26 +7,20 @@ use std::path::Path;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::internals::report::rows::{Cell, TableSection};
-use kraft::internals::report::{Report, diagnosis_table};
+use kraft::internals::report::Report;
 use serde_json::{Value, json};
 
 use crate::support::batches::batch_with_payload;
 use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::corpus::{PerCapture, all_captures, in_parallel, name};
+use crate::support::corpus::{PerCapture, all_captures, in_parallel};
 use crate::support::floods::with_size_prefix;
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::json_of;
 
 const PAGE: &str = include_str!("../../docs/report.md");
 
-/// The JSON key of each list of entries, with its section title in the Diagnosis window.
-const LISTS: [(&str, &str); 4] = [
-    ("problems", "1. Problems"),
-    ("warnings", "2. Warnings"),
-    ("resolved", "3. Resolved"),
-    ("notes", "5. Notes"),
-];
+/// The JSON key of each list of entries.
+const LISTS: [&str; 4] = ["problems", "warnings", "resolved", "notes"];
 
 #[test]
 fn the_report_has_the_keys_that_its_page_lists() {
@@ -136,44 +130,6 @@ fn entries_have_a_subject_a_count_and_a_certainty() {
                 "{entry}"
             );
         }
-    });
-}
-
-#[test]
-fn the_diagnosis_window_matches_the_report() {
-    in_parallel(&all_captures(), |capture| {
-        let report = report(capture);
-        let sections = diagnosis_table::sections(tshark_report(capture));
-        for (part, title) in LISTS {
-            // The "No problems detected" row has no filter.
-            let rows: Vec<_> = section(&sections, title).filter(|row| !row[5].is_empty()).collect();
-            let entries: Vec<&Value> = list(&report[part]).iter().flat_map(with_related).collect();
-            assert_eq!(rows.len(), entries.len(), "{}: {title}", name(capture));
-            for (row, entry) in rows.iter().zip(entries) {
-                assert_eq!(
-                    row[1..4],
-                    ["first_frame", "count", "last_frame"].map(|key| entry[key].to_string().replace("null", ""))
-                );
-                // After `Error, `, the text continues in lower case.
-                let row_contains = |key| row[4].to_lowercase().contains(&text(&entry[key]).to_lowercase());
-                assert!(
-                    row_contains("text") && row_contains("remedy") && row[5] == entry["filter"],
-                    "{row:?} {entry}"
-                );
-            }
-        }
-        let events = list(&report["events"]).iter().map(|event| text(&event["text"]));
-        assert!(
-            section(&sections, "6. Timeline").map(|row| row[4].clone()).eq(events),
-            "{}",
-            name(capture)
-        );
-        assert_eq!(
-            section(&sections, "4. Not read").count(),
-            list(&report["not_read"]).len()
-        );
-        let is_healthy = section(&sections, "1. Problems").any(|row| row[4].starts_with("No problems detected"));
-        assert_eq!(is_healthy, report["verdict"] == "ok", "{}", name(capture));
     });
 }
 
@@ -294,24 +250,12 @@ pub fn parsed(arguments: &[&str]) -> Value {
 }
 
 fn entries(report: &Value) -> impl Iterator<Item = &Value> {
-    LISTS
-        .iter()
-        .flat_map(|(part, _)| list(&report[part]))
-        .flat_map(with_related)
+    LISTS.iter().flat_map(|part| list(&report[part])).flat_map(with_related)
 }
 
 /// An entry, followed by those that are folded under it.
 fn with_related(entry: &Value) -> impl Iterator<Item = &Value> {
     std::iter::once(entry).chain(list(&entry["related"]))
-}
-
-/// Returns the rows of a section of the Diagnosis window.
-fn section(sections: &[TableSection], title: &str) -> impl Iterator<Item = Vec<String>> {
-    let section = sections
-        .iter()
-        .find(|section| section.title == title)
-        .expect("there is such a section");
-    section.rows.iter().map(|row| row.iter().map(Cell::to_string).collect())
 }
 
 /// Returns the rows of the table under a heading of `docs/report.md`.

@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use serde_json::{Value, json};
+
 use super::report::read;
 use crate::support::corpus::{all_captures, captures, in_parallel, name, sample};
 use crate::support::pdml::is_malformed;
@@ -258,4 +260,44 @@ fn rows(table: &[String]) -> Vec<BTreeMap<String, String>> {
     let rows = table[1..].iter().filter(|line| line.ends_with('|'));
     rows.map(|line| head.iter().cloned().zip(cells(line)).collect())
         .collect()
+}
+
+/// The cells of a table's window by their headings. Like the GUI, sharkd reads the whole file before it opens one.
+pub fn window_columns(file: &str, name: &str) -> BTreeMap<String, Vec<String>> {
+    let [_, result] = tshark().sharkd([
+        ("load", json!({"file": file})),
+        ("tap", json!({"tap0": format!("nstat:kraft,{name}")})),
+    ]);
+    let list = |value: &Value| value.as_array().unwrap_or_else(|| panic!("{result}")).clone();
+    let text = |value: &Value| value.as_str().unwrap_or_else(|| panic!("{result}")).to_owned();
+    let [section] = &list(&result["taps"][0]["tables"])[..] else {
+        panic!("a window should have one kind of row: {result}");
+    };
+    let mut columns = BTreeMap::new();
+    for (index, field) in list(&result["taps"][0]["fields"]).iter().enumerate() {
+        let cells = list(&section["i"]).iter().map(|row| text(&row[index])).collect();
+        columns.insert(text(&field["c"]), cells);
+    }
+    columns
+}
+
+#[test]
+fn each_table_of_the_json_has_a_window_with_its_rows_and_only_its_columns() {
+    let file = tshark().readable_copy(Path::new("captures/cases/report-poison-pill.pcap"));
+    for (name, rows) in read(&["-r", &file, "-z", "kraft,json"]).tables {
+        let columns = window_columns(&file, &name);
+        assert!(columns.values().all(|cells| cells.len() == rows.len()), "{name}");
+        assert!(rows.iter().all(|row| row.iter().count() == columns.len()), "{name}");
+    }
+}
+
+/// A window compares the bytes of its cells.
+#[test]
+fn latencies_sort_as_numbers_in_a_window() {
+    let file = tshark().readable_copy(Path::new("captures/cases/healthy-clients.pcap"));
+    let mut cells = window_columns(&file, "latency_by_api")["p99 (ms)"].clone();
+    cells.sort();
+    let millis: Vec<f64> = cells.iter().filter_map(|cell| cell.trim().parse().ok()).collect();
+    assert!(millis.is_sorted(), "{cells:?}");
+    assert!(millis[0] < 10.0 && millis[millis.len() - 1] > 100.0, "{cells:?}");
 }

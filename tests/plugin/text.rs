@@ -5,7 +5,7 @@ use std::path::Path;
 
 use expect_test::expect;
 use kraft::internals::report::entry::Entry;
-use kraft::internals::report::taps::{REPORT_TAP, Tap};
+use kraft::internals::report::taps::{EVENTS_TAP, Tap};
 use kraft::internals::report::text::Style;
 use kraft::internals::report::{Report, Verdict};
 use kraft::internals::util::time::TimeDelta;
@@ -256,7 +256,7 @@ fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
 fn tables_from_json_have_the_cells_of_those_of_tshark() {
     in_parallel(&all_captures(), |capture| {
         let report = tshark_report(capture);
-        for (table_name, title) in (0..REPORT_TAP).map(|number| Tap::new(number).names()) {
+        for (table_name, title) in (0..EVENTS_TAP).map(|number| Tap::new(number).names()) {
             let from_tshark = table(&totals(capture).statistics, title);
             let pipe = table_of(
                 &Report {

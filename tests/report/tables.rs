@@ -15,7 +15,7 @@ use kraft::internals::analysis::Analysis;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::report::Report;
 use kraft::internals::report::rows::Cell;
-use kraft::internals::report::taps::{REPORT_TAP, Tap, Taps};
+use kraft::internals::report::taps::{EVENTS_TAP, REPORT_TAP, Tap, TapId, Taps};
 use kraft::internals::state::changes::Change;
 use kraft::internals::util::pdu::PduId;
 use uuid::Uuid;
@@ -30,12 +30,9 @@ use crate::support::scenario::{HOST_1, HOST_2, Scenario};
 /// The cells of a table row, by column name.
 type Row = BTreeMap<&'static str, String>;
 
-/// The rows of the table `name`, counting only the frames that `filter` accepts. For `report`, these are the rows of
-/// the timeline.
+/// The rows of the table `name`, counting only the frames that `filter` accepts.
 fn rows(scenario: &Scenario, name: &str, filter: impl Fn(u32) -> bool) -> Vec<Row> {
-    const TIMELINE_SECTION: usize = 5;
-    let section = if name == "report" { TIMELINE_SECTION } else { 0 };
-    rows_of_section(scenario, name, section, filter)
+    rows_of_section(scenario, name, 0, filter)
 }
 
 /// The report of all messages.
@@ -60,7 +57,7 @@ pub fn problem_rules(scenario: &Scenario) -> Vec<String> {
 
 /// The descriptions in the report's timeline.
 pub fn timeline(scenario: &Scenario) -> Vec<String> {
-    cells(&rows(scenario, "report", |_| true), &["Description"])
+    cells(&rows(scenario, "events", |_| true), &["Description"])
 }
 
 /// Feeds the tap `number` with the messages whose frames `filter` accepts.
@@ -72,18 +69,18 @@ fn run_tap(scenario: &Scenario, number: usize, filter: impl Fn(u32) -> bool) -> 
         taps.begin_packet();
         taps.add_pdu(tapped, &scenario.analysis);
         if filter(frame) {
-            taps.on_filter_match(number, frame, &scenario.analysis);
+            taps.on_filter_match(TapId::whole(number), frame, &scenario.analysis);
         }
     }
     let mut tap = Tap::new(number);
-    if let Some(counted) = taps.get_mut(number) {
+    if let Some(counted) = taps.get_mut(TapId::whole(number)) {
         std::mem::swap(counted, &mut tap);
     }
     tap
 }
 
 fn rows_of_section(scenario: &Scenario, name: &str, section: usize, filter: impl Fn(u32) -> bool) -> Vec<Row> {
-    let number = (0..=REPORT_TAP)
+    let number = (0..=EVENTS_TAP)
         .find(|number| Tap::new(*number).names().0 == name)
         .expect("the table should exist");
     let section = run_tap(scenario, number, filter)
@@ -148,7 +145,7 @@ fn an_error_response_replaces_the_warning_that_predicted_it() {
             scenario.request(connection, 4, &registration(1).with_log_dirs(vec![uuid::Uuid::nil()]));
             scenario.respond(connection, &rejected(error));
         }
-        let events = cells(&rows(&scenario, "report", |_| true), &["Count", "Description"]);
+        let events = cells(&rows(&scenario, "events", |_| true), &["Count", "Description"]);
         events
             .into_iter()
             .filter(|sentence| sentence.contains("is reserved"))
@@ -493,7 +490,7 @@ fn the_attempts_of_a_process_are_listed_once_with_their_count() {
         scenario.respond(connection, &response);
     }
     let events = cells(
-        &rows(&scenario, "report", |_| true),
+        &rows(&scenario, "events", |_| true),
         &["Frame", "Count", "Last frame", "Description"],
     );
     // Keep the state changes, and leave out the findings.

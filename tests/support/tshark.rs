@@ -8,7 +8,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::OnceLock;
 use std::{env, process};
 
-use kraft::internals::report::taps::{REPORT_TAP, Tap};
+use kraft::internals::report::taps::{EVENTS_TAP, Tap};
 use serde_json::{Value, json};
 
 /// The id of the user `nobody`. Debian's Wireshark, like others, does not load personal plugins for root.
@@ -51,7 +51,7 @@ pub fn tshark() -> &'static Tshark {
 /// The tshark arguments for all statistics of the plugin. tshark prints them in reverse order, so the report and the
 /// events come last.
 pub fn statistics() -> Vec<String> {
-    let tables = (0..REPORT_TAP).map(|number| Tap::new(number).names().0);
+    let tables = (0..EVENTS_TAP).map(|number| Tap::new(number).names().0);
     let names = ["events", "report", "tree", "srt"].into_iter().chain(tables);
     names
         .flat_map(|name| ["-z".to_owned(), format!("kraft,{name}")])

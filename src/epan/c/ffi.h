@@ -130,12 +130,10 @@ typedef struct {
     guint64 stats[22];
 } kraft_pdu_stats;
 
-/* The type of a column in a table. */
-typedef enum { KRAFT_TEXT, KRAFT_NUMBER, KRAFT_COUNT, KRAFT_TOTAL, KRAFT_SECONDS } kraft_column_kind;
-
+/* A column of a table. All cells are texts. */
 typedef struct {
     const char *name;
-    kraft_column_kind kind;
+    gboolean is_right_aligned;
 } kraft_column;
 
 /* A table. Rust never frees it. */
@@ -210,7 +208,8 @@ void kraft_srt_init(struct register_srt *srt, GArray *tables);
 tap_packet_status kraft_srt_packet(void *data, packet_info *pinfo, epan_dissect_t *edt, const void *stats,
     tap_flags_t flags);
 void kraft_tap_pdu(const kraft_pdu *pdu);
-void kraft_table_packet(guint32 listener, guint32 frame);
+void kraft_table_packet(guint32 table, guint32 frame);
+void kraft_report_packet(guint32 listener, guint32 frame);
 gboolean kraft_print_report(guint32 listener, gboolean is_masked);
 int kraft_records_start(const char *arguments);
 void kraft_records_packet(guint32 frame);
@@ -242,7 +241,6 @@ void kraft_flush_stdout(void);
 void kraft_report_failure(const char *text);
 void kraft_clear_table(guint32 table);
 void kraft_show_text(const kraft_row *position, guint32 column, const char *text);
-void kraft_show_number(const kraft_row *position, guint32 column, double number);
 void kraft_tree_set_sort_top(stats_tree *tree, const char *name, int parent, gboolean has_counted);
 int kraft_tree_row(stats_tree *tree, const char *name, int parent, manip_node_mode mode, gint value);
 

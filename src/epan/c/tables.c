@@ -1,6 +1,6 @@
 /*
  * Statistics tables (-z kraft,brokers and others), based on Wireshark's simple tables. tshark prints a table after the
- * last packet; the GUI has a menu entry for each. Wireshark keeps only one table of each kind, even if it is opened
+ * last packet; the GUI has a table for each section. Wireshark keeps only one table of each kind, even if it is opened
  * several times.
  *
  * tshark draws its listeners after the last packet, the newest one first. With the first packet for a table, the plugin
@@ -55,13 +55,12 @@ is_open(const table_state *state)
 static void
 set_width(table_state *state, guint column, guint width)
 {
-    static const char *const formats[] = { "%%-%us", "%%%us", "%%%uu", "%%%us", "%%%us" };
     stat_tap_table_item *item = &state->columns[column];
 
     state->widths[column] = width;
     g_free((gpointer)item->field_format);
     g_free((gpointer)item->column_name);
-    item->field_format = g_strdup_printf(formats[state->table->columns[column].kind], width);
+    item->field_format = g_strdup_printf(item->align == TAP_ALIGN_RIGHT ? "%%%us" : "%%-%us", width);
     item->column_name = g_strdup_printf(item->align == TAP_ALIGN_RIGHT ? "%*s" : "%-*s", (int)width,
         state->names[column]);
 }
@@ -150,19 +149,13 @@ set_cell(stat_tap_table *section, guint row, guint column, stat_tap_table_item_t
     free_text(text);
 }
 
-/*
- * All cells of a column need the same type: tshark would stop printing the row, and a window compares them. A number
- * cannot be empty, so those that may be unknown are texts.
- */
+/* An empty cell needs a type, too: tshark would stop printing the row, and a window compares the cells. */
 static void
 clear_row(const table_state *state, stat_tap_table *section, guint row)
 {
     for (guint column = 0; column < state->table->column_count; column++) {
-        stat_tap_table_item_type cell = { 0 };
+        stat_tap_table_item_type cell = { .type = TABLE_ITEM_STRING, .value.string_value = empty_text };
 
-        cell.type = state->columns[column].type;
-        if (cell.type == TABLE_ITEM_STRING)
-            cell.value.string_value = empty_text;
         set_cell(section, row, column, &cell);
     }
 }
@@ -327,28 +320,6 @@ kraft_show_text(const kraft_row *position, guint32 column, const char *text)
     widen_column(&tables[position->table], column, (guint)g_utf8_strlen(text, -1));
 }
 
-/* Sets a cell of a numeric column. */
-void
-kraft_show_number(const kraft_row *position, guint32 column, double number)
-{
-    table_state *state = &tables[position->table];
-    const kraft_column_kind kind = state->table->columns[column].kind;
-    /* A window sorts texts by their characters, so all have the same length there. */
-    const int width = state->is_printed ? 0 : kind == KRAFT_TOTAL ? 13 : 10;
-    stat_tap_table_item_type count = { .type = TABLE_ITEM_UINT };
-    gchar digits[64];
-
-    snprintf(digits, sizeof digits, kind == KRAFT_SECONDS ? "%*.3f s" : "%*.0f", width, number);
-    if (kind != KRAFT_COUNT) {
-        kraft_show_text(position, column, digits);
-        return;
-    }
-
-    count.value.uint_value = (guint)MIN(number, G_MAXUINT);
-    set_cell(ensure_row(position), position->row, column, &count);
-    widen_column(state, column, (guint)strlen(digits));
-}
-
 static void
 describe_columns(table_state *state)
 {
@@ -361,10 +332,10 @@ describe_columns(table_state *state)
         const kraft_column *description = &state->table->columns[column];
 
         state->names[column] = description->name;
-        state->columns[column].type = description->kind == KRAFT_COUNT ? TABLE_ITEM_UINT : TABLE_ITEM_STRING;
-        state->columns[column].align = description->kind == KRAFT_TEXT ? TAP_ALIGN_LEFT : TAP_ALIGN_RIGHT;
+        state->columns[column].type = TABLE_ITEM_STRING;
+        state->columns[column].align = description->is_right_aligned ? TAP_ALIGN_RIGHT : TAP_ALIGN_LEFT;
         state->columns[column].column_name = g_strdup(description->name);
-        state->columns[column].field_format = g_strdup(description->kind == KRAFT_COUNT ? "%u" : "%s");
+        state->columns[column].field_format = g_strdup("%s");
     }
 }
 
@@ -377,7 +348,8 @@ register_table(table_state *state, const kraft_table *table)
     state->sections = g_new0(stat_tap_table *, table->section_count);
     state->allocated_rows = g_new0(guint, table->section_count);
     describe_columns(state);
-    state->ui.group = REGISTER_PACKET_STAT_GROUP_UNSORTED;
+    /* The tables are in the menu Kafka. Wireshark has no menu for this group, so they stay out of Statistics. */
+    state->ui.group = REGISTER_LOG_STAT_GROUP_UNSORTED;
     state->ui.title = table->title;
     state->ui.tap_name = KRAFT_TAP;
     state->ui.cli_string = table->argument;
@@ -404,7 +376,7 @@ typedef struct {
 static tap_packet_status
 option_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_, tap_flags_t flags _U_)
 {
-    kraft_table_packet(((const printed_option *)data)->listener, kraft_frame_of(pinfo));
+    kraft_report_packet(((const printed_option *)data)->listener, kraft_frame_of(pinfo));
     return TAP_PACKET_REDRAW;
 }
 
@@ -513,10 +485,7 @@ init_option(const char *argument, void *data)
 }
 #endif
 
-/*
- * Of two options with one name, epan keeps the first. Programs add those of tables after all protocols, so ours
- * replaces that of a table. Only tshark gets it, because Wireshark must open the table's window.
- */
+/* Only tshark gets these options. Wireshark has windows instead. */
 void
 kraft_register_option(const char *name, guint32 listener)
 {

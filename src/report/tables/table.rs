@@ -10,7 +10,7 @@ pub(crate) trait Table {
     /// The name in `-z kraft,NAME`.
     fn name(&self) -> &'static str;
 
-    /// The title in Wireshark's menu.
+    /// The title that tshark prints.
     fn title(&self) -> &'static str;
 
     /// Counts a PDU that has passed the filter.
