@@ -1,7 +1,7 @@
 //! Fuzzes whole capture files: the formats, tunnels, TCP, TLS, certificates and DNS, all rules, the tables, the
 //! text report, and the export of records.
 
-use kraft::internals::report::taps::Tap;
+use kraft::internals::report::taps::UnfilteredTap;
 use kraft::{ReadStep, Reader, Report, Style};
 
 /// Reads the input as a capture. Nothing may panic, and the report must not depend on when old state is evicted.
@@ -27,7 +27,7 @@ pub fn run(input: &[u8]) {
         2 => check_records(reader()),
         _ => {
             let mut run = reader()
-                .observe(Tap::unfiltered())
+                .observe(UnfilteredTap::default())
                 .expect("the input should be a capture");
             while run.step() != ReadStep::End {
                 run.processor.evict_old_state();

@@ -110,10 +110,9 @@ pub(crate) fn builtin_fields() -> Option<&'static BuiltinFields> {
 /// Call this only when all dissectors have registered their fields.
 pub(crate) unsafe fn find_fields() {
     BUILTIN_FIELDS.0.get_or_init(|| {
-        // SAFETY: as the caller promises.
-        let protocol = unsafe { HeaderField::by_name(c"kafka", sys::FT_PROTOCOL) }?;
-        // SAFETY: as above.
-        let fields = NAMES.map(|(_, name, kind)| unsafe { HeaderField::by_name(name, kind) });
+        let protocol = HeaderField::by_name("kafka")?;
+        let fields =
+            NAMES.map(|(_, name, kind)| HeaderField::by_name(name.to_str().ok()?).filter(|hf| hf.kind() == kind));
         Some(BuiltinFields { protocol, fields })
     });
 }

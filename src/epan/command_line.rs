@@ -1,13 +1,13 @@
 //! Reads from tshark's command line what epan does not tell a dissector: whether a second pass follows, and, before
 //! Wireshark 4.4, which fields are printed.
 //!
-//! The result only saves work, so an option that is not known here counts as one that needs everything. The options are
+//! An option that is not known here counts as one that needs everything. The options are
 //! those of tshark(1).
 
 /// The short options that take a value.
 const WITH_VALUE: &str = "aAbBcCdeEfFHijJkKMNoOrRsStTuUwWXyYz";
-/// The short options that read at most the columns and the fields that they name, apart from `-2`, `-e` and `-T`.
-const PLAIN_SHORT_OPTIONS: &str = "aBcCdEfFilnNopqQrRstuwyY";
+/// The short options that read at most the columns and the fields that they name, and need no other handling.
+const PLAIN_SHORT_OPTIONS: &str = "aBcCdEfFilnNopqQrstuwyY";
 /// The long options that read nothing of a packet.
 const PLAIN_LONG_OPTIONS: [&str; 4] = [
     "disable-heuristic",
@@ -21,9 +21,11 @@ const PLAIN_LONG_OPTIONS: [&str; 4] = [
 pub(super) struct TsharkOptions {
     /// The names after `-e`.
     pub(super) printed_fields: Vec<String>,
+    /// The filter after `-R`, which only the first pass applies.
+    pub(super) read_filter: String,
     /// Whether `-M` is given.
     pub(super) resets_session: bool,
-    /// Whether `-2` is given.
+    /// Whether `-2` is given, or the arguments are unknown.
     pub(super) has_two_passes: bool,
     /// Whether an option may read more than columns and the values of named fields, as `-V`, `-z` and `-X` do.
     pub(super) may_read_everything: bool,
@@ -32,9 +34,11 @@ pub(super) struct TsharkOptions {
 impl TsharkOptions {
     /// Parses the arguments, of which the first is the name of the program, as getopt(3) does.
     pub(super) fn parse(mut arguments: impl Iterator<Item = String>) -> TsharkOptions {
+        // Some C libraries, such as musl, do not pass the arguments to a plugin.
+        let are_unknown = arguments.next().is_none();
         let mut options = TsharkOptions {
-            // Some C libraries, such as musl, do not pass the arguments to a plugin.
-            may_read_everything: arguments.next().is_none(),
+            may_read_everything: are_unknown,
+            has_two_passes: are_unknown,
             ..TsharkOptions::default()
         };
         while let Some(argument) = arguments.next() {
@@ -64,6 +68,7 @@ impl TsharkOptions {
 
     fn add_short_option(&mut self, letter: char, value: String) {
         match letter {
+            'R' => self.read_filter = value,
             'M' => self.resets_session = true,
             '2' => self.has_two_passes = true,
             'T' => self.may_read_everything |= value != "fields",

@@ -4,15 +4,17 @@
 //! `shim.c` decides what is painted of each PDU, with the help of this file.
 
 use std::env;
-use std::ffi::{CString, c_int};
+use std::ffi::{CStr, CString, c_char, c_int};
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::command_line::TsharkOptions;
 use super::panics::catch_panic;
 use super::plugin::with_plugin;
-use super::registry::registry;
+use super::registry::{HeaderField, registry};
 use super::sys;
+use crate::schema::generated::MARK_FIELDS;
+use crate::state::coverage::Frontend;
 
 /// The options of this process; `None` unless it is tshark.
 static TSHARK: LazyLock<Option<TsharkOptions>> = LazyLock::new(|| {
@@ -30,7 +32,7 @@ static PRINTED_FIELDS: LazyLock<Vec<c_int>> = LazyLock::new(|| {
         .iter()
         .flat_map(|options| &options.printed_fields)
         .filter(|name| name.starts_with("kraft.") || name.starts_with("kafka."))
-        .filter_map(|name| field_id_of(name))
+        .filter_map(|name| Some(HeaderField::by_name(name)?.id()))
         .collect()
 });
 
@@ -49,20 +51,75 @@ pub(super) fn is_tshark_without_printed_fields() -> bool {
     TSHARK.as_ref().is_some_and(|options| options.printed_fields.is_empty())
 }
 
-/// Prints a line on standard error if this process is tshark. Wireshark would open a dialog.
-pub(super) fn warn_in_tshark(message: &str) {
+/// The kind of this program.
+pub(super) fn frontend() -> Frontend {
     if TSHARK.is_some() {
-        let text = CString::new(message.replace(char::is_control, "\u{fffd}")).unwrap_or_default();
-        // SAFETY: the shim does not keep the text, and tshark's handler does not throw.
-        unsafe { sys::kraft_report_failure(text.as_ptr()) };
+        Frontend::CommandLine
+    } else {
+        Frontend::Gui
     }
 }
 
-fn field_id_of(name: &str) -> Option<c_int> {
-    let name = CString::new(name).ok()?;
-    // SAFETY: all dissectors are registered before a packet is dissected. Registered fields are never freed.
-    let info = unsafe { sys::proto_registrar_get_byname(name.as_ptr()).as_ref() }?;
-    Some(info.id)
+/// Prints a line on standard error, or opens a message box in Wireshark.
+pub(super) fn warn(message: &str) {
+    let text = CString::new(message.replace(char::is_control, "\u{fffd}")).unwrap_or_default();
+    // SAFETY: the shim does not keep the text, and no program's handler throws.
+    unsafe { sys::kraft_report_warning(text.as_ptr()) };
+}
+
+/// Prints a line on standard error if this process is tshark.
+pub(super) fn warn_in_tshark(message: &str) {
+    if TSHARK.is_some() {
+        warn(message);
+    }
+}
+
+/// Whether this program may dissect a frame again after it has read the whole file.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_has_later_passes() -> c_int {
+    let has_later_passes = catch_panic(|| TSHARK.as_ref().is_none_or(|options| options.has_two_passes));
+    has_later_passes.unwrap_or(true).into()
+}
+
+/// Whether the result of a display filter may change when the marks appear.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_filter_reads_marks(filter: *const c_char) -> c_int {
+    let reads_marks = catch_panic(|| {
+        // SAFETY: the shim passes Wireshark's filter, which ends with NUL.
+        let filter = unsafe { CStr::from_ptr(filter) }.to_string_lossy();
+        // Wireshark's own fields include those of expert items and columns.
+        filter.contains("_ws.") || MARK_FIELDS.iter().any(|name| filter.contains(name))
+    });
+    reads_marks.unwrap_or(false).into()
+}
+
+/// Warns if tshark is asked for the marks in its first pass, in which they would silently match nothing.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_warn_of_early_marks() {
+    catch_panic(|| {
+        let Some(options) = &*TSHARK else { return };
+        let is_used_early = |name: &&str| {
+            if options.has_two_passes {
+                options.read_filter.contains(name)
+            } else {
+                options.printed_fields.iter().any(|field| field == name) || is_referenced(name)
+            }
+        };
+        if let Some(name) = MARK_FIELDS.into_iter().find(is_used_early) {
+            let remedy = if options.has_two_passes {
+                "Use -Y instead of -R"
+            } else {
+                "Add the option -2"
+            };
+            warn(&format!(
+                "{name} is empty until the whole capture has been read. {remedy}."
+            ));
+        }
+    });
+}
+
+fn is_referenced(name: &str) -> bool {
+    HeaderField::by_name(name).is_some_and(HeaderField::is_referenced)
 }
 
 /// Marks the fields that tshark prints with `-e` as referenced, which it does itself from version 4.4 on. Returns

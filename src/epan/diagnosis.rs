@@ -9,9 +9,13 @@ use std::ptr;
 
 use super::registry::INTERNAL_ERROR;
 use super::{rich_text, sys};
-use crate::report::Report;
+use crate::report::entry::Entry;
+use crate::report::marks::Marks;
 use crate::report::mask::NameMasker;
-use crate::report::text::Style;
+use crate::report::{Report, filter};
+
+/// The maximum number of frames that *Show packets* selects. Wireshark's filter field takes 32,767 characters.
+const MAX_SELECTED_FRAMES: usize = 2_500;
 
 /// A view without text and entries.
 pub(super) const NO_VIEW: sys::kraft_view = sys::kraft_view {
@@ -20,6 +24,7 @@ pub(super) const NO_VIEW: sys::kraft_view = sys::kraft_view {
     entries: 0,
     filter: ptr::null(),
     frame: 0,
+    omitted_frames: 0,
     is_renumbered: 0,
 };
 
@@ -29,6 +34,10 @@ pub(super) struct DiagnosisWindow {
     /// The last report of all frames that were read, or `Err` if creating it panicked. It stays while Wireshark reads
     /// the frames again for a filter.
     pub(super) report: Option<Result<Report, ()>>,
+    /// The evidence for the entries of `report`.
+    marks: Marks,
+    /// The index of the entry that is shown on top.
+    selected: usize,
     /// The text that was last lent to C.
     text: CString,
     /// The report that was last lent to C as HTML.
@@ -38,6 +47,37 @@ pub(super) struct DiagnosisWindow {
 }
 
 impl DiagnosisWindow {
+    /// Whether a report has another verdict, or other problems or warnings, than the one that is shown.
+    pub(super) fn is_outdated_by(&self, new: &Report) -> bool {
+        let Some(Ok(old)) = &self.report else { return true };
+        let are_same = |old: &[Entry], new: &[Entry]| {
+            old.len() == new.len()
+                && new
+                    .iter()
+                    .all(|entry| old.iter().any(|other| is_same_entry(entry, other)))
+        };
+        old.verdict != new.verdict || !are_same(&old.problems, &new.problems) || !are_same(&old.warnings, &new.warnings)
+    }
+
+    /// Replaces the report. An entry that the user has selected stays selected, even if its number changes.
+    pub(super) fn replace(&mut self, new: Report, marks: Marks) {
+        let chosen = match &self.report {
+            Some(Ok(old)) if self.selected > 0 => entries_of(old).nth(self.selected),
+            _ => None,
+        };
+        let position = chosen.and_then(|chosen| entries_of(&new).position(|entry| is_same_entry(entry, chosen)));
+        self.selected = position.unwrap_or(0);
+        self.report = Some(Ok(new));
+        self.marks = marks;
+    }
+
+    /// Moves the selection by `step` entries. After the last entry comes the first.
+    pub(super) fn move_selection(&mut self, step: isize) {
+        let Some(Ok(report)) = &self.report else { return };
+        let count = entries_of(report).count().max(1);
+        self.selected = (self.selected as isize + step).rem_euclid(count as isize) as usize;
+    }
+
     fn current_report(&self, is_masked: bool) -> Option<Cow<'_, Report>> {
         let Some(Ok(report)) = &self.report else { return None };
         let mut report = Cow::Borrowed(report);
@@ -47,28 +87,28 @@ impl DiagnosisWindow {
         Some(report)
     }
 
-    /// Renders the report with the entry at index `selected` on top. Returns `None` if there is no report.
-    pub(super) fn view(&mut self, selected: usize, is_masked: bool) -> Option<sys::kraft_view> {
+    /// Renders the report with the selected entry on top. Returns `None` if there is no report.
+    pub(super) fn view(&mut self, is_masked: bool) -> Option<sys::kraft_view> {
         let report = self.current_report(is_masked)?;
-        let lines = report.text_lines(Style::PLAIN, Some(selected));
+        let lines = report.window_lines(self.selected);
         let mut text = Vec::new();
         lines.write(&mut text).ok()?;
-        let entries = report.numbered_entries().count() as u32;
-        let entry = report
-            .numbered_entries()
-            .nth(selected)
-            .map(|(list, index)| &list.entries[index]);
-        let frame = entry.map_or(0, |entry| entry.first_frame);
+        let entries = entries_of(&report).count() as u32;
+        let frame = entries_of(&report)
+            .nth(self.selected)
+            .map_or(0, |entry| entry.first_frame);
+        let evidence = self.marks.frames_of(self.selected);
+        let (listed, omitted) = evidence.split_at(evidence.len().min(MAX_SELECTED_FRAMES));
 
         // Control characters were replaced, so there is no zero byte.
         let text = CString::new(text).ok()?;
         let rich_text = CString::new(rich_text::render(&lines)).ok()?;
-        let filter = CString::new(entry.map_or("", |entry| &entry.filter)).ok()?;
+        let filter = CString::new(filter::of_frames(listed)).ok()?;
         self.text = text;
         self.rich_text = rich_text;
         self.filter = filter;
 
-        let filter = if self.filter.is_empty() {
+        let filter = if listed.is_empty() {
             ptr::null()
         } else {
             self.filter.as_ptr()
@@ -79,6 +119,7 @@ impl DiagnosisWindow {
             entries,
             filter,
             frame,
+            omitted_frames: omitted.len() as u32,
             is_renumbered: 0,
         })
     }
@@ -117,6 +158,15 @@ impl DiagnosisWindow {
             Err(error) => format!("Not saved: {path} cannot be written: {error}."),
         }
     }
+}
+
+fn entries_of(report: &Report) -> impl Iterator<Item = &Entry> {
+    report.lists().into_iter().flat_map(|list| list.entries)
+}
+
+/// Whether two entries of a growing capture are about the same thing, whatever their numbers say by now.
+fn is_same_entry(first: &Entry, second: &Entry) -> bool {
+    first.rule == second.rule && first.certainty == second.certainty && first.component == second.component
 }
 
 fn write_html_file(report: &Report, path: &str, capture: Option<&Path>) -> io::Result<()> {

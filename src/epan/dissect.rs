@@ -7,7 +7,7 @@ use super::convert::byte_slice;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::panics::{catch_panic, panic_for_test};
 use super::plugin::{Plugin, with_plugin};
-use super::registry::registry;
+use super::registry::{INTERNAL_ERROR, registry};
 use super::stats_tree::StatsTrees;
 use super::{demand, paint, sys};
 use crate::analysis::{Analysis, Pass};
@@ -15,6 +15,8 @@ use crate::bytes::fault::StopReason;
 use crate::bytes::tape::DecodeStop;
 use crate::decode::avro::AvroDecoder;
 use crate::net::framing::Segment;
+use crate::report::evidence::EvidenceLog;
+use crate::report::marks::Marks;
 use crate::report::taps::Taps;
 use crate::schema::Direction;
 use crate::util::pdu::{FrameRef, PduId};
@@ -34,10 +36,13 @@ extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
     with_plugin(|plugin| {
         plugin.analysis = Analysis::new();
         plugin.analysis.state.coverage.session_resets = demand::count_session();
+        plugin.analysis.state.coverage.frontend = demand::frontend();
         plugin.frames = FrameNumbers::default();
         plugin.fingerprints = Fingerprints::default();
         plugin.trees = StatsTrees::default();
         plugin.taps = Taps::default();
+        plugin.evidence = EvidenceLog::default();
+        plugin.marks = Marks::default();
 
         // SAFETY: the shim passes the ranges of the preference.
         let ranges = (0..count as usize).map(|index| unsafe { &*ranges.add(index) });
@@ -109,6 +114,31 @@ extern "C" fn kraft_has_failure(frame: u32) -> c_int {
 extern "C" fn kraft_paint_connection(packet: *mut sys::kraft_pdu) {
     // SAFETY: the shim passes its own struct, whose pointers come from epan and are valid for this packet.
     with_plugin(|plugin| unsafe { paint::paint_connection(&*packet, plugin) });
+}
+
+/// Finds the evidence for the entries of the report, after the first pass. Returns the highest severity of the marks
+/// (`PI_WARN` or `PI_ERROR`, unless the user has changed it), or 0 if there are none.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_compute_marks() -> c_int {
+    let severity = with_plugin(|plugin| {
+        plugin.marks = Marks::new(&plugin.analysis, &mut plugin.evidence);
+        let expert = registry()?.expert(plugin.marks.worst()?.expert_info())?;
+        Some(expert.severity())
+    });
+    if severity.is_none() {
+        demand::warn(&format!(
+            "Kafka problems are not marked on their packets. {}.",
+            INTERNAL_ERROR.summary
+        ));
+    }
+    severity.flatten().unwrap_or(0)
+}
+
+/// Shows for which problems and warnings a frame is evidence.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_paint_marks(packet: *mut sys::kraft_pdu) {
+    // SAFETY: the shim passes its own struct, whose pointers come from epan and are valid for this packet.
+    with_plugin(|plugin| unsafe { paint::paint_marks(&*packet, plugin) });
 }
 
 /// Starts dissecting a frame in the first pass.

@@ -10,6 +10,8 @@ use super::stats_tree::StatsTrees;
 use crate::analysis::{Analysis, Summary};
 use crate::bytes::tape::Tape;
 use crate::decode::avro::AvroDecoder;
+use crate::report::evidence::EvidenceLog;
+use crate::report::marks::Marks;
 use crate::report::taps::Taps;
 
 /// The state of the open capture file, and the result of the last dissection.
@@ -31,6 +33,10 @@ pub(super) struct Plugin {
     pub(super) trees: StatsTrees,
     /// The open tables and reports.
     pub(super) taps: Taps,
+    /// The messages that may prove an entry of the report.
+    pub(super) evidence: EvidenceLog,
+    /// The frames that are evidence. Empty until the first pass has ended.
+    pub(super) marks: Marks,
     /// The state of `-z kraft,records`, if that is given.
     pub(super) records: Option<RecordPrinter>,
     /// The content of the Diagnosis window.
@@ -52,6 +58,8 @@ impl Plugin {
             text: String::new(),
             trees: StatsTrees::default(),
             taps: Taps::default(),
+            evidence: EvidenceLog::default(),
+            marks: Marks::default(),
             records: None,
             window: DiagnosisWindow::default(),
         })

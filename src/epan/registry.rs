@@ -1,6 +1,6 @@
 //! Handles to the fields, subtrees and expert items that the plugin has registered, and which of them are needed.
 
-use std::ffi::{CStr, c_int};
+use std::ffi::{CString, c_int};
 use std::ops::Range;
 use std::sync::OnceLock;
 
@@ -45,18 +45,18 @@ impl HeaderField {
         unsafe { (*self.0).ref_type != sys::HF_REF_TYPE_NONE }
     }
 
-    /// Looks up a field of another dissector. Returns `None` if there is none with this name and type.
-    ///
-    /// # Safety
-    /// Call this only when that dissector has registered its fields.
-    pub(crate) unsafe fn by_name(name: &CStr, kind: sys::ftenum) -> Option<HeaderField> {
-        // SAFETY: as the caller promises. Registered fields are never freed.
-        let info = unsafe { sys::proto_registrar_get_byname(name.as_ptr()).cast_const().as_ref() }?;
-        if info.type_ == kind {
-            Some(HeaderField(info))
-        } else {
-            None
-        }
+    /// The type of the field, which determines the function that adds an item.
+    pub(crate) fn kind(self) -> sys::ftenum {
+        // SAFETY: registered fields are never freed.
+        unsafe { (*self.0).type_ }
+    }
+
+    /// Looks up a field of any dissector. Returns `None` if none with this name is registered.
+    pub(crate) fn by_name(name: &str) -> Option<HeaderField> {
+        let name = CString::new(name).ok()?;
+        // SAFETY: epan has created its table of names before it loads a plugin. Registered fields are never freed.
+        let info = unsafe { sys::proto_registrar_get_byname(name.as_ptr()).as_ref() }?;
+        Some(HeaderField(info))
     }
 }
 
@@ -135,7 +135,15 @@ pub(crate) struct Registry {
     pub(crate) ett: c_int,
     /// The items of keys and values that are Avro.
     pub(crate) avro: AvroItems,
+    /// The subtree below `problem` and `warning`.
+    pub(crate) mark_subtree: c_int,
 
+    /// The number of a problem for which the frame is evidence.
+    pub(crate) problem: HeaderField,
+    /// The number of a warning for which the frame is evidence.
+    pub(crate) warning: HeaderField,
+    /// A sentence of that problem or warning.
+    pub(crate) diagnosis: HeaderField,
     /// Marks a null value.
     pub(crate) null: HeaderField,
     /// Replaces the value of a secret.

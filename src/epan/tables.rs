@@ -25,6 +25,7 @@ use crate::report::rows::TableSection;
 use crate::report::selection::TappedPdu;
 use crate::report::taps::{EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap, TapId};
 use crate::report::text::Style;
+use crate::state::coverage::Frontend;
 
 /// The tap of each table that the shim has, in the order of their registration.
 static TABLE_TAPS: OnceLock<Vec<TapId>> = OnceLock::new();
@@ -36,9 +37,7 @@ extern "C" fn kraft_register_reports() {
 }
 
 fn register() {
-    // SAFETY: the function only reads the name of the program.
-    let is_tshark = unsafe { sys::kraft_is_tshark() } != 0;
-    let (taps, tables): (Vec<_>, Vec<_>) = if is_tshark {
+    let (taps, tables): (Vec<_>, Vec<_>) = if demand::frontend() == Frontend::CommandLine {
         (0..EVENTS_TAP).map(describe_printed_table).unzip()
     } else {
         describe_windows().into_iter().unzip()
@@ -122,17 +121,23 @@ fn tap_of(table: u32) -> TapId {
     TABLE_TAPS.get().expect("the tables are registered")[table as usize]
 }
 
-/// Stores the PDU that `kraft_decode` has dissected last, until epan says which filters the packet matches.
+/// Stores the PDU that `kraft_decode` has dissected last, until epan says which filters the packet matches. In the
+/// first pass, also keeps it as evidence.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_tap_pdu(packet: *const sys::kraft_pdu) {
     with_plugin(|plugin| {
         let Some(summary) = &plugin.summary else { return };
-        // SAFETY: the shim passes its own struct, whose bytes are epan's for this packet.
-        let pdu = unsafe { (*packet).as_pdu() };
+        // SAFETY: the shim passes its own struct.
+        let packet = unsafe { &*packet };
+        // SAFETY: the bytes are epan's for this packet.
+        let pdu = unsafe { packet.as_pdu() };
         if let Some(printer) = &mut plugin.records {
             printer.on_pdu(summary, &pdu, &plugin.tape, &plugin.analysis);
         }
         if let Some(tapped) = TappedPdu::new(summary, &pdu, &plugin.tape, &plugin.analysis.state) {
+            if packet.first_pass != 0 && !plugin.analysis.engine.skips_report {
+                plugin.evidence.add_pdu(&tapped, &plugin.analysis);
+            }
             plugin.taps.add_pdu(tapped, &plugin.analysis);
         }
     });
@@ -199,7 +204,7 @@ extern "C" fn kraft_print_report(tap: u32, is_masked: c_int) -> c_int {
             .taps
             .close(TapId::whole(number))
             .unwrap_or_else(|| Tap::new(number));
-        let mut report = tap.report(&plugin.analysis);
+        let mut report = tap.report(&plugin.analysis, Some(&mut plugin.evidence));
         drop(tap);
         if is_masked != 0 {
             NameMasker::default().mask_report(&mut report);

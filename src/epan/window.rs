@@ -5,9 +5,9 @@ use std::path::Path;
 use std::ptr;
 
 use super::diagnosis::NO_VIEW;
-use super::panics::catch_panic;
 use super::plugin::with_plugin;
 use super::sys;
+use crate::report::marks::Marks;
 use crate::report::taps::{DIAGNOSIS_TAP, Tap, TapId};
 
 const TAP: TapId = TapId::whole(DIAGNOSIS_TAP);
@@ -25,30 +25,46 @@ extern "C" fn kraft_window_packet(frame: u32) {
     with_plugin(|plugin| plugin.taps.on_filter_match(TAP, frame, &plugin.analysis));
 }
 
-/// Creates a new report after the window has seen all frames up to the one shown as `frame`. Returns false, and keeps the old one, if
-/// the analysis knows more frames: a report on a part of them would be wrong.
+/// Creates a new report after the window has seen all frames up to the one shown as `frame`, and returns whether it
+/// replaces the old one. Unless `is_forced`, it only does if the problems or warnings have changed.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_window_update(frame: u32) -> c_int {
+extern "C" fn kraft_window_update(frame: u32, is_forced: c_int) -> c_int {
     let is_updated = with_plugin(|plugin| {
+        // A report on a part of the frames that the analysis knows would be wrong.
         if frame < plugin.frames.last_shown() {
             return false;
         }
-        // After a panic, the window says so, instead of showing an outdated report.
-        let report = catch_panic(|| match plugin.taps.get_mut(TAP) {
-            Some(tap) => tap.report(&plugin.analysis),
-            None => Tap::new(DIAGNOSIS_TAP).report(&plugin.analysis),
-        });
-        plugin.window.report = Some(report.ok_or(()));
+        let analysis = &plugin.analysis;
+        let report = match plugin.taps.get_mut(TAP) {
+            Some(tap) => tap.report(analysis, Some(&mut plugin.evidence)),
+            None => Tap::new(DIAGNOSIS_TAP).report(analysis, None),
+        };
+        if is_forced == 0 && !plugin.window.is_outdated_by(&report) {
+            return false;
+        }
+        plugin
+            .window
+            .replace(report, Marks::new(analysis, &mut plugin.evidence));
         true
     });
-    is_updated.unwrap_or(false).into()
+    // After a panic, the window says so, instead of showing an outdated report.
+    if is_updated.is_none() {
+        with_plugin(|plugin| plugin.window.report = Some(Err(())));
+    }
+    is_updated.unwrap_or(true).into()
 }
 
-/// Returns the content of the window, with the entry at index `selected` on top.
+/// Selects the next entry if `step` is 1, and the previous one if it is -1.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_window_view(selected: u32, is_masked: c_int) -> sys::kraft_view {
+extern "C" fn kraft_window_select(step: c_int) {
+    with_plugin(|plugin| plugin.window.move_selection(step as isize));
+}
+
+/// Returns the content of the window.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_window_view(is_masked: c_int) -> sys::kraft_view {
     let view = with_plugin(|plugin| {
-        let mut view = plugin.window.view(selected as usize, is_masked != 0)?;
+        let mut view = plugin.window.view(is_masked != 0)?;
         view.is_renumbered = plugin.frames.has_drops().into();
         Some(view)
     });

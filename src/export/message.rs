@@ -50,7 +50,7 @@ use crate::util::time::Timestamp;
 ///   [`response`](Message::response) instead of the first.
 /// - `kraft.record.offset` in a Produce request, because only the response has the offsets.
 /// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](crate::report::Report)
-///   has these.
+///   has these, and what `kraft.problem`, `kraft.warning` and `kraft.diagnosis` show.
 /// - `kraft.avro`, `kraft.avro.field` and the notes about Avro. Records have the decoded keys and values.
 /// - `kraft` itself, `kraft.expert.internal_error`, and the names of other dissectors, such as `kafka.topic_name` and
 ///   `tcp.port`.
@@ -412,7 +412,7 @@ fn assert_is_filter_name(name: &str) {
         return;
     }
     assert!(
-        !NEEDING_LATER_FRAMES.contains(&name),
+        !NEEDING_LATER_FRAMES.contains(&name) && !generated::MARK_FIELDS.contains(&name),
         "No message has {name}, because it needs later frames"
     );
     let is_avro_note = AVRO_EXPERT_INFOS.iter().any(|info| Some(info.name) == expert);

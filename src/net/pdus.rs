@@ -122,6 +122,14 @@ impl PduIndex {
         if frame_of(first) == frame { Some(first) } else { None }
     }
 
+    /// All PDUs that end in a frame.
+    pub(crate) fn in_frame(&self, frame: u32) -> impl Iterator<Item = PduId> {
+        let PduId(first) = self.first_of_frame(frame).unwrap_or(self.next_id());
+        (first..)
+            .map(PduId)
+            .take_while(move |id| self.frame(*id) == Some(frame))
+    }
+
     /// Records a PDU that could not be dissected, so that later PDUs in the same frame get the right ids. The PDU does
     /// not count as stray, so decoding continues after it. Does nothing if `id` was already recorded.
     pub(crate) fn record_undissected(&mut self, id: PduId, frame: FrameRef) {

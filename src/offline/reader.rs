@@ -20,7 +20,7 @@ use crate::export::records::transfer::RecordFilter;
 use crate::report::Report;
 use crate::report::mask::NameMasker;
 use crate::report::selection::TappedPdu;
-use crate::report::taps::Tap;
+use crate::report::taps::UnfilteredTap;
 use crate::report::updates::{ProblemTracker, ProblemUpdate};
 use crate::util::time::TimeDelta;
 
@@ -215,7 +215,7 @@ impl<'a> Reader<'a> {
     pub fn start(mut self) -> io::Result<IncrementalReader<'a>> {
         Ok(IncrementalReader {
             mask: self.mask.take(),
-            pipeline: self.observe(Tap::unfiltered())?,
+            pipeline: self.observe(UnfilteredTap::default())?,
             tracker: ProblemTracker::default(),
         })
     }
@@ -235,7 +235,7 @@ impl<'a> Reader<'a> {
 
 /// Reads captures one frame at a time. Created by [`Reader::start`].
 pub struct IncrementalReader<'a> {
-    pipeline: Pipeline<'a, Tap>,
+    pipeline: Pipeline<'a, UnfilteredTap>,
     tracker: ProblemTracker,
     mask: Option<NameMasker>,
 }
@@ -297,7 +297,7 @@ impl IncrementalReader<'_> {
     }
 }
 
-impl PduObserver for Tap {
+impl PduObserver for UnfilteredTap {
     const RECORDS: RecordsWanted = RecordsWanted::Metadata;
     const NEEDS_HISTORY: bool = false;
 

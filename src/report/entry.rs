@@ -130,15 +130,15 @@ impl Entry {
 }
 
 /// The occurrences that an entry stands for. Its count, its filter and the number in its text all come from here.
-struct Tally {
-    frames: FrameSet,
+pub(super) struct Tally {
+    pub(super) frames: FrameSet,
     first: FrameRef,
     last: FrameRef,
 }
 
 impl Tally {
     /// Adds up what the text of an entry describes: the symptom if it is shown, and otherwise the finding.
-    fn of(group: &EntryGroup) -> Tally {
+    pub(super) fn of(group: &EntryGroup) -> Tally {
         let main = group.main();
         let shown_symptom = main.explained_symptom();
         let described = shown_symptom.unwrap_or(&main.headline);
@@ -195,6 +195,14 @@ pub(crate) struct EntryRoom {
 }
 
 impl EntryRoom {
+    /// The room of an empty report.
+    pub(super) const fn new() -> EntryRoom {
+        EntryRoom {
+            left: MAX_ENTRIES,
+            omitted: 0,
+        }
+    }
+
     /// Returns as many of the groups as there is room for, and counts the others.
     fn take<'g, 'a>(&mut self, groups: &'g [EntryGroup<'a>]) -> &'g [EntryGroup<'a>] {
         let (listed, omitted) = groups.split_at(groups.len().min(self.left));

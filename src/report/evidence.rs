@@ -21,6 +21,7 @@ use crate::schema::messages::METADATA_REQUEST;
 use crate::state::State;
 use crate::state::changes::Change;
 use crate::state::connection::Requester;
+use crate::state::connection::copies::OriginalsOnly;
 use crate::util::name::{Endpoint, Name, RedactableText};
 use crate::util::pdu::{ConnectionId, Direction, FrameRef, PduId};
 
@@ -60,20 +61,46 @@ struct MessageClass {
     has_records: bool,
 }
 
-/// The digests of the messages that may be needed as evidence.
+/// The digests of the messages that may be needed as evidence. A capture has one such log, which no filter applies
+/// to, so that all reports and the marks on the packets show the same proof.
 #[derive(Debug, Default)]
-pub(crate) struct EvidenceLog {
+pub struct EvidenceLog {
     /// In capture order.
     digests: Vec<MessageDigest>,
+    originals: OriginalsOnly<MessageDigest>,
 }
 
 impl EvidenceLog {
-    /// Adds the digest of a PDU.
+    /// Adds the digest of a PDU in the first pass, unless it is a copy.
     pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
-        if self.digests.len() == MAX_DIGESTS {
-            self.evict(&analysis.engine);
+        let state = &analysis.state;
+        if !pdu.is_stray {
+            self.originals
+                .push(pdu.id, &state.copies, MessageDigest::new(pdu, state));
         }
-        self.digests.push(MessageDigest::new(pdu, &analysis.state));
+        while let Some(digest) = self.originals.next_released(&state.copies) {
+            if self.digests.len() >= MAX_DIGESTS {
+                self.evict(&analysis.engine);
+            }
+            self.insert(digest);
+        }
+    }
+
+    /// Adds the PDUs that were held back as possible copies, because nothing has proven it.
+    pub(super) fn admit_suspects(&mut self, state: &State) {
+        for digest in self.originals.release_all(&state.copies) {
+            self.insert(digest);
+        }
+    }
+
+    fn insert(&mut self, digest: MessageDigest) {
+        let newer = self
+            .digests
+            .iter()
+            .rev()
+            .take_while(|other| other.id > digest.id)
+            .count();
+        self.digests.insert(self.digests.len() - newer, digest);
     }
 
     /// Evicts all digests except the newest ones and some old exchanges.

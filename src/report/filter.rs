@@ -17,7 +17,7 @@ const FRAME_LIST: &str = "frame.number in {";
 const MAX_PRINTED_FRAMES: usize = 12;
 
 /// The filter for exactly these frames.
-pub(super) fn of_frames(frames: &[u32]) -> String {
+pub(crate) fn of_frames(frames: &[u32]) -> String {
     let mut filter = FRAME_LIST.to_owned();
     for (index, frame) in frames.iter().enumerate() {
         let separator = if index == 0 { "" } else { ", " };

@@ -4,9 +4,10 @@
 mod changes;
 pub mod entry;
 pub(crate) mod events;
-mod evidence;
-mod filter;
+pub(crate) mod evidence;
+pub(crate) mod filter;
 mod html;
+pub mod marks;
 pub(crate) mod mask;
 pub(crate) mod not_read;
 mod overview;
@@ -24,7 +25,7 @@ pub(crate) mod updates;
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, io};
 
-use self::entry::{Entry, EntryBuilder, EntryRoom, MAX_ENTRIES, MAX_ENTRIES_SHOWN};
+use self::entry::{Entry, EntryBuilder, EntryRoom, MAX_ENTRIES_SHOWN};
 use self::events::{EVENTS_TABLE, Event, EventList};
 use self::evidence::EvidenceLog;
 use self::rows::{Cells, TableContext};
@@ -153,30 +154,21 @@ impl fmt::Display for NotRead {
     }
 }
 
-/// Collects the parts that only a full report has: the evidence for its entries, and the timeline.
-#[derive(Debug, Default)]
-pub(crate) struct DetailCollectors {
-    evidence: EvidenceLog,
-    timeline: TimelineBuilder,
-}
-
 impl Report {
     /// Builds the report for the packets in `selection`, from what a tap has collected. It has no events yet.
     pub(crate) fn new(
         analysis: &Analysis,
         selection: &Selection,
         tables: &mut [Box<dyn Table>],
-        details: Option<&DetailCollectors>,
+        timeline: Option<&TimelineBuilder>,
+        evidence: Option<&mut EvidenceLog>,
     ) -> Report {
         let judged = selection.judge(analysis);
         let components = judged.count_components();
         let diagnosis = Diagnosis::new(&judged, &analysis.state);
-        let mut room = EntryRoom {
-            left: MAX_ENTRIES,
-            omitted: 0,
-        };
-        let (lists, timeline) = entries_and_timeline(&diagnosis, analysis, details, &mut room);
-        let [problems, warnings, resolved, notes] = lists;
+        let mut room = EntryRoom::new();
+        let [problems, warnings, resolved, notes] = entry_lists(&diagnosis, &analysis.state, evidence, &mut room);
+        let timeline = timeline.map(|builder| builder.build(&diagnosis, &analysis.state));
         let verdict = if !problems.is_empty() {
             Verdict::Problems
         } else if !warnings.is_empty() {
@@ -204,7 +196,7 @@ impl Report {
             events: Vec::new(),
             tables,
             rows_omitted,
-            timeline,
+            timeline: timeline.unwrap_or_default(),
         };
         for entry in not_read::collect(analysis, room.omitted) {
             report.add_not_read(entry);
@@ -274,28 +266,26 @@ fn render_tables(
     (rows, omitted)
 }
 
-/// The problems, the warnings, the resolved problems and the notes, and the data for charts. Without `details`, the
-/// entries have no evidence, and the charts no data.
-fn entries_and_timeline(
+/// The problems, the warnings, the resolved problems and the notes. Without `evidence`, they have no proof.
+fn entry_lists(
     diagnosis: &Diagnosis,
-    analysis: &Analysis,
-    details: Option<&DetailCollectors>,
+    state: &State,
+    mut evidence: Option<&mut EvidenceLog>,
     room: &mut EntryRoom,
-) -> ([Vec<Entry>; 4], Timeline) {
-    let state = &analysis.state;
+) -> [Vec<Entry>; 4] {
+    if let Some(evidence) = &mut evidence {
+        evidence.admit_suspects(state);
+    }
     let builder = EntryBuilder::new(state);
-
-    let lists = diagnosis.sections().map(|groups| {
+    diagnosis.sections().map(|groups| {
         let mut entries = builder.entries(groups, room);
-        if let Some(details) = details {
+        if let Some(evidence) = &evidence {
             for (entry, group) in entries.iter_mut().zip(groups).take(MAX_ENTRIES_SHOWN) {
-                entry.proof = details.evidence.evidence_for(group.main(), state);
+                entry.proof = evidence.evidence_for(group.main(), state);
             }
         }
         entries
-    });
-    let timeline = details.map(|details| details.timeline.build(diagnosis, state));
-    (lists, timeline.unwrap_or_default())
+    })
 }
 
 impl CaptureSummary {

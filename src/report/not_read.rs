@@ -6,14 +6,14 @@ use crate::analysis::Analysis;
 use crate::diagnosis::sentence::{Sentence, say};
 use crate::schema;
 use crate::state::State;
-use crate::state::coverage::{ByteAccount, UnreadBytes, UnreadExample, UnreadReason};
+use crate::state::coverage::{ByteAccount, Frontend, UnreadBytes, UnreadExample, UnreadReason};
 use crate::state::unidentified::{TlsHint, tls_servers};
 
 /// Confluent Server and others number their own APIs from here on.
 const FIRST_VENDOR_API_KEY: i16 = 10_000;
 
-/// The remedy for a capture that has too much of something.
-const SPLIT_CAPTURE: &str = "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)";
+/// The place of `tcp.reassemble_out_of_order` in the GUI.
+const REASSEMBLY_PREFERENCE: &str = "Edit > Preferences > Protocols > TCP > Reassemble out-of-order segments";
 
 /// The entries of [`Report::not_read`](super::Report::not_read). `omitted_entries` is the number of problems,
 /// warnings and notes for which the report has no room.
@@ -165,9 +165,24 @@ impl NotReadList<'_> {
             "Decryption stopped at a gap in {which}. The traffic after the gap was not read, in one or both directions",
             which = connections_to(count, first)
         );
-        let remedy = "If packets are only out of order, tshark -o tcp.reassemble_out_of_order:TRUE reads on. \
-                      If one is missing, capture again with a larger buffer (dumpcap -B 64)";
+        let remedy = match self.state.coverage.frontend {
+            Frontend::CommandLine => {
+                "If packets are only out of order, tshark -o tcp.reassemble_out_of_order:TRUE reads on. \
+                 If one is missing, capture again with a larger buffer (dumpcap -B 64)"
+            }
+            Frontend::Gui => &format!(
+                "If packets are only out of order, turn on {REASSEMBLY_PREFERENCE}. \
+                 If one is missing, capture again with a larger buffer (Capture > Options)"
+            ),
+        };
         self.push(NotReadReason::DecryptionStopped, count, text, remedy);
+    }
+
+    fn advice_to_split(&self) -> &'static str {
+        match self.state.coverage.frontend {
+            Frontend::CommandLine => "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)",
+            Frontend::Gui => "Save a part of the capture with File > Export Specified Packets, and open that",
+        }
     }
 
     fn share_of_connections(&self, count: u64) -> Sentence {
@@ -223,10 +238,11 @@ impl NotReadList<'_> {
             "Wireshark's built-in Kafka dissector was given {which}",
             which = connections_to(count, first)
         );
-        let remedy = format!(
-            "Leave out -d tcp.port=={},kafka, or remove the port from Decode As",
-            first.server.port
-        );
+        let port = first.server.port;
+        let remedy = match self.state.coverage.frontend {
+            Frontend::CommandLine => format!("Leave out -d tcp.port=={port},kafka, or remove the port from Decode As"),
+            Frontend::Gui => format!("Remove port {port} from Analyze > Decode As"),
+        };
         self.push(NotReadReason::Undecoded, count, text, &remedy);
     }
 
@@ -243,9 +259,11 @@ impl NotReadList<'_> {
         let port = unread.first.server.port;
         let mut remedy = look_at(unread.first);
         if !self.state.ports.is_server_port(port) {
-            remedy += &format!(
-                ". To decode all traffic of this server: kraftshark --port {port}, or tshark -d tcp.port=={port},kraft"
-            );
+            let how = match self.state.coverage.frontend {
+                Frontend::CommandLine => format!("kraftshark --port {port}, or tshark -d tcp.port=={port},kraft"),
+                Frontend::Gui => format!("set TCP port {port} to KRaft in Analyze > Decode As"),
+            };
+            remedy += &format!(". To decode all traffic of this server: {how}");
         }
         self.push(NotReadReason::Undecoded, unread.count, text, &remedy);
     }
@@ -255,7 +273,12 @@ impl NotReadList<'_> {
             "Segments are out of order, and not all messages were read, on {which}",
             which = connections_to(count, first)
         );
-        let remedy = "kraftshark puts segments in order. Wireshark needs -o tcp.reassemble_out_of_order:TRUE";
+        let remedy = match self.state.coverage.frontend {
+            Frontend::CommandLine => {
+                "kraftshark puts segments in order. Wireshark needs -o tcp.reassemble_out_of_order:TRUE"
+            }
+            Frontend::Gui => &format!("Turn on {REASSEMBLY_PREFERENCE}"),
+        };
         self.push(NotReadReason::Undecoded, count, text, remedy);
     }
 
@@ -354,9 +377,11 @@ impl NotReadList<'_> {
                 server = busiest.by_name(self.state),
                 reason
             );
-            let remedy = format!(
-                "To check these connections, use --port {port}, or kraft.tls.port in Wireshark. To decrypt them, see docs/tls.md"
-            );
+            let how = match self.state.coverage.frontend {
+                Frontend::CommandLine => format!("use --port {port}, or kraft.tls.port in Wireshark"),
+                Frontend::Gui => format!("add TLS port {port} in Edit > Preferences > Protocols > KRaft"),
+            };
+            let remedy = format!("To check these connections, {how}. To decrypt them, see docs/tls.md");
             self.push(NotReadReason::Encrypted, count, text, &remedy);
         }
     }
@@ -426,7 +451,7 @@ impl NotReadList<'_> {
                 limit = MAX_ENTRIES,
                 count = count as i64
             );
-            self.push(NotReadReason::Limit, count, text, SPLIT_CAPTURE);
+            self.push(NotReadReason::Limit, count, text, self.advice_to_split());
         }
     }
 
@@ -440,7 +465,7 @@ impl NotReadList<'_> {
             what,
             count = count as i64
         );
-        self.push(NotReadReason::Limit, count, text, SPLIT_CAPTURE);
+        self.push(NotReadReason::Limit, count, text, self.advice_to_split());
     }
 }
 

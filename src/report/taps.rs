@@ -4,11 +4,13 @@
 use std::collections::BTreeMap;
 
 use super::events::EventLog;
+use super::evidence::EvidenceLog;
 use super::rows::{TableContext, TableSection};
 use super::selection::{Selection, TappedPdu};
 use super::tables::TABLES;
 use super::tables::table::Table;
-use super::{DetailCollectors, EVENTS_TABLE, Report};
+use super::timeline::TimelineBuilder;
+use super::{EVENTS_TABLE, Report};
 use crate::analysis::Analysis;
 use crate::diagnosis::fold::Diagnosis;
 use crate::state::connection::copies::OriginalsOnly;
@@ -17,8 +19,7 @@ use crate::state::connection::copies::OriginalsOnly;
 pub const EVENTS_TAP: usize = TABLES.len();
 /// The index of the text report.
 pub const REPORT_TAP: usize = EVENTS_TAP + 1;
-/// The index of the JSON report. This tap and all later ones collect the full report, with evidence and the
-/// data for charts.
+/// The index of the JSON report. This tap and all later ones collect the data for charts.
 pub(crate) const JSON_TAP: usize = REPORT_TAP + 1;
 /// The index of the HTML report.
 pub(crate) const HTML_TAP: usize = JSON_TAP + 1;
@@ -31,8 +32,8 @@ pub struct Tap {
     /// `None` for a table, which has no events.
     events: Option<EventLog>,
     tables: Vec<Box<dyn Table>>,
-    /// `None` unless the tap collects the full report.
-    details: Option<DetailCollectors>,
+    /// `None` unless the tap collects the data for charts.
+    timeline: Option<TimelineBuilder>,
     originals: OriginalsOnly<TappedPdu>,
 }
 
@@ -43,7 +44,7 @@ impl Tap {
             selection: Selection::default(),
             events: None,
             tables: Vec::new(),
-            details: None,
+            timeline: None,
             originals: OriginalsOnly::default(),
         };
         if let Some(new_table) = TABLES.get(index) {
@@ -56,17 +57,9 @@ impl Tap {
             tap.tables = TABLES.iter().map(|new_table| new_table()).collect();
         }
         if index >= JSON_TAP {
-            tap.details = Some(DetailCollectors::default());
+            tap.timeline = Some(TimelineBuilder::default());
         }
         tap
-    }
-
-    /// Creates a tap for the full report, for a host that has no display filter and passes each PDU once.
-    pub fn unfiltered() -> Tap {
-        Tap {
-            selection: Selection::all(),
-            ..Tap::new(JSON_TAP)
-        }
     }
 
     /// The name in `-z kraft,NAME` and the title. Only meaningful for a table and for [`EVENTS_TAP`].
@@ -120,9 +113,8 @@ impl Tap {
         for table in &mut self.tables {
             table.add_pdu(pdu, analysis);
         }
-        if let Some(details) = &mut self.details {
-            details.evidence.add_pdu(pdu, analysis);
-            details.timeline.add_pdu(pdu, &self.selection, &analysis.state);
+        if let Some(timeline) = &mut self.timeline {
+            timeline.add_pdu(pdu, &self.selection, &analysis.state);
         }
     }
 
@@ -131,10 +123,16 @@ impl Tap {
         self.selection.add_frame(frame);
     }
 
-    /// Builds the report for the PDUs so far.
-    pub fn report(&mut self, analysis: &Analysis) -> Report {
+    /// Builds the report for the PDUs so far. Without `evidence`, its entries have no proof.
+    pub fn report(&mut self, analysis: &Analysis, evidence: Option<&mut EvidenceLog>) -> Report {
         self.count_suspects(analysis);
-        let report = Report::new(analysis, &self.selection, &mut self.tables, self.details.as_ref());
+        let report = Report::new(
+            analysis,
+            &self.selection,
+            &mut self.tables,
+            self.timeline.as_ref(),
+            evidence,
+        );
         report.with_events(self.events.get_or_insert_default().events(analysis, &self.selection))
     }
 
@@ -148,6 +146,37 @@ impl Tap {
         let judged = self.selection.judge(analysis);
         let diagnosis = Diagnosis::new(&judged, &analysis.state);
         table.sections(&TableContext::new(analysis, &self.selection, &diagnosis))
+    }
+}
+
+/// Collects the full report, for a host that has no display filter and passes each PDU once.
+pub struct UnfilteredTap {
+    tap: Tap,
+    evidence: EvidenceLog,
+}
+
+impl Default for UnfilteredTap {
+    fn default() -> UnfilteredTap {
+        UnfilteredTap {
+            tap: Tap {
+                selection: Selection::all(),
+                ..Tap::new(JSON_TAP)
+            },
+            evidence: EvidenceLog::default(),
+        }
+    }
+}
+
+impl UnfilteredTap {
+    /// Adds the next PDU.
+    pub(crate) fn add_pdu(&mut self, pdu: &TappedPdu, analysis: &Analysis) {
+        self.tap.add_pdu(pdu, analysis);
+        self.evidence.add_pdu(pdu, analysis);
+    }
+
+    /// Builds the report for the PDUs so far.
+    pub fn report(&mut self, analysis: &Analysis) -> Report {
+        self.tap.report(analysis, Some(&mut self.evidence))
     }
 }
 

@@ -41,6 +41,20 @@ pub(crate) const LAG: &str = "kraft.lag";
 pub(crate) const AVRO: &str = "kraft.avro";
 /// The path and the value of a field in such a key or value.
 pub(crate) const AVRO_FIELD: &str = "kraft.avro.field";
+/// The number of a problem in the report, on its evidence.
+pub(crate) const PROBLEM: &str = "kraft.problem";
+/// The number of a warning in the report, on its evidence.
+pub(crate) const WARNING: &str = "kraft.warning";
+/// A sentence of such a problem or warning.
+pub(crate) const DIAGNOSIS: &str = "kraft.diagnosis";
+/// The fields that show the report on its evidence, and therefore need the whole capture.
+pub(crate) const MARK_FIELDS: [&str; 5] = [
+    PROBLEM,
+    WARNING,
+    DIAGNOSIS,
+    "kraft.expert.problem",
+    "kraft.expert.warning",
+];
 /// The prefix of the filter names of all findings and faults.
 pub(crate) const EXPERT: &str = "kraft.expert.";
 

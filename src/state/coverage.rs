@@ -18,6 +18,8 @@ pub(crate) struct Coverage {
     pub(crate) settled: ByteAccount,
     /// The number of times that tshark has discarded the analysis of earlier frames (`-M`).
     pub(crate) session_resets: u64,
+    /// The kind of program that reads the capture.
+    pub(crate) frontend: Frontend,
     /// The number of messages of which the analysis lacks a part because of a limit, and the frame of the first one.
     pub(crate) oversized_messages: Option<(u64, u32)>,
 
@@ -28,6 +30,16 @@ pub(crate) struct Coverage {
     pub(crate) evicted_connections: u64,
     /// The number of requests that were evicted before their response could arrive.
     pub(crate) evicted_requests: u64,
+}
+
+/// How the user operates the program. Advice names either options or menus.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Frontend {
+    /// tshark, `kraftshark` or the library.
+    #[default]
+    CommandLine,
+    /// Wireshark.
+    Gui,
 }
 
 /// The reason why bytes were not read. Each one says what its [`UnreadBytes::count`] counts.

@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse, RequestHeader, ResponseHeader};
-use kraft::internals::report::taps::Tap;
+use kraft::internals::report::taps::UnfilteredTap;
 use kraft::{NotReadReason, ReadStep, Reader, Report, Verdict, report_from};
 
 use crate::support::accidents::{addresses, latency_shares, later, substance, through_nat, translated, twice};
@@ -344,7 +344,7 @@ fn a_node_that_is_both_server_and_client_is_no_proxy() {
 fn an_eviction_does_not_remove_the_event_of_a_suspected_copy() {
     let capture = &include_bytes!("../../fuzz/regressions/suspected-malformed-response.pcap")[..];
     let reader = Reader::new().stream("", capture);
-    let mut run = reader.observe(Tap::unfiltered()).expect("the file is a capture");
+    let mut run = reader.observe(UnfilteredTap::default()).expect("the file is a capture");
     while run.step() != ReadStep::End {
         run.processor.evict_old_state();
     }

@@ -575,6 +575,7 @@ fn rules() -> Vec<&'static ExpertInfo> {
         .map(|rule| &rule.info)
         .chain(&fault::FAULT_EXPERT_INFOS)
         .chain(&kraft::internals::decode::avro::AVRO_EXPERT_INFOS)
+        .chain(&kraft::internals::report::marks::MARK_EXPERT_INFOS)
         .chain([&INTERNAL_ERROR]);
     // Some rules are about several messages.
     let mut names = BTreeSet::new();
@@ -648,15 +649,17 @@ fn problems_in(capture: &Path) -> Vec<(String, String)> {
 // The profile.
 
 /// Captures in which every coloring rule and every filter button of the profile has something to show.
-const PROFILE_CAPTURES: [&str; 4] = [
+const PROFILE_CAPTURES: [&str; 6] = [
     "ok/errors-v4.pcap",
+    "ok/clients-broker-cut-off.pcap",
+    "ok/clients-deleted-offset.pcap",
     "ok/problem-no-authority.pcap",
     "ok/problem-old-broker.pcap",
     "bad/malformed-null.pcap",
 ];
 
 #[test]
-fn the_profile_has_columns_for_ports_broker_client_topic_group_and_response_time() {
+fn the_profile_has_columns_for_client_topic_and_response_time() {
     let text = in_profile(
         "ok/problem-old-broker.pcap",
         &["-2", "-Y", "kraft.api_key == 62", "-T", "tabs"],
@@ -671,40 +674,47 @@ fn the_profile_has_columns_for_ports_broker_client_topic_group_and_response_time
             .find(|columns| columns[0] == frame)
             .expect("a registration")
     };
-    let ours = |frame| line(frame)[line(frame).len() - 6..].to_vec();
-    let request = "BrokerRegistration v3 Request, broker 2, cluster FG7wh_aHR3--sFBlvgMVSw";
-    assert!(line("107").iter().any(|column| column.ends_with(",9093")), "{text}");
-    assert_eq!(ours("107"), ["2", "2", "", "", "", request]);
-    let response = "BrokerRegistration v3 Response, UNSUPPORTED_VERSION (35): the broker supports metadata.version 1-19, but \
+    let ours = |frame| line(frame)[line(frame).len() - 4..].to_vec();
+    let request = "[Problem 1] BrokerRegistration v3 Request, broker 2, cluster FG7wh_aHR3--sFBlvgMVSw";
+    assert_eq!(ours("107"), ["2", "", "", request]);
+    let response = "[Problem 1] BrokerRegistration v3 Response, UNSUPPORTED_VERSION (35): the broker supports metadata.version 1-19, but \
                     the finalized level is 21 (3.9-IV0)";
-    assert_eq!(ours("108"), ["2", "2", "", "", "3", response]);
+    assert_eq!(ours("108"), ["2", "", "3", response]);
     let text = in_profile(
         "cases/report-poison-pill.pcap",
         &["-Y", "frame.number == 67", "-T", "tabs"],
     );
-    assert!(text.contains("\tconsumer-pill-1\tpill\tpill\t"), "{text}");
+    assert!(text.contains("\tconsumer-pill-1\tpill\t"), "{text}");
 }
 
 /// Each column needs an explicit width in the profile, because Wireshark's default truncates its contents.
 #[test]
 fn the_profile_leaves_room_for_the_info_column() {
-    const SMALL_SCREEN_WIDTH: u32 = 1280;
+    const SCREEN_WIDTH: u32 = 1440;
+    /// Enough for the example of the README, up to `two brokers have node.id 1`.
+    const INFO_WIDTH: u32 = 880;
     let columns = read(&profile().join("preferences"));
     let widths = read(&profile().join("recent"));
     let formats = columns
         .lines()
         .filter_map(|line| line.strip_prefix('\t')?.split('"').nth(3));
-    let widths = formats.filter(|format| *format != "%i").map(|format| {
-        let format = format.trim_end_matches(":0:R").trim_end_matches(":1:R");
-        let line = widths
-            .lines()
-            .find(|line| line.trim_start_matches(['\t', '"']).starts_with(format));
-        let width = line.and_then(|line| line.rsplit_once(' ')?.1.trim_end_matches(',').parse::<u32>().ok());
-        width.unwrap_or_else(|| panic!("{format} has no width"))
-    });
+    let hidden = columns
+        .lines()
+        .find(|line| line.starts_with("gui.column.hidden:"))
+        .unwrap_or_default();
+    let widths = formats
+        .filter(|format| *format != "%i" && !hidden.contains(format))
+        .map(|format| {
+            let format = format.trim_end_matches(":0:R").trim_end_matches(":1:R");
+            let line = widths
+                .lines()
+                .find(|line| line.trim_start_matches(['\t', '"']).starts_with(format));
+            let width = line.and_then(|line| line.rsplit_once(' ')?.1.trim_end_matches(',').parse::<u32>().ok());
+            width.unwrap_or_else(|| panic!("{format} has no width"))
+        });
     let taken: u32 = widths.sum();
     assert!(
-        taken > 0 && taken <= SMALL_SCREEN_WIDTH * 62 / 100,
+        taken > 0 && taken <= SCREEN_WIDTH - INFO_WIDTH,
         "{taken} pixels left of Info"
     );
 }
@@ -723,6 +733,21 @@ fn each_coloring_rule_of_the_profile_colors_something() {
         .collect();
     let used: BTreeSet<&str> = used.lines().filter(|name| !name.is_empty()).collect();
     assert_eq!(used, rules);
+}
+
+#[test]
+fn the_error_codes_of_a_healthy_cluster_are_not_red() {
+    let options = [
+        "-2",
+        "--color",
+        "-Y",
+        "kraft.error",
+        "-Tfields",
+        "-eframe.coloring_rule.name",
+    ];
+    let used = in_profile("ok/rolling-restart-kafka-4.4.pcap", &options);
+    let used: BTreeSet<&str> = used.lines().collect();
+    assert_eq!(used, ["KRaft: error code or finding"].into());
 }
 
 #[test]

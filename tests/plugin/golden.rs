@@ -16,6 +16,7 @@ use kraft::internals::report::taps::{EVENTS_TAP, Tap};
 use super::report::tshark_report;
 use super::text::table_of;
 use crate::support::corpus::{all_captures, in_parallel, name};
+use crate::support::marks::{fields_without_marks, starts_with_mark};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{table, totals};
 
@@ -125,6 +126,8 @@ fn packet_list(capture: &Path) -> String {
         ]
         .concat(),
     );
+    // From Wireshark 4.4 on, this field has the column as it was before the marks.
+    let list: String = list.lines().map(|line| fields_without_marks(line) + "\n").collect();
     format!("\nPackets:\n{list}")
 }
 
@@ -158,6 +161,7 @@ fn printed_trees(capture: &str) -> Vec<String> {
     let printed = tshark().run(&["-2", "-r", &tshark().readable_copy(&file), "-Y", "kraft", "-O", "kraft"]);
     let printed: String = printed
         .lines()
+        .filter(|line| !line.strip_prefix('[').is_some_and(starts_with_mark))
         .map(|line| format!("{}\n", shortened(without_bytes(line))))
         .collect();
     let trees = printed.split("\nApache Kafka (KRaft), ").skip(1);

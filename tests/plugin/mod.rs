@@ -20,6 +20,7 @@ mod hosts;
 mod kafka_port;
 mod large_cluster;
 mod leaks;
+mod marks;
 mod messages;
 mod midstream;
 mod odd_names;

@@ -8,9 +8,10 @@ use serde_json::{Value, json};
 
 use super::report::read;
 use crate::support::corpus::{all_captures, captures, in_parallel, name, sample};
+use crate::support::marks::findings_without_marks;
 use crate::support::pdml::is_malformed;
 use crate::support::tshark::tshark;
-use crate::support::tshark_output::{table, totals, two_pass_output, with_totals};
+use crate::support::tshark_output::{Totals, table, totals, two_pass_output, with_totals};
 
 /// Recordings that are tested with filters.
 const FILTERED: [&str; 2] = ["problem-duplicate-id.pcap", "failover-kafka-4.4.pcap"];
@@ -23,12 +24,10 @@ const TABLES: [&str; 4] = ["events", "report", "brokers", "quorum"];
 fn two_passes_without_protocol_trees_print_the_same_totals_as_one() {
     in_parallel(&sample(all_captures(), 1), |capture| {
         let one = totals(capture);
-        assert_eq!(
-            with_totals(capture, &["-2", "-q"]),
-            [&*one.findings, &one.statistics].concat(),
-            "{}",
-            name(capture)
-        );
+        let two = Totals::parse(&with_totals(capture, &["-2", "-q"]));
+        assert_eq!(one.statistics, two.statistics, "{}", name(capture));
+        let [one, two] = [one, &two].map(|totals| findings_without_marks(&totals.findings));
+        assert_eq!(one, two, "{}", name(capture));
     });
 }
 
@@ -39,7 +38,7 @@ fn tables_are_the_same_in_one_pass_and_two() {
         let [one, two] = [totals(capture), &two_pass_output(capture).totals];
         assert_eq!(one.statistics, two.statistics, "{}", name(capture));
         // In a tree, findings are in the order of their bytes.
-        let [one, two] = [one, two].map(|totals| totals.findings.lines().collect::<BTreeSet<_>>());
+        let [one, two] = [one, two].map(|totals| BTreeSet::from_iter(findings_without_marks(&totals.findings)));
         assert_eq!(one, two, "{}", name(capture));
     });
 }

@@ -69,7 +69,7 @@ fn in_a_pipe_each_entry_is_printed_once_on_one_line() {
             .flatten()
         {
             let parts = [
-                format!("\n  {}", entry.text),
+                format!(" {}.\n", entry.text),
                 entry.remedy.to_string(),
                 // A long list of frames is shortened.
                 format!(": {}", entry.filter.split(',').next().unwrap_or_default()),
@@ -103,7 +103,7 @@ fn the_text_fits_the_width_of_the_screen_and_the_verdict_stays_on_it() {
     in_parallel(&all_captures(), |capture| {
         let report = tshark_report(capture);
         let text = text_of(&report, SCREEN);
-        let is_unbreakable = |line: &str| line.starts_with("  Filter") || !line.trim().contains(' ');
+        let is_unbreakable = |line: &str| line.trim_start().starts_with("Filter") || !line.trim().contains(' ');
         assert!(
             text.lines()
                 .all(|line| line.chars().count() <= 80 || is_unbreakable(line)),
@@ -148,13 +148,13 @@ fn times_have_a_date_if_the_capture_goes_past_midnight() {
     assert!(
         report
             .to_string()
-            .contains("\n  21:04:34 to 21:04:42, 5 times, first in frame 93."),
+            .contains("\n     21:04:34 to 21:04:42, 5 times, first in frame 93."),
         "{report}"
     );
     report.capture.end = report.capture.end.map(|end| end + TimeDelta::from_secs(86_400));
     for part in [
         "21:04:30 to 2026-12-01 21:04:42 UTC",
-        "\n  2026-11-30 21:04:34 to 2026-11-30 21:04:42, 5 times",
+        "\n     2026-11-30 21:04:34 to 2026-11-30 21:04:42, 5 times",
     ] {
         assert!(report.to_string().contains(part), "{report}");
     }
@@ -241,7 +241,7 @@ fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
     let size = "cols 100 rows 30";
     let colored = on_terminal(size, &["TERM=xterm"]);
     assert!(
-        colored.contains("\n\x1b[31m  Broker 2: The broker supports"),
+        colored.contains("\n\x1b[31m  1. Broker 2: The broker supports"),
         "{colored:?}"
     );
     assert_eq!(colored, text_of(&report, Style { color: true, ..large }));

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End, with_ports_mapped};
 use crate::support::corpus::{captures, in_parallel, name, sample};
+use crate::support::marks::fields_without_marks;
 use crate::support::protocols::PROTOCOLS;
 use crate::support::random::Random;
 use crate::support::tshark::{Tshark, tshark};
@@ -358,7 +359,8 @@ fn responses_in_another_protocol_are_reported() {
             "-e",
             "_ws.expert.message",
         ];
-        tshark().run(&fields)
+        let lines: Vec<String> = tshark().run(&fields).lines().map(fields_without_marks).collect();
+        lines.join("\n")
     };
     let responses = run_on("answers-of-other-protocols.pcap");
     assert_eq!(
@@ -433,15 +435,18 @@ fn the_second_pass_shows_what_the_first_did() {
     });
 }
 
-/// Returns the number, protocol column, Info column and protocol layers of each frame.
+/// Returns the number, protocol column, Info column without marks, and protocol layers of each frame.
 fn rows(tshark: &Tshark, file: &str, capture: &[u8], arguments: &[&str]) -> Vec<[String; 4]> {
     let file = tshark.write(file, capture);
     let fields = ["frame.number", "_ws.col.Protocol", "_ws.col.Info", "frame.protocols"];
     let fields: Vec<&str> = fields.iter().flat_map(|field| ["-e", field]).collect();
     let output = tshark.run(&[&["-n", "-r", &file], arguments, &["-T", "fields"], &fields].concat());
-    let rows = output
-        .lines()
-        .map(|line| line.split('\t').map(str::to_owned).collect::<Vec<_>>());
+    let rows = output.lines().map(|line| {
+        fields_without_marks(line)
+            .split('\t')
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+    });
     rows.filter_map(|row| row.try_into().ok()).collect()
 }
 

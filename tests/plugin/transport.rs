@@ -13,6 +13,7 @@ use crate::support::corpus::{captures, in_parallel, name, sample};
 use crate::support::dissection::dissect_capture;
 use crate::support::expert_items::connection_expert_items;
 use crate::support::frames::{frames, pcap};
+use crate::support::marks::fields_without_marks;
 use crate::support::tshark::tshark;
 
 /// Returns a filter for all connection findings in frames without messages.
@@ -46,7 +47,7 @@ fn finding_rows(file: &str, arguments: &[&str]) -> Vec<Vec<String>> {
     tshark()
         .run(&arguments)
         .lines()
-        .map(|line| line.split('\t').map(str::to_owned).collect())
+        .map(|line| fields_without_marks(line).split('\t').map(str::to_owned).collect())
         .collect()
 }
 

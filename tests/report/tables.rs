@@ -37,7 +37,7 @@ fn rows(scenario: &Scenario, name: &str, filter: impl Fn(u32) -> bool) -> Vec<Ro
 
 /// The report of all messages.
 pub fn report(scenario: &Scenario) -> Report {
-    run_tap(scenario, REPORT_TAP, |_| true).report(&scenario.analysis)
+    run_tap(scenario, REPORT_TAP, |_| true).report(&scenario.analysis, None)
 }
 
 /// A cell in the first row of a table.
@@ -543,7 +543,7 @@ fn the_report_says_how_many_changes_are_missing() {
             break;
         }
     }
-    let not_read = Tap::new(REPORT_TAP).report(&analysis).not_read;
+    let not_read = Tap::new(REPORT_TAP).report(&analysis, None).not_read;
     assert!(
         matches!(&not_read[..], [only] if only.count == 3 && only.text.text.contains("events")),
         "{not_read:?}"

@@ -26,6 +26,8 @@ pub mod fuzz;
 pub mod instructions;
 pub mod kafka_json;
 #[cfg(feature = "plugin")]
+pub mod marks;
+#[cfg(feature = "plugin")]
 pub mod pdml;
 pub mod produce;
 pub mod produce_v3;

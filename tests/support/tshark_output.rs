@@ -73,7 +73,7 @@ pub fn with_totals(capture: &Path, options: &[&str]) -> String {
 }
 
 impl Totals {
-    fn parse(text: &str) -> Totals {
+    pub fn parse(text: &str) -> Totals {
         // The lines under the headings of `-z expert` are shorter.
         let (findings, statistics) = text.split_at(
             text.find("\n====================")

@@ -24,6 +24,7 @@ use crate::net::tls::TlsEvent;
 use crate::state::State;
 use crate::state::connection::lookups::LookupSeries;
 use crate::state::connection::survey::{ClientAndServer, FailedHandshakes};
+use crate::state::coverage::Frontend;
 use crate::state::occurrences::Occurrences;
 use crate::state::unidentified::{TlsHint, UnidentifiedTls, has_assumed_port, may_be_sought, tls_servers};
 use crate::thresholds::{BRIEF, REPEATED, SHORTEST_CONNECT_TIMEOUT};
@@ -216,7 +217,7 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
                 next = if failed.rejection.is_some() {
                     say!("")
                 } else {
-                    say!(". {advice}", advice = try_port(server.address))
+                    say!(". {advice}", advice = try_port(server.address, state))
                 }
             );
             let remedy = "The last ClientHello got no TLS response. Check that this listener uses TLS";
@@ -233,7 +234,7 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
                 } else {
                     ""
                 },
-                next = try_port(server.address)
+                next = try_port(server.address, state)
             );
             let remedy = "In Wireshark, add the port to the preference kraft.tls.port. To decrypt TLS, see docs/tls.md";
             let failure = observation.failure(&UNKNOWN_TLS, state).saying(text, remedy);
@@ -243,8 +244,15 @@ fn record(observation: &Observation, state: &State, out: &mut Recorder) {
 }
 
 /// The advice to name a port.
-fn try_port(server: SocketAddr) -> Sentence {
-    say!("If this is Kafka, try --port {port}", port = server.port())
+fn try_port(server: SocketAddr, state: &State) -> Sentence {
+    let port = server.port();
+    match state.coverage.frontend {
+        Frontend::CommandLine => say!("If this is Kafka, try --port {port}", port),
+        Frontend::Gui => say!(
+            "If this is Kafka, add TLS port {port} in Edit > Preferences > Protocols > KRaft",
+            port
+        ),
+    }
 }
 
 fn endpoint((client, server): ClientAndServer, state: &State) -> Component {
@@ -291,7 +299,7 @@ fn rejection(client: IpAddr, server: &UnidentifiedTls, failed: &FailedHandshakes
     let mut cause = cause_of(rejection, &context);
     cause.remedy = say!(
         "{next}. {remedy}",
-        next = try_port(server.address),
+        next = try_port(server.address, state),
         remedy = cause.remedy.clone()
     );
     Some(cause)

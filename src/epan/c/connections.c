@@ -15,9 +15,8 @@
 #include <epan/proto_data.h>
 
 /*
- * A postdissector is called for every frame, which costs time. Therefore, it is only registered when it is needed: at
- * the first SYN to a port of Kafka, or at the first Kafka message. It then stays
- * registered. Captures without Kafka are not affected.
+ * A postdissector is called for every frame, which costs time. Therefore, it is only registered when it is needed: for
+ * a report, at the first SYN to a port of Kafka, or at the first Kafka message. It then stays registered.
  */
 static dissector_handle_t postdissector_handle;
 static gboolean is_postdissector_enabled;

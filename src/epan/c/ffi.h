@@ -158,7 +158,8 @@ typedef struct {
     const char *text;       /* NULL if there is no report */
     const char *rich_text;  /* the same in HTML; NULL if there is only plain text */
     guint32 entries;        /* the number of problems and notes */
-    const char *filter;     /* the display filter of the selected entry; NULL if there is none */
+    const char *filter;     /* for the evidence of the selected entry; NULL if there is none */
+    guint32 omitted_frames; /* the number of further frames, which the filter has no room for */
     guint32 frame;          /* the first frame of the selected entry */
     gboolean is_renumbered; /* by a read filter, so that frame numbers are not those of the packet list */
 } kraft_view;
@@ -179,6 +180,11 @@ void kraft_record_health(gboolean is_needed);
 gboolean kraft_reference_printed_fields(void);
 void kraft_skip_unused_analysis(gboolean shows_findings);
 void kraft_paint_connection(kraft_pdu *frame);
+gboolean kraft_has_later_passes(void);
+int kraft_compute_marks(void);
+void kraft_paint_marks(kraft_pdu *frame);
+gboolean kraft_filter_reads_marks(const char *filter);
+void kraft_warn_of_early_marks(void);
 void kraft_begin_frame(void);
 guint32 kraft_revisit_frame(guint32 frame);
 gboolean kraft_frame_has_pdus(guint32 frame);
@@ -218,8 +224,9 @@ void kraft_table_show(guint32 table);
 void kraft_table_reset(guint32 table);
 void kraft_window_reset(void);
 void kraft_window_packet(guint32 frame);
-gboolean kraft_window_update(guint32 frame);
-kraft_view kraft_window_view(guint32 selected, gboolean is_masked);
+gboolean kraft_window_update(guint32 frame, gboolean is_forced);
+void kraft_window_select(int step);
+kraft_view kraft_window_view(gboolean is_masked);
 const char *kraft_window_save(const char *path, const char *capture, gboolean is_masked);
 
 /* C functions, called by Rust. They never throw. */
@@ -231,6 +238,7 @@ void kraft_set_generated(proto_item *item);
 void kraft_set_hidden(proto_item *item);
 void kraft_set_label(proto_item *item, const char *label, guint32 length, guint32 value_at);
 void kraft_set_info(column_info *columns, const char *info, guint32 length);
+void kraft_prepend_info(column_info *columns, const char *text);
 dissector_handle_t kraft_find_subdissector(const kraft_pdu *pdu, const char *topic, gboolean is_key);
 void kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start,
     guint32 length, proto_tree *tree);
@@ -238,7 +246,7 @@ void kraft_register_tables(const kraft_table *tables, guint32 count);
 #define KRAFT_RECORDS 1000 /* the listener of -z kraft,records, which is no report */
 void kraft_register_option(const char *name, guint32 listener);
 void kraft_flush_stdout(void);
-void kraft_report_failure(const char *text);
+void kraft_report_warning(const char *text);
 void kraft_clear_table(guint32 table);
 void kraft_show_text(const kraft_row *position, guint32 column, const char *text);
 void kraft_tree_set_sort_top(stats_tree *tree, const char *name, int parent, gboolean has_counted);

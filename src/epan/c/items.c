@@ -64,6 +64,13 @@ kraft_set_info(column_info *columns, const char *info, guint32 length)
     }
 }
 
+/* Puts a text at the start of the Info column, if that is needed. */
+void
+kraft_prepend_info(column_info *columns, const char *text)
+{
+    col_prepend_fstr(columns, COL_INFO, "%s", text);
+}
+
 /*
  * Finds or adds a row in a statistics tree, and updates its value as mode says. Returns the id of the row. All rows are
  * created as possible parents: epan would search for other rows by name in the whole tree.

@@ -7,6 +7,8 @@
 
 #include "ffi.h"
 
+#include <epan/plugin_if.h>
+
 /*
  * Differences between Wireshark versions. Only use functions that exist in all versions. Otherwise, a plugin for
  * another version fails with a missing symbol, and Wireshark cannot report the wrong version.
@@ -50,6 +52,7 @@ typedef struct {
 /* protocol.c: the ids of the protocol and its gates */
 extern int proto_kraft_gate;
 gboolean kraft_is_enabled(void);
+capture_file *kraft_gui_file(void);
 dissector_handle_t kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix);
 
 /* guard.c: catches exceptions before they reach Rust */
@@ -125,6 +128,11 @@ void kraft_call_subdissectors(kraft_pdu *pdu);
 void kraft_register_topics(void);
 void kraft_register_formats(void);
 void kraft_check_subdissectors(void);
+
+/* marks.c: decides when the evidence for problems is marked */
+gboolean kraft_is_reading(void);
+gboolean kraft_has_marks(void);
+void kraft_register_marks(void);
 
 /* window.c: the Diagnosis window */
 void kraft_open_window(void);

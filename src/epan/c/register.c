@@ -14,6 +14,7 @@ kraft_register_protocol(void)
     kraft_register_preferences();
     kraft_register_statistics_tap();
     register_srt_table(proto_kraft, NULL, 1, kraft_srt_packet, kraft_srt_init, NULL);
+    kraft_register_marks();
     kraft_register_window();
     kraft_register_reports();
 }
@@ -24,6 +25,9 @@ on_file_open(void)
 {
     kraft_start_analysis();
     kraft_record_health(kraft_may_ask_for_report());
+    /* A report needs the time of every frame, and its evidence may be a frame of any protocol. */
+    if (kraft_may_ask_for_report() && kraft_is_enabled())
+        kraft_enable_postdissector();
     kraft_claim_tls_ports();
     kraft_find_builtin_ports();
     kraft_check_subdissectors();

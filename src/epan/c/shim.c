@@ -251,11 +251,11 @@ queue_for_tap(int tap, const kraft_pdu *pdu, const void *data)
         tap_queue_packet(tap, pdu->pinfo, data);
 }
 
-/* Passes the PDU to the tables, if any is open. */
+/* Passes the PDU to the tables, if any is open, and keeps it as evidence for a report. */
 static void
 feed_tables(const kraft_pdu *pdu)
 {
-    if (kraft_has_listeners())
+    if (kraft_has_listeners() || (pdu->first_pass && kraft_may_ask_for_report()))
         kraft_tap_pdu(pdu);
     if (pdu->ordinal == 0)
         kraft_tap_frame(pdu->pinfo);
@@ -301,9 +301,9 @@ dissect_loaded_pdu(kraft_pdu *pdu)
         tvb_ensure_bytes_exist(pdu->tvb, pdu->missing_at, pdu->missing_length);
 }
 
-/* Shows the findings of a frame about its connection. */
+/* Lets Rust paint something that is about a whole frame. */
 static void
-show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
+paint_frame(void (*paint)(kraft_pdu *), tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
 {
     kraft_pdu frame = { .tvb = tvb, .pinfo = pinfo, .tree = tree, .columns = pinfo->cinfo };
 
@@ -311,7 +311,7 @@ show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
     frame.first_pass = !PINFO_FD_VISITED(pinfo);
     /* The protocol that lists of expert items show. */
     pinfo->current_proto = "KRaft";
-    kraft_paint_connection(&frame);
+    paint(&frame);
     kraft_rethrow();
 }
 
@@ -319,9 +319,13 @@ show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
 int
 kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
 {
+    static gboolean has_run;
     const guint32 frame = kraft_frame_of(pinfo);
     gboolean has_findings;
 
+    if (!has_run)
+        kraft_warn_of_early_marks();
+    has_run = TRUE;
     if (!PINFO_FD_VISITED(pinfo))
         kraft_report_frame(pinfo);
     has_findings = kraft_has_findings(frame);
@@ -330,7 +334,9 @@ kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, voi
     /* The frame may have a response that a table waits for, although it does not pass the filter. */
     kraft_refresh_windows(pinfo->num);
     if (has_findings)
-        show_connection(tvb, pinfo, tree);
+        paint_frame(kraft_paint_connection, tvb, pinfo, tree);
+    if (PINFO_FD_VISITED(pinfo) && kraft_has_marks())
+        paint_frame(kraft_paint_marks, tvb, pinfo, tree);
     return 0;
 }
 

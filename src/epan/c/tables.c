@@ -412,16 +412,16 @@ kraft_flush_stdout(void)
 }
 
 void
-kraft_report_failure(const char *text)
+kraft_report_warning(const char *text)
 {
-    report_failure("%s", text);
+    report_warning("%s", text);
 }
 
-/* tshark has only its command line. Other programs can ask for a report after they have read the file. */
+/* A single pass has only its command line. Later passes show the report on its packets. */
 gboolean
 kraft_may_ask_for_report(void)
 {
-    return has_printed_option || !kraft_is_tshark();
+    return has_printed_option || kraft_has_later_passes();
 }
 
 static gboolean

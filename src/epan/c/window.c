@@ -19,7 +19,6 @@
 static struct {
     funnel_text_window_t *text; /* NULL if it is closed */
     char *shown;                /* the current text; setting it again would scroll to the top */
-    guint32 selected;           /* the index of the selected problem or note */
     gboolean is_masked;
     gboolean is_rich;           /* whether it shows HTML */
     gboolean missed_start;      /* opened while Wireshark was reading; waits for the next pass */
@@ -40,19 +39,6 @@ set_text(const char *text)
 /* Whether Wireshark has a file or a live capture. */
 static gboolean has_capture;
 
-static kraft_view
-current_view(void)
-{
-    kraft_view view = kraft_window_view(window.selected, window.is_masked);
-
-    /* In a live capture, problems come and go. */
-    if (window.selected > 0 && window.selected >= view.entries) {
-        window.selected = 0;
-        view = kraft_window_view(window.selected, window.is_masked);
-    }
-    return view;
-}
-
 /*
  * A line that says that the report does not cover the whole capture, or NULL. "No problems detected" may not be true of
  * the rest.
@@ -68,7 +54,8 @@ coverage_line(void)
     if (window.reported_frame < file->cf_count && file->cf_state != FILE_READ_IN_PROGRESS)
         return g_strdup_printf("ONLY FRAMES 1 TO %u OF %u WERE READ.", window.reported_frame, file->cf_count);
     if (file->cf_state != FILE_READ_DONE)
-        return g_strdup_printf("So far, up to frame %u:", window.reported_frame);
+        return g_strdup_printf("So far, up to frame %u. New problems appear by themselves; Refresh updates the rest.",
+            window.reported_frame);
     return NULL;
 }
 
@@ -93,7 +80,7 @@ append_paragraph(GString *text, const char *paragraph, gboolean is_rich)
 static gboolean
 append_report(GString *text, gboolean is_rich)
 {
-    const kraft_view view = current_view();
+    const kraft_view view = kraft_window_view(window.is_masked);
     char *coverage;
 
     if (!view.text)
@@ -151,13 +138,33 @@ on_any_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const 
     return TAP_PACKET_REDRAW;
 }
 
-/* Wireshark calls this every few seconds while it reads, and at the end. */
+/* Shows a new report if there are new frames. Unless is_forced, it must also have other problems or warnings. */
+static void
+update(gboolean is_forced)
+{
+    if (window.missed_start || window.frame <= window.reported_frame || !kraft_window_update(window.frame, is_forced))
+        return;
+    window.reported_frame = window.frame;
+    show_report(NULL);
+}
+
+/*
+ * Wireshark calls this every few seconds while it reads, and at the end. A new text scrolls to the top, so numbers that
+ * merely grow must not replace what somebody is reading.
+ */
 static void
 draw(void *data _U_)
 {
-    if (!window.missed_start && window.frame > 0 && kraft_window_update(window.frame))
-        window.reported_frame = window.frame;
-    show_report(NULL);
+    update(!kraft_is_reading());
+}
+
+static void
+on_first_pass_done(void)
+{
+    if (window.text) {
+        update(TRUE);
+        show_report(NULL);
+    }
 }
 
 static void
@@ -177,7 +184,7 @@ on_file_close(void)
     GString *text = g_string_new(NULL);
 
     has_capture = FALSE;
-    window.selected = 0;
+    window.reported_frame = 0;
     append_paragraph(text, NO_CAPTURE, window.is_rich);
     set_text(text->str);
     g_string_free(text, TRUE);
@@ -185,23 +192,43 @@ on_file_close(void)
 
 /* --- Buttons --- */
 
-static kraft_bool
-on_next_problem(funnel_text_window_t *text _U_, void *data _U_)
+static void
+select_entry(int step)
 {
     kraft_view view;
 
-    window.selected++;
-    view = current_view();
+    kraft_window_select(step);
+    view = kraft_window_view(window.is_masked);
     show_report(view.entries > 1 ? NULL : "There are no other problems or notes.");
     if (view.frame > 0 && !view.is_renumbered)
         plugin_if_goto_frame(view.frame);
+}
+
+static kraft_bool
+on_previous_problem(funnel_text_window_t *text _U_, void *data _U_)
+{
+    select_entry(-1);
+    return TRUE;
+}
+
+static kraft_bool
+on_next_problem(funnel_text_window_t *text _U_, void *data _U_)
+{
+    select_entry(1);
+    return TRUE;
+}
+
+static kraft_bool
+on_refresh(funnel_text_window_t *text _U_, void *data _U_)
+{
+    update(TRUE);
     return TRUE;
 }
 
 static kraft_bool
 on_show_packets(funnel_text_window_t *text _U_, void *data _U_)
 {
-    const kraft_view view = current_view();
+    const kraft_view view = kraft_window_view(window.is_masked);
     char *filter;
 
     if (view.is_renumbered) {
@@ -213,6 +240,13 @@ on_show_packets(funnel_text_window_t *text _U_, void *data _U_)
         return TRUE;
     }
     filter = g_strdup(view.filter);
+    if (view.omitted_frames > 0) {
+        char *status = g_strdup_printf("The last %u packets do not fit into the filter. For all of them, filter on "
+            "kraft.problem or kraft.warning.", view.omitted_frames);
+
+        show_report(status);
+        g_free(status);
+    }
     plugin_if_apply_filter(filter, TRUE);
     plugin_if_goto_frame(view.frame);
     g_free(filter);
@@ -239,17 +273,12 @@ on_copy(funnel_text_window_t *clicked _U_, void *data _U_)
     return TRUE;
 }
 
-static void *
-saved_path_of(capture_file *file, void *data _U_)
-{
-    return file->is_tempfile ? NULL : file->filename;
-}
-
 /* The dialog may outlast the window. */
 static void
 on_save_confirmed(gchar **fields, void *data _U_)
 {
-    const char *capture = plugin_if_get_capture_file(saved_path_of, NULL);
+    const capture_file *file = kraft_gui_file();
+    const char *capture = file && !file->is_tempfile ? file->filename : NULL;
     char *status = g_strdup(kraft_window_save(fields[0], capture ? capture : "", window.is_masked));
 
     if (window.text)
@@ -323,7 +352,7 @@ read_frames(const funnel_ops_t *ops)
     if (window.missed_start)
         ops->redissect_packets(ops->ops_id);
     else if (window.text)
-        draw(NULL);
+        update(TRUE);
 }
 
 /* Whether the window shows HTML. Qt does that with a text that begins with a tag, but epan does not promise it. */
@@ -338,8 +367,10 @@ void
 kraft_open_window(void)
 {
     static const struct { const char *label; funnel_bt_cb_t click; } buttons[] = {
+        { "Previous problem", on_previous_problem },
         { "Next problem", on_next_problem },
         { "Show packets", on_show_packets },
+        { "Refresh", on_refresh },
         { "Mask", on_mask },
         { "Copy", on_copy },
         { "Save HTML...", on_save_html },
@@ -350,7 +381,7 @@ kraft_open_window(void)
     if (window.text)
         ops->destroy_text_window(window.text);
     window.text = ops->new_text_window(ops->ops_id, TITLE);
-    window.selected = 0;
+    window.reported_frame = 0;
     window.is_rich = shows_html(ops);
     ops->set_close_cb(window.text, on_window_closed, NULL);
     for (size_t i = 0; i < array_length(buttons); i++) {
@@ -361,8 +392,7 @@ kraft_open_window(void)
     }
     listen_to(KRAFT_TAP, &message_listener, NULL, on_kafka_frame, NULL);
     listen_to("frame", &frame_listener, reset, on_any_frame, draw);
-    kraft_enable_postdissector();
-    show_report(NULL);
+    set_text(has_capture ? READING : NO_CAPTURE);
     if (has_capture)
         read_frames(ops);
 }
@@ -374,4 +404,5 @@ kraft_register_window(void)
         return;
     register_init_routine(on_file_open);
     register_cleanup_routine(on_file_close);
+    register_postseq_cleanup_routine(on_first_pass_done);
 }

@@ -9,6 +9,7 @@ mod avro;
 mod conversation;
 mod experts;
 mod item;
+mod marks;
 mod painter;
 mod payloads;
 mod pdu;
@@ -17,4 +18,5 @@ mod tree;
 mod values;
 
 pub(super) use self::experts::paint_connection;
+pub(super) use self::marks::paint_marks;
 pub(super) use self::pdu::{paint, paint_failure};

@@ -12,6 +12,7 @@ use crate::checks::expert_rules;
 use crate::decode::avro::AVRO_EXPERT_INFOS;
 use crate::epan::registry::{INTERNAL_ERROR, RegisteredExpert};
 use crate::epan::sys;
+use crate::report::marks::MARK_EXPERT_INFOS;
 use crate::schema::generated;
 
 /// Registers all expert items, and returns them by their names.
@@ -21,6 +22,7 @@ use crate::schema::generated;
 pub(super) unsafe fn register_experts() -> HashMap<&'static str, RegisteredExpert> {
     let mut infos: Vec<&'static ExpertInfo> = FAULT_EXPERT_INFOS.iter().collect();
     infos.extend(&AVRO_EXPERT_INFOS);
+    infos.extend(&MARK_EXPERT_INFOS);
     infos.push(&INTERNAL_ERROR);
     for rule in expert_rules() {
         // Some messages share rules.

@@ -38,7 +38,25 @@ enum ExtraFieldType {
 }
 
 /// The fields that are registered after those of the schema, in this order.
-const EXTRA_FIELDS: [ExtraField; 19] = [
+const EXTRA_FIELDS: [ExtraField; 22] = [
+    ExtraField {
+        title: "Problem",
+        filter: generated::PROBLEM,
+        kind: ExtraFieldType::Plain(FilterType::Uint32),
+        description: "Number of a problem in the report for which this frame is evidence. In tshark, it needs -2",
+    },
+    ExtraField {
+        title: "Warning",
+        filter: generated::WARNING,
+        kind: ExtraFieldType::Plain(FilterType::Uint32),
+        description: "Number of a warning in the report for which this frame is evidence. In tshark, it needs -2",
+    },
+    ExtraField {
+        title: "Diagnosis",
+        filter: generated::DIAGNOSIS,
+        kind: ExtraFieldType::Plain(FilterType::String),
+        description: "A sentence of that problem or warning, or of its remedy. In tshark, it needs -2",
+    },
     ExtraField {
         title: "Null",
         filter: generated::NULL,
@@ -199,12 +217,13 @@ pub(super) unsafe fn register_fields() -> &'static [sys::hf_register_info] {
     fields
 }
 
-/// Registers a subtree for each of [`FILTERS`], then one for the protocol, and two for Avro. Returns their ids.
+/// Registers a subtree for each of [`FILTERS`], then one for the protocol, two for Avro, and one for marks.
+/// Returns their ids.
 ///
 /// # Safety
 /// Call this only during epan's registration.
 pub(super) unsafe fn register_subtrees() -> &'static [c_int] {
-    let subtrees = vec![-1; FILTERS.len() + 3].leak();
+    let subtrees = vec![-1; FILTERS.len() + 4].leak();
     let pointers: Vec<*mut c_int> = subtrees.iter_mut().map(ptr::from_mut).collect();
     // SAFETY: as the caller promises. The ids are leaked. The list of pointers to them is not, and epan does not keep
     // it.
@@ -244,6 +263,10 @@ pub(super) fn build_registry(
         experts,
         ett: subtrees[FILTERS.len()],
         avro,
+        mark_subtree: subtrees[FILTERS.len() + 3],
+        problem: extra(generated::PROBLEM),
+        warning: extra(generated::WARNING),
+        diagnosis: extra(generated::DIAGNOSIS),
         null: extra(generated::NULL),
         secret: extra(generated::SECRET),
         uuid: extra(generated::UUID),

@@ -3,7 +3,7 @@
 use anstyle::AnsiColor::{Red, Yellow};
 use textwrap::{Options, WordSeparator, WordSplitter};
 
-use super::lines::{BOLD, FAINT, Lines, NORMAL, TextStyle, pluralize, sanitize, width_of};
+use super::lines::{BOLD, FAINT, Lines, NORMAL, TextStyle, sanitize, width_of};
 use crate::diagnosis::component::Status;
 use crate::report::overview::{OverviewSection, ShownColumn, status_of};
 use crate::report::rows::{Cell, Cells, ColumnType};
@@ -52,14 +52,6 @@ pub(super) fn add_section(section: &OverviewSection, width: usize, lines: &mut L
             *first = "-";
         }
         add_row(&columns, &cells, style_of(status_of(row)), lines);
-    }
-    if section.omitted > 0 {
-        let rows = pluralize(section.omitted, "more row");
-        lines.paragraph(
-            FAINT,
-            INDENT,
-            &format!("{rows}: --table {0}, or tshark -z kraft,{0}", section.table),
-        );
     }
 }
 

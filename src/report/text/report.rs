@@ -6,7 +6,7 @@ use std::io;
 use anstyle::AnsiColor::{Green, Red, Yellow};
 use foldhash::HashSet;
 
-use super::lines::{BOLD, FAINT, Lines, NORMAL, Style, TextStyle, TimeFormat, pluralize};
+use super::lines::{BOLD, FAINT, Lines, NORMAL, Style, TextStyle, TimeFormat, pluralize, sanitize};
 use super::overview::{OVERVIEW_WIDTH, add_section};
 use crate::diagnosis::component::{ComponentKind, Status};
 use crate::diagnosis::sentence::Certainty;
@@ -16,6 +16,7 @@ use crate::report::overview::MAX_OVERVIEW_ROWS;
 use crate::report::tables::layouts;
 use crate::report::updates::ProblemUpdate;
 use crate::report::{CaptureSummary, EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict};
+use crate::state::coverage::Frontend;
 
 const INDENT: &str = "  ";
 const SENTENCE_ENDS: [char; 2] = ['.', '?'];
@@ -40,6 +41,8 @@ pub(crate) struct EntryList<'a> {
     pub(crate) singular: &'static str,
     /// The color of the entries on a terminal.
     color: TextStyle,
+    /// Whether the entries are shown with their numbers, by which the marks on packets refer to them.
+    is_numbered: bool,
     /// The entries.
     pub(crate) entries: &'a [Entry],
 }
@@ -58,14 +61,18 @@ impl Report {
     /// # Errors
     /// Fails if `out` fails.
     pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
-        self.text_lines(style, None).write(out)
+        let mut writer = ReportWriter::new(self, style);
+        writer.add_verdict(None);
+        writer.add_overview();
+        writer.finish().write(out)
     }
 
-    /// The lines of the text report. `selected` is an index into [`numbered_entries`](Report::numbered_entries): that
-    /// entry is shown before all others.
-    pub(crate) fn text_lines(&self, style: Style, selected: Option<usize>) -> Lines {
-        let mut writer = ReportWriter::new(self, style);
-        writer.add_verdict(selected);
+    /// The lines of Wireshark's Diagnosis window. `selected` is an index into
+    /// [`numbered_entries`](Report::numbered_entries): that entry is shown before all others.
+    pub(crate) fn window_lines(&self, selected: usize) -> Lines {
+        let mut writer = ReportWriter::new(self, Style::PLAIN);
+        writer.frontend = Frontend::Gui;
+        writer.add_verdict(Some(selected));
         writer.add_overview();
         writer.finish()
     }
@@ -87,24 +94,28 @@ impl Report {
                 title: "Problems",
                 singular: "problem",
                 color: Red.on_default(),
+                is_numbered: true,
                 entries: &self.problems,
             },
             EntryList {
                 title: "Warnings",
                 singular: "warning",
                 color: Yellow.on_default(),
+                is_numbered: true,
                 entries: &self.warnings,
             },
             EntryList {
                 title: "Resolved",
                 singular: "resolved problem",
                 color: NORMAL,
+                is_numbered: false,
                 entries: &self.resolved,
             },
             EntryList {
                 title: "Notes",
                 singular: "note",
                 color: NORMAL,
+                is_numbered: false,
                 entries: &self.notes,
             },
         ]
@@ -236,7 +247,7 @@ impl ProblemUpdate {
         } else {
             let time = time_format.seconds(problem.first_time);
             lines.paragraph(Red.on_default(), "", &format!("Problem since {time} UTC: {text}"));
-            add_remedy(&problem.remedy, &mut lines);
+            add_remedy(&problem.remedy, INDENT, &mut lines);
         }
         lines.write(out)
     }
@@ -267,35 +278,13 @@ impl Entry {
         }
     }
 
-    /// Renders the statements, the remedy, the times, the filter and the related entries. The first statement has `color`.
-    fn lines(&self, color: TextStyle, time_format: TimeFormat, style: Style) -> Lines {
-        let mut lines = Lines::new(style);
-        for (index, statement) in self.statements().iter().enumerate() {
-            lines.paragraph(if index == 0 { color } else { NORMAL }, INDENT, statement);
-        }
-        add_remedy(&self.remedy, &mut lines);
-        let when = self.occurrence_text(time_format);
-        let one_line = format!("{when} {}", self.labeled_filter());
-        if lines.fits(&format!("{INDENT}{one_line}")) {
-            lines.paragraph(FAINT, INDENT, &one_line);
-        } else {
-            lines.paragraph(FAINT, INDENT, &when);
-            // A filter with line breaks could not be pasted.
-            lines.line(FAINT, &format!("{INDENT}{}", self.labeled_filter()));
-        }
-
-        let margin = format!("{INDENT}Related: ");
-        for related in self.related.iter().take(MAX_RELATED_SHOWN) {
-            lines.paragraph(NORMAL, &margin, &related.to_string());
-        }
-        if let Some(more @ 1..) = self.related.len().checked_sub(MAX_RELATED_SHOWN) {
-            lines.paragraph(
-                FAINT,
-                &margin,
-                &format!("{more} more. See --json, or tshark -z kraft,json"),
-            );
-        }
-        lines
+    /// The sentences of the statements and of the remedy. There is at least one.
+    pub(crate) fn sentences(&self) -> Vec<String> {
+        let text = self.to_string();
+        sentences(&text)
+            .into_iter()
+            .map(|sentence| sanitize(sentence.trim_end()))
+            .collect()
     }
 }
 
@@ -315,6 +304,7 @@ struct ReportWriter<'a> {
     report: &'a Report,
     style: Style,
     lines: Lines,
+    frontend: Frontend,
     /// The entry that is shown before all others.
     selected: Option<&'a Entry>,
 }
@@ -325,6 +315,7 @@ impl<'a> ReportWriter<'a> {
             report,
             style,
             lines: Lines::new(style),
+            frontend: Frontend::CommandLine,
             selected: None,
         }
     }
@@ -366,14 +357,62 @@ impl<'a> ReportWriter<'a> {
         let title = format!("{} of {}", list.name_of(index), list.entries.len());
         self.lines.blank_line();
         self.lines.line(BOLD, &title);
-        self.lines
-            .append(entry.lines(list.color, self.report.time_format(), self.style));
+        self.add_entry(entry, list.color, INDENT);
+    }
+
+    /// Adds the statements, the remedy, the times, the filter and the related entries. The first statement has `color`,
+    /// and follows `margin`.
+    fn add_entry(&mut self, entry: &Entry, color: TextStyle, margin: &str) {
+        let lines = &mut self.lines;
+        let indent = " ".repeat(margin.len());
+        let statements = entry.statements();
+        lines.paragraph(color, margin, &statements[0]);
+        for statement in &statements[1..] {
+            lines.paragraph(NORMAL, &indent, statement);
+        }
+        add_remedy(&entry.remedy, &indent, lines);
+
+        let when = entry.occurrence_text(self.report.time_format());
+        let one_line = format!("{when} {}", entry.labeled_filter());
+        if lines.fits(&format!("{indent}{one_line}")) {
+            lines.paragraph(FAINT, &indent, &one_line);
+        } else {
+            lines.paragraph(FAINT, &indent, &when);
+            // A filter with line breaks could not be pasted.
+            lines.line(FAINT, &format!("{indent}{}", entry.labeled_filter()));
+        }
+
+        // In the window, an entry has to be selected to see all of them.
+        let is_selected = self.selected.is_some_and(|selected| std::ptr::eq(selected, entry));
+        let limit = if is_selected { usize::MAX } else { MAX_RELATED_SHOWN };
+        let margin = format!("{indent}Related: ");
+        for related in entry.related.iter().take(limit) {
+            lines.paragraph(NORMAL, &margin, &related.to_string());
+        }
+        if let Some(more @ 1..) = entry.related.len().checked_sub(limit) {
+            let place = match self.frontend {
+                Frontend::CommandLine => "See --json, or tshark -z kraft,json",
+                Frontend::Gui => "Select this entry with Next problem",
+            };
+            lines.paragraph(FAINT, &margin, &format!("{more} more. {place}"));
+        }
+    }
+
+    /// Says where all rows of a table are. `title` is that of its window.
+    fn place_of_table(&self, name: &str, title: &str) -> String {
+        match self.frontend {
+            Frontend::CommandLine => format!("--table {name}, or tshark -z kraft,{name}"),
+            Frontend::Gui => format!("Kafka > {title}"),
+        }
     }
 
     /// Adds a section with the first entries of a list, and says how many more it has.
     fn add_entries(&mut self, list: EntryList) {
         let is_selected = |entry: &Entry| self.selected.is_some_and(|selected| std::ptr::eq(selected, entry));
-        let entries: Vec<&Entry> = list.entries.iter().filter(|entry| !is_selected(entry)).collect();
+        let entries: Vec<(u32, &Entry)> = (1..)
+            .zip(list.entries)
+            .filter(|(_, entry)| !is_selected(entry))
+            .collect();
         let title = if entries.len() < list.entries.len() {
             format!("Other {}s", list.singular)
         } else {
@@ -385,19 +424,25 @@ impl<'a> ReportWriter<'a> {
         } else {
             MAX_ENTRIES_SHOWN
         };
-        for (index, entry) in entries.iter().enumerate().take(limit) {
+        for (index, (number, entry)) in entries.iter().enumerate().take(limit) {
             self.lines.blank_line();
             if index == 0 {
                 self.lines.line(BOLD, &title);
             }
-            self.lines
-                .append(entry.lines(list.color, self.report.time_format(), self.style));
+            if list.is_numbered {
+                self.add_entry(entry, list.color, &format!("{INDENT}{number}. "));
+            } else {
+                self.add_entry(entry, list.color, INDENT);
+            }
         }
         if let Some(omitted @ 1..) = entries.len().checked_sub(limit) {
             let omitted = pluralize(omitted as u64, &format!("more {}", list.singular));
             self.lines.blank_line();
-            self.lines
-                .paragraph(NORMAL, INDENT, &format!("{omitted}: --json, or tshark -z kraft,json"));
+            let place = match self.frontend {
+                Frontend::CommandLine => "--json, or tshark -z kraft,json",
+                Frontend::Gui => "Next problem and Previous problem go through all of them",
+            };
+            self.lines.paragraph(NORMAL, INDENT, &format!("{omitted}: {place}"));
         }
     }
 
@@ -426,6 +471,11 @@ impl<'a> ReportWriter<'a> {
         }
         for section in &sections {
             add_section(section, width, &mut lines);
+            if section.omitted > 0 {
+                let rows = pluralize(section.omitted, "more row");
+                let place = self.place_of_table(section.table, section.title);
+                lines.paragraph(FAINT, INDENT, &format!("{rows}: {place}"));
+            }
         }
         self.add_events(style, &mut lines);
 
@@ -447,11 +497,8 @@ impl<'a> ReportWriter<'a> {
         let omitted = earlier.len() as u64 + self.report.omitted_rows_of(EVENTS_TABLE);
         if omitted > 0 {
             let events = pluralize(omitted, "earlier event");
-            lines.paragraph(
-                FAINT,
-                INDENT,
-                &format!("{events}: --table events, or tshark -z kraft,events"),
-            );
+            let place = self.place_of_table(EVENTS_TABLE, "Timeline");
+            lines.paragraph(FAINT, INDENT, &format!("{events}: {place}"));
         }
         for (event, text) in latest {
             let first_sentence = sentences(text)[0].trim_end_matches([' ', '.']);
@@ -536,13 +583,13 @@ pub(super) fn add_not_read(report: &Report, lines: &mut Lines) {
             lines.line(BOLD, "Not read");
         }
         lines.paragraph(NORMAL, INDENT, &with_full_stop(&item.text));
-        add_remedy(&item.remedy, lines);
+        add_remedy(&item.remedy, INDENT, lines);
     }
 }
 
-fn add_remedy(remedy: &str, lines: &mut Lines) {
+fn add_remedy(remedy: &str, indent: &str, lines: &mut Lines) {
     if !remedy.is_empty() {
-        lines.paragraph(NORMAL, INDENT, &with_full_stop(remedy));
+        lines.paragraph(NORMAL, indent, &with_full_stop(remedy));
     }
 }
 
@@ -561,7 +608,7 @@ pub(crate) const fn verdict_text(verdict: Verdict) -> Option<&'static str> {
 
 /// The counts of the participants: `3 controllers`, `2 brokers`. A count of 0 is left out, because a capture at a
 /// client does not show how many brokers there are.
-pub(crate) fn participants(capture: &CaptureSummary) -> Vec<String> {
+fn participants(capture: &CaptureSummary) -> Vec<String> {
     let counts = [
         (capture.controllers, "controller"),
         (capture.brokers, "broker"),
