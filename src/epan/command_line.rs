@@ -23,6 +23,8 @@ pub(super) struct TsharkOptions {
     pub(super) printed_fields: Vec<String>,
     /// The filter after `-R`, which only the first pass applies.
     pub(super) read_filter: String,
+    /// The protocols after `-O`, `-j` and `-J`, whose details are printed.
+    pub(super) detailed_protocols: Vec<String>,
     /// Whether `-M` is given.
     pub(super) resets_session: bool,
     /// Whether `-2` is given, or the arguments are unknown.
@@ -72,6 +74,11 @@ impl TsharkOptions {
             'M' => self.resets_session = true,
             '2' => self.has_two_passes = true,
             'T' => self.may_read_everything |= value != "fields",
+            'O' | 'j' | 'J' => {
+                self.may_read_everything = true;
+                self.detailed_protocols
+                    .extend(value.split([',', ' ']).map(String::from));
+            }
             'e' => {
                 self.may_read_everything |= !is_value_or_column(&value);
                 self.printed_fields.push(value);

@@ -5,8 +5,8 @@
 
 use std::env;
 use std::ffi::{CStr, CString, c_char, c_int};
-use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{LazyLock, Once};
 
 use super::command_line::TsharkOptions;
 use super::panics::catch_panic;
@@ -114,6 +114,23 @@ extern "C" fn kraft_warn_of_early_marks() {
             warn(&format!(
                 "{name} is empty until the whole capture has been read. {remedy}."
             ));
+        }
+    });
+}
+
+/// Warns once if tshark is asked for the details of the built-in dissector instead of those of this plugin.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_warn_of_builtin_details() {
+    static WARNING: Once = Once::new();
+    catch_panic(|| {
+        let Some(options) = &*TSHARK else { return };
+        let is_detailed = |name: &str| options.detailed_protocols.iter().any(|protocol| protocol == name);
+        if is_detailed("kafka") && !is_detailed("kraft") {
+            WARNING.call_once(|| {
+                warn(
+                    "The KRaft plugin decodes this Kafka traffic, so kafka has no details. Use kraft, as in -O kraft.",
+                );
+            });
         }
     });
 }

@@ -16,7 +16,7 @@
 
 #![allow(unsafe_code)]
 
-mod builtin;
+mod aliases;
 mod command_line;
 mod connections;
 mod convert;

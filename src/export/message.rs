@@ -52,6 +52,8 @@ use crate::util::time::Timestamp;
 /// - `kraft.expert.NAME` for findings about a connection, such as one that is refused. The [`Report`](crate::report::Report)
 ///   has these, and what `kraft.problem`, `kraft.warning` and `kraft.diagnosis` show.
 /// - `kraft.avro`, `kraft.avro.field` and the notes about Avro. Records have the decoded keys and values.
+/// - The aliases for display filters: `kraft.request`, and `kraft.response` and `kraft.topic_name` where they are not on
+///   the wire. Use [`is_request`](Message::is_request) and `kraft.topic.name`.
 /// - `kraft` itself, `kraft.expert.internal_error`, and the names of other dissectors, such as `kafka.topic_name` and
 ///   `tcp.port`.
 ///
@@ -415,6 +417,10 @@ fn assert_is_filter_name(name: &str) {
         !NEEDING_LATER_FRAMES.contains(&name) && !generated::MARK_FIELDS.contains(&name),
         "No message has {name}, because it needs later frames"
     );
+    assert!(
+        name != generated::REQUEST,
+        "No message has {name}. Use Message::is_request"
+    );
     let is_avro_note = AVRO_EXPERT_INFOS.iter().any(|info| Some(info.name) == expert);
     assert!(
         !is_avro_note && name != generated::AVRO && name != generated::AVRO_FIELD,
@@ -556,9 +562,10 @@ impl FieldCollector<'_> {
             let Some(subject) = subject_of(field) else {
                 continue;
             };
-            let Some(name) = subject.filter_name().filter(|name| field.filter_name() != Some(name)) else {
+            let name = subject.filter_name();
+            if field.filter_name() == Some(name) {
                 continue;
-            };
+            }
             match value {
                 FieldValue::Int(number) => {
                     // Each error code is added only once.
@@ -587,9 +594,7 @@ impl FieldCollector<'_> {
             self.add_as(header::CLIENT_ID, |_| lossy_text(&analysis.state.names.bytes(client)));
         }
         for (subject, id) in analysis.implied_ids(summary) {
-            if let Some(name) = subject.filter_name() {
-                self.add(name, lossy_text(&analysis.state.names.bytes(id)));
-            }
+            self.add(subject.filter_name(), lossy_text(&analysis.state.names.bytes(id)));
         }
         if summary.direction == Direction::Response {
             self.add(

@@ -9,6 +9,8 @@ pub(crate) const NULL: &str = "kraft.null";
 pub(crate) const SECRET: &str = "kraft.secret";
 /// Kafka's text form of a UUID.
 pub(crate) const UUID: &str = "kraft.uuid";
+/// Marks each request.
+pub(crate) const REQUEST: &str = "kraft.request";
 /// The frame of the response.
 pub(crate) const RESPONSE_IN: &str = "kraft.response_in";
 /// The frame of the request.

@@ -1,4 +1,4 @@
-//! Maps fields to their subject: an error, a topic, a partition, a group, a transaction or an offset.
+//! Maps fields to their subject: an error, a topic, a partition, a group or a transaction.
 //!
 //! Kafka's definitions have many names for the same thing: the topic of a Produce request is its `TopicData.Name`, that
 //! of a Fetch request its `Topics.Topic`. Users look for all messages about a topic, so each subject has one filter
@@ -26,24 +26,20 @@ pub(crate) enum FieldSubject {
     Group,
     /// A transactional id.
     Transaction,
-    /// An offset that a client asks for, commits or gets.
-    Offset,
 }
 
 impl FieldSubject {
     /// The filter name of every topic.
     pub(crate) const TOPIC_NAME: &str = "kraft.topic.name";
 
-    /// The filter name that the subject has in all messages. `None` for an offset, which only has a name in Wireshark's
-    /// built-in Kafka dissector.
-    pub(crate) const fn filter_name(self) -> Option<&'static str> {
+    /// The filter name that the subject has in all messages.
+    pub(crate) const fn filter_name(self) -> &'static str {
         match self {
-            FieldSubject::Error => Some(generated::ERROR),
-            FieldSubject::Topic => Some(FieldSubject::TOPIC_NAME),
-            FieldSubject::Partition => Some("kraft.partition_id"),
-            FieldSubject::Group => Some("kraft.group_id"),
-            FieldSubject::Transaction => Some("kraft.transactional_id"),
-            FieldSubject::Offset => None,
+            FieldSubject::Error => generated::ERROR,
+            FieldSubject::Topic => FieldSubject::TOPIC_NAME,
+            FieldSubject::Partition => "kraft.partition_id",
+            FieldSubject::Group => "kraft.group_id",
+            FieldSubject::Transaction => "kraft.transactional_id",
         }
     }
 }
@@ -120,10 +116,6 @@ const BY_FULL_NAME: &[(&str, FieldSubject)] = &[
     ("kraft.describe_groups.group", FieldSubject::Group),
     ("kraft.groups_name", FieldSubject::Group),
     ("kraft.v3_and_below_transactional_id", FieldSubject::Transaction),
-    ("kraft.partition.fetch_offset", FieldSubject::Offset),
-    ("kraft.partition_response.base_offset", FieldSubject::Offset),
-    ("kraft.partition.committed_offset", FieldSubject::Offset),
-    ("kraft.partition.offset", FieldSubject::Offset),
 ];
 
 /// The subject of each filter in [`FILTERS`].

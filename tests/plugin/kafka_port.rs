@@ -156,10 +156,11 @@ fn decode_as_gives_port_9092_back() {
 /// Returns the `kafka.*` field names in the table of docs/built-in.md.
 fn legacy_names() -> BTreeSet<String> {
     let page = fs::read_to_string("docs/built-in.md").expect("the page should exist");
-    let rows = page
-        .lines()
-        .filter_map(|line| line.strip_prefix("| `kafka.")?.split_once('`'));
-    rows.map(|(name, _)| format!("kafka.{name}")).collect()
+    let rows = page.lines().filter(|line| line.starts_with("| `kafka."));
+    let names = rows
+        .flat_map(|row| row.split('`'))
+        .filter(|part| part.starts_with("kafka."));
+    names.map(str::to_owned).collect()
 }
 
 #[test]
@@ -170,10 +171,10 @@ fn the_page_lists_the_old_filter_names_that_work() {
         .filter_map(|line| line.split('\t').nth(2))
         .filter(|name| name.starts_with("kafka."))
         .collect();
-    let file = tshark().readable_copy(&case(CLIENTS));
+    let file = tshark().readable_copy(Path::new("captures/kafka/all-4.4.pcap"));
     let any = Vec::from_iter(names.clone()).join(" or ");
     let fields = names.iter().flat_map(|name| ["-e", name]);
-    let arguments: Vec<&str> = ["-r", &file, "-Y", &any, "-T", "fields"]
+    let arguments: Vec<&str> = ["-2r", &file, "-Y", &any, "-T", "fields"]
         .into_iter()
         .chain(fields)
         .collect();
@@ -192,29 +193,26 @@ fn the_page_lists_the_old_filter_names_that_work() {
 fn old_filter_names_find_our_messages_with_the_same_values() {
     let without_plugin = Tshark::with_plugin("absent-names", b"");
     let capture = case("produce-ids-65536.pcap");
-    for name in legacy_names() {
-        let values = |tshark: &Tshark| {
-            let file = tshark.readable_copy(&capture);
-            tshark.run(&[
-                "-r",
-                &file,
-                "-Y",
-                &name,
-                "-T",
-                "fields",
-                "-e",
-                "frame.number",
-                "-e",
-                &name,
-            ])
-        };
-        let expected = values(&without_plugin);
-        assert!(!expected.is_empty() || name == "kafka.consumer_group", "{name}");
-        // The other dissector also has offsets of records.
-        if name != "kafka.offset" {
-            assert_eq!(values(tshark()), expected, "{name}");
+    let names = legacy_names();
+    let [expected, actual] = [&without_plugin, tshark()].map(|tshark| {
+        let file = tshark.readable_copy(&capture);
+        let mut arguments = vec!["-2r", &file, "-Tfields"];
+        arguments.extend(names.iter().flat_map(|name| ["-e", name]));
+        // The other dissector has a text for null, where ours has no field.
+        tshark.run(&arguments).replace("[ Null ]", "")
+    });
+    let mut compared = 0;
+    for (index, name) in names.iter().enumerate() {
+        let [expected, actual] = [&expected, &actual]
+            .map(|printed| Vec::from_iter(printed.lines().filter_map(|line| line.split('\t').nth(index))));
+        // For a produced record, the other dissector has the offset delta instead of the offset. In version 4.0, it
+        // never links to the response.
+        if name != "kafka.offset" && name != "kafka.response_frame" {
+            assert_eq!(actual, expected, "{name}");
         }
+        compared += usize::from(!expected.concat().is_empty());
     }
+    assert!(compared > 20, "{compared}");
     let file = tshark().readable_copy(&capture);
     let found = |arguments: &[&str]| frames(tshark(), &file, arguments).len();
     assert_eq!(found(&["-Y", "kafka and kraft"]), 40);
@@ -225,6 +223,52 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
     );
     let details = tshark().run(&["-r", &file, "-Y", "kafka.topic_name", "-V"]);
     assert!(!details.contains("Kafka (Topic"), "the legacy fields should be hidden");
+}
+
+#[test]
+fn an_alias_finds_the_same_frames_as_the_name_that_it_stands_for() {
+    let file = tshark().readable_copy(Path::new("captures/records/shop.pcap"));
+    for (alias, filter) in [
+        ("kraft.request", "kraft.client_id and not kraft.response_to"),
+        ("kraft.response", "kraft.correlation_id and not kraft.request"),
+        ("kafka.response_frame > 100", "kraft.response_in > 100"),
+        (r#"kraft.topic_name == "orders""#, r#"kraft.topic.name == "orders""#),
+        (
+            r#"kafka.message_key contains "zstd""#,
+            r#"kraft.record.key contains "zstd""#,
+        ),
+        (
+            r#"kafka.message_value contains "pallet""#,
+            r#"kraft.record.value contains "pallet""#,
+        ),
+        ("kafka.member_id", "kraft.member_id and not kraft.api_key == \"Fetch\""),
+        ("kafka.throttle_time == 0", "kraft.throttle_time_ms == 0"),
+    ] {
+        let expected = frames(tshark(), &file, &["-2Y", filter]);
+        assert!(!expected.is_empty(), "{filter}");
+        assert_eq!(frames(tshark(), &file, &["-2Y", alias]), expected, "{alias}");
+    }
+}
+
+#[test]
+fn an_old_name_that_stays_empty_gives_one_warning() {
+    let file = tshark().readable_copy(&case(CLIENTS));
+    let warnings = |options: &[&str]| tshark().output(&[&["-r", &file], options].concat()).1;
+    let column = r#"gui.column.format:"Rack","%Cus:kafka.rack""#;
+    for (options, words) in [
+        (["-2Y", "kafka.rack or kafka.len"], "does not fill kafka.rack. Use"),
+        (["-Tfields", "-ekafka.rack"], "does not fill kafka.rack. Use"),
+        (["-2o", column], "does not fill kafka.rack. Use"),
+        (["-O", "tcp,kafka"], "as in -O kraft"),
+    ] {
+        let printed = warnings(&options);
+        assert!(
+            printed.lines().count() == 1 && printed.contains(words),
+            "{options:?}: {printed}"
+        );
+    }
+    assert_eq!(warnings(&["-Y", "kafka and kafka.required_acks"]), "");
+    assert_eq!(warnings(&["-Y", "kafka.rack", "--disable-protocol", "kraft"]), "");
 }
 
 #[test]

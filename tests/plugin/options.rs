@@ -339,6 +339,9 @@ fn frames_by_name(capture: &Path) -> FramesByName {
     for (frame, name) in &output.connection_items {
         frames.entry(name).or_default().insert(*frame);
     }
+    // These names are also aliases, which find more than the tree shows. `kafka_port.rs` tests what they find.
+    frames.remove("kraft.response");
+    frames.remove("kraft.topic_name");
     frames
 }
 

@@ -129,6 +129,9 @@ void kraft_register_topics(void);
 void kraft_register_formats(void);
 void kraft_check_subdissectors(void);
 
+/* filters.c: the entries in the menu Conversation Filter */
+void kraft_register_conversation_filters(void);
+
 /* marks.c: decides when the evidence for problems is marked */
 gboolean kraft_is_reading(void);
 gboolean kraft_has_marks(void);

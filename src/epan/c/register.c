@@ -14,6 +14,7 @@ kraft_register_protocol(void)
     kraft_register_preferences();
     kraft_register_statistics_tap();
     register_srt_table(proto_kraft, NULL, 1, kraft_srt_packet, kraft_srt_init, NULL);
+    kraft_register_conversation_filters();
     kraft_register_marks();
     kraft_register_window();
     kraft_register_reports();
@@ -48,7 +49,6 @@ kraft_register_handoff(void)
     register_init_routine(on_file_open);
     stats_tree_register_plugin("kraft", "kraft", "Kafka KRaft", TL_REQUIRES_NOTHING, kraft_tree_packet, kraft_tree_init,
         kraft_tree_cleanup);
-    kraft_find_builtin_fields();
 }
 
 void

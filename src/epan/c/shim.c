@@ -22,6 +22,9 @@
 
 static int kraft_tap;
 
+/* Wireshark's built-in Kafka dissector; 0 until it is looked up. */
+static int proto_kafka;
+
 static hf_ref_type
 ref_type_of(int protocol)
 {
@@ -69,11 +72,21 @@ are_expert_fields_referenced(void)
 static gboolean
 are_builtin_fields_needed(void)
 {
-    static int proto_kafka;
-
     if (proto_kafka == 0)
         proto_kafka = proto_get_id_by_filter_name("kafka");
     return is_protocol_referenced(proto_kafka) && proto_is_protocol_enabled(find_protocol_by_id(proto_kafka));
+}
+
+/* Warns of such fields that stay empty. They only change between passes, so it is enough to check when one begins. */
+static void
+check_builtin_fields(guint32 frame)
+{
+    static guint32 previous_frame = G_MAXUINT32;
+    const gboolean is_new_pass = frame <= previous_frame;
+
+    previous_frame = frame;
+    if (is_new_pass)
+        kraft_warn_of_unfilled_fields(proto_kafka);
 }
 
 /* The last frame of the first pass, which sees each frame once and in order; 0 if there is none. */
@@ -216,8 +229,12 @@ pdu_of_segment(packet_info *pinfo, proto_tree *tree)
     kraft_pdu pdu = { .pinfo = pinfo, .tree = tree, .frame = kraft_frame_of(pinfo) };
 
     determine_needs(&pdu);
-    if (first_pass_frame == 0)
+    if (first_pass_frame == 0) {
         limit_analysis(&pdu);
+        kraft_warn_of_builtin_details();
+    }
+    if (pdu.needs_builtin_fields)
+        check_builtin_fields(pdu.frame);
     kraft_fill_connection(&pdu);
     pdu.time_ns = kraft_nanoseconds(&pinfo->abs_ts);
     pdu.session_timeout_ms = kraft_prefs.session_timeout_ms;

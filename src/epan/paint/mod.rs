@@ -5,6 +5,7 @@
 //!
 //! All unsafe functions in this folder have the same safety requirements as [`paint`].
 
+mod aliases;
 mod avro;
 mod conversation;
 mod experts;

@@ -110,6 +110,7 @@ unsafe fn add_items(painter: &mut Painter, summary: &Summary) {
         if painter.packet.needs_fields != 0 {
             painter.add_message_tree();
             painter.add_subjects(summary);
+            painter.add_aliases(summary);
             painter.add_conversation(summary);
             painter.add_registration_links();
             if painter.lacks_fields() {

@@ -38,7 +38,13 @@ enum ExtraFieldType {
 }
 
 /// The fields that are registered after those of the schema, in this order.
-const EXTRA_FIELDS: [ExtraField; 22] = [
+const EXTRA_FIELDS: [ExtraField; 23] = [
+    ExtraField {
+        title: "Request",
+        filter: generated::REQUEST,
+        kind: ExtraFieldType::Plain(FilterType::None),
+        description: "Matches each request, as kraft.response matches each response",
+    },
     ExtraField {
         title: "Problem",
         filter: generated::PROBLEM,
@@ -239,8 +245,8 @@ pub(super) fn build_registry(
     experts: HashMap<&'static str, RegisteredExpert>,
 ) -> Registry {
     let extra = |filter| HeaderField::new(&fields[extra_field_index(filter)]);
-    let from_schema = |filter: Option<&str>| {
-        let index = FILTER_NAMES.iter().position(|name| Some(*name) == filter);
+    let from_schema = |filter: &str| {
+        let index = FILTER_NAMES.iter().position(|name| *name == filter);
         HeaderField::new(&fields[index.expect("a filter of the schema")])
     };
     let field_flags = field_flags(fields);
@@ -282,7 +288,7 @@ pub(super) fn build_registry(
         partition_id: from_schema(FieldSubject::Partition.filter_name()),
         group_id: from_schema(FieldSubject::Group.filter_name()),
         transactional_id: from_schema(FieldSubject::Transaction.filter_name()),
-        client_id: from_schema(FIELDS[field_index(header::CLIENT_ID)].filter_name()),
+        client_id: from_schema("kraft.client_id"),
         copy: extra(generated::COPY),
         retry_of: extra(generated::RETRY_OF),
         previous_registration: extra(generated::PREVIOUS_REGISTRATION),

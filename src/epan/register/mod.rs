@@ -9,7 +9,7 @@ use self::experts::register_experts;
 use self::fields::{build_registry, register_fields, register_subtrees};
 use super::panics::catch_panic;
 use super::registry::set_registry;
-use super::{builtin, sys};
+use super::sys;
 
 /// The version of the plugin in Wireshark's list of plugins.
 #[unsafe(no_mangle)]
@@ -53,11 +53,4 @@ extern "C" fn kraft_register_items() {
         let experts = register_experts();
         set_registry(build_registry(fields, subtrees, experts));
     });
-}
-
-/// Looks up the fields of Wireshark's built-in Kafka dissector.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_find_builtin_fields() {
-    // SAFETY: the shim calls this in the handoff, after all protocols have registered their fields.
-    catch_panic(|| unsafe { builtin::find_fields() });
 }

@@ -1,0 +1,281 @@
+//! Further filter names for what the plugin decodes: those that people guess, and those of Wireshark's built-in Kafka
+//! dissector, which many users have in filters, columns and scripts.
+//!
+//! An alias is a hidden item, and is only added while a filter, column or output option names it.
+
+use std::ffi::{CStr, c_int};
+use std::ptr;
+use std::sync::{LazyLock, Mutex};
+
+use smallvec::SmallVec;
+
+use self::AliasSource::{
+    AnyPdu, Counterpart, Field, Message, RecordField, ResponseApiKey, ResponseApiVersion, Subject, Suffix,
+};
+use super::panics::catch_panic;
+use super::registry::HeaderField;
+use super::{demand, sys};
+use crate::schema::Direction::{self, Request, Response};
+use crate::schema::subject::{FieldSubject, subject_of};
+use crate::schema::{FieldSpec, generated};
+
+/// The origin of the values of an alias.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum AliasSource {
+    /// The field with this filter name, outside of records.
+    Field(&'static str),
+    /// All fields outside of records whose filter names end like this.
+    Suffix(&'static str),
+    /// All fields outside of records with this subject.
+    Subject(FieldSubject),
+    /// The field of a batch or a record with this filter name.
+    RecordField(&'static str),
+    /// The bytes of each PDU.
+    AnyPdu,
+    /// The presence of a message in this direction.
+    Message(Direction),
+    /// In a message in this direction, the frame of its request or response.
+    Counterpart(Direction),
+    /// In a response, the API key of its request.
+    ResponseApiKey,
+    /// In a response, the API version of its request.
+    ResponseApiVersion,
+}
+
+/// Filter names, each with the origins of its values.
+type AliasTable = [(&'static str, &'static [AliasSource])];
+
+/// The last two are also the names of a few decoded fields, so without an alias they would be valid and find little.
+const GUESSED_NAMES: &AliasTable = &[
+    (generated::REQUEST, &[Message(Request)]),
+    ("kraft.response", &[Message(Response)]),
+    ("kraft.topic_name", &[Subject(FieldSubject::Topic)]),
+];
+
+/// The everyday names of `packet-kafka.c`. `docs/built-in.md` lists them.
+const BUILTIN_NAMES: &AliasTable = &[
+    ("kafka", &[AnyPdu]),
+    ("kafka.len", &[Field("kraft.length")]),
+    ("kafka.correlation_id", &[Field("kraft.correlation_id")]),
+    ("kafka.api_key", &[Field("kraft.api_key"), ResponseApiKey]),
+    ("kafka.request_key", &[Field("kraft.api_key")]),
+    ("kafka.response_key", &[ResponseApiKey]),
+    ("kafka.api_version", &[Field("kraft.api_version")]),
+    ("kafka.request.version", &[Field("kraft.api_version")]),
+    ("kafka.response.version", &[ResponseApiVersion]),
+    ("kafka.client_id", &[Field("kraft.client_id")]),
+    ("kafka.request_frame", &[Counterpart(Response)]),
+    ("kafka.response_frame", &[Counterpart(Request)]),
+    ("kafka.error", &[Subject(FieldSubject::Error)]),
+    ("kafka.topic_name", &[Subject(FieldSubject::Topic)]),
+    ("kafka.partition_id", &[Subject(FieldSubject::Partition)]),
+    ("kafka.consumer_group", &[Subject(FieldSubject::Group)]),
+    ("kafka.transactional_id", &[Subject(FieldSubject::Transaction)]),
+    (
+        "kafka.offset",
+        &[
+            Field("kraft.partition.fetch_offset"),
+            Field("kraft.partition_response.base_offset"),
+            Field("kraft.partition.committed_offset"),
+            Field("kraft.partition.offset"),
+            Field("kraft.partition.high_watermark"),
+            RecordField("kraft.record_batch.base_offset"),
+            RecordField("kraft.record.offset"),
+            RecordField("kraft.record_set.offset"),
+        ],
+    ),
+    ("kafka.log_start_offset", &[Suffix(".log_start_offset")]),
+    ("kafka.last_stable_offset", &[Suffix(".last_stable_offset")]),
+    (
+        "kafka.message_key",
+        &[RecordField("kraft.record.key"), RecordField("kraft.record_set.key")],
+    ),
+    (
+        "kafka.message_value",
+        &[RecordField("kraft.record.value"), RecordField("kraft.record_set.value")],
+    ),
+    ("kafka.header_key", &[RecordField("kraft.record_header.key")]),
+    ("kafka.header_value", &[RecordField("kraft.record_header.value")]),
+    (
+        "kafka.batch_codec",
+        &[RecordField("kraft.record_batch.attributes.compression")],
+    ),
+    ("kafka.batch_size", &[RecordField("kraft.record_batch.records")]),
+    (
+        "kafka.batch_base_sequence",
+        &[RecordField("kraft.record_batch.base_sequence")],
+    ),
+    (
+        "kafka.producer_id",
+        &[
+            Suffix(".producer_id"),
+            Field("kraft.v3_and_below_producer_id"),
+            RecordField("kraft.record_batch.producer_id"),
+        ],
+    ),
+    (
+        "kafka.producer_epoch",
+        &[
+            Suffix(".producer_epoch"),
+            Field("kraft.v3_and_below_producer_epoch"),
+            RecordField("kraft.record_batch.producer_epoch"),
+        ],
+    ),
+    ("kafka.required_acks", &[Field("kraft.acks")]),
+    ("kafka.timeout", &[Field("kraft.timeout_ms")]),
+    ("kafka.throttle_time", &[Field("kraft.throttle_time_ms")]),
+    ("kafka.error_message", &[Suffix(".error_message")]),
+    ("kafka.max_wait_time", &[Field("kraft.max_wait_ms")]),
+    ("kafka.min_bytes", &[Field("kraft.min_bytes")]),
+    (
+        "kafka.max_bytes",
+        &[Field("kraft.max_bytes"), Field("kraft.partition.partition_max_bytes")],
+    ),
+    ("kafka.isolation_level", &[Field("kraft.isolation_level")]),
+    ("kafka.member_id", &[Suffix(".member_id")]),
+    (
+        "kafka.generation_id",
+        &[
+            Field("kraft.generation_id"),
+            Field("kraft.generation_id_or_member_epoch"),
+        ],
+    ),
+    (
+        "kafka.consumer_group_instance",
+        &[Suffix(".group_instance_id"), Suffix(".instance_id")],
+    ),
+    ("kafka.session_timeout", &[Field("kraft.session_timeout_ms")]),
+    ("kafka.rebalance_timeout", &[Field("kraft.rebalance_timeout_ms")]),
+    ("kafka.node_id", &[Suffix(".node_id")]),
+    (
+        "kafka.host",
+        &[
+            Field("kraft.broker.host"),
+            Field("kraft.coordinator.host"),
+            Field("kraft.host"),
+        ],
+    ),
+    (
+        "kafka.port",
+        &[
+            Field("kraft.broker.port"),
+            Field("kraft.coordinator.port"),
+            Field("kraft.port"),
+        ],
+    ),
+    ("kafka.cluster_id", &[Field("kraft.cluster_id")]),
+    ("kafka.sasl_mechanism", &[Field("kraft.mechanism")]),
+    ("kafka.client_software_name", &[Field("kraft.client_software_name")]),
+    (
+        "kafka.client_software_version",
+        &[Field("kraft.client_software_version")],
+    ),
+];
+
+/// A filter name that this Wireshark has, and the origins of its values.
+pub(super) struct Alias {
+    pub(super) hf: HeaderField,
+    pub(super) sources: &'static [AliasSource],
+}
+
+// SAFETY: registered fields are never freed, and epan registers and dissects in a single thread.
+unsafe impl Send for Alias {}
+// SAFETY: as above.
+unsafe impl Sync for Alias {}
+
+// They are first used in a dissection, when all fields are registered.
+static GUESSED: LazyLock<Vec<Alias>> = LazyLock::new(|| look_up(GUESSED_NAMES));
+static BUILTIN: LazyLock<Vec<Alias>> = LazyLock::new(|| look_up(BUILTIN_NAMES));
+
+fn look_up(table: &AliasTable) -> Vec<Alias> {
+    let mut aliases = Vec::new();
+    for (name, sources) in table {
+        aliases.extend(HeaderField::by_name(name).map(|hf| Alias { hf, sources }));
+    }
+    aliases
+}
+
+impl Alias {
+    /// Whether the alias repeats the values of a field.
+    pub(super) fn repeats(&self, field: &FieldSpec, is_in_records: bool) -> bool {
+        self.sources.iter().any(|source| match (*source, is_in_records) {
+            (Field(name), false) | (RecordField(name), true) => field.filter_name() == Some(name),
+            (Suffix(suffix), false) => field.filter_name().is_some_and(|name| name.ends_with(suffix)),
+            (Subject(subject), false) => subject_of(field) == Some(subject),
+            _ => false,
+        })
+    }
+
+    /// Whether records have to be decoded for the alias.
+    pub(super) fn needs_records(&self) -> bool {
+        self.sources.iter().any(|source| matches!(source, RecordField(_)))
+    }
+}
+
+/// The aliases that a filter, column or output option needs for a PDU.
+pub(super) fn referenced_aliases(packet: &sys::kraft_pdu) -> SmallVec<[&'static Alias; 4]> {
+    let builtin: &[Alias] = if packet.needs_builtin_fields != 0 {
+        &BUILTIN
+    } else {
+        &[]
+    };
+    let all = GUESSED.iter().chain(builtin);
+    all.filter(|alias| alias.hf.is_referenced()).collect()
+}
+
+/// Warns once of each referenced field of the built-in dissector that has no alias. `protocol` is epan's id of that
+/// dissector.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_warn_of_unfilled_fields(protocol: c_int) {
+    static REPORTED: Mutex<Vec<&str>> = Mutex::new(Vec::new());
+    catch_panic(|| {
+        let Ok(mut reported) = REPORTED.lock() else { return };
+        let mut names = referenced_names(protocol);
+        names.retain(|name| !reported.contains(name) && BUILTIN_NAMES.iter().all(|(alias, _)| alias != name));
+        reported.extend(&names);
+        // A message box lets Wireshark dissect other frames.
+        drop(reported);
+        if !names.is_empty() {
+            demand::warn(&format!(
+                "The KRaft plugin decodes this Kafka traffic, and does not fill {}. Use the kraft.* name that the \
+                 packet details or docs/fields.md show.",
+                names.join(", ")
+            ));
+        }
+    });
+}
+
+/// The filter names of a protocol's fields that a filter, column or output option needs.
+fn referenced_names(protocol: c_int) -> Vec<&'static str> {
+    let mut names = Vec::new();
+    let mut cursor = ptr::null_mut();
+    // SAFETY: the functions only read the list of the protocol's fields, which are never freed.
+    unsafe {
+        let mut next = sys::proto_get_first_protocol_field(protocol, &mut cursor);
+        while let Some(field) = next.as_ref() {
+            if field.ref_type != sys::HF_REF_TYPE_NONE {
+                names.extend(CStr::from_ptr(field.abbrev).to_str());
+            }
+            next = sys::proto_get_next_protocol_field(protocol, &mut cursor);
+        }
+    }
+    // Several fields may have one name.
+    names.sort_unstable();
+    names.dedup();
+    names
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schema::FILTER_NAMES;
+
+    #[test]
+    fn each_source_is_a_filter_of_the_schema() {
+        for source in BUILTIN_NAMES.iter().flat_map(|(_, sources)| *sources) {
+            if let Field(name) | RecordField(name) | Suffix(name) = source {
+                assert!(FILTER_NAMES.iter().any(|filter| filter.ends_with(name)), "{name}");
+            }
+        }
+    }
+}

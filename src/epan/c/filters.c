@@ -1,0 +1,69 @@
+/* The entries in Analyze > Conversation Filter, which take the client id or the group id from the selected packet. */
+#include "parts.h"
+
+#include <epan/conversation_filter.h>
+#include <epan/epan_dissect.h>
+
+#if KRAFT_WIRESHARK >= 402
+#define USER_DATA_PARAMETER , void *user_data _U_
+#define NO_USER_DATA , NULL
+#else
+#define USER_DATA_PARAMETER
+#define NO_USER_DATA
+#endif
+
+/* The first item of a field in the selected packet, or NULL. epan passes no tree, but the GUI has one. */
+static field_info *
+selected_field(const packet_info *pinfo, const char *name)
+{
+    const capture_file *file = kraft_gui_file();
+    GPtrArray *items;
+    field_info *first;
+
+    if (!file || !file->edt || !file->edt->tree || file->edt->pi.num != pinfo->num)
+        return NULL;
+    items = proto_find_first_finfo(file->edt->tree, proto_registrar_get_id_byname(name));
+    first = items->len > 0 ? g_ptr_array_index(items, 0) : NULL;
+    g_ptr_array_free(items, TRUE);
+    return first;
+}
+
+/* The filter for the value of that item, or NULL. The caller frees it. */
+static char *
+filter_for(const packet_info *pinfo, const char *name)
+{
+    field_info *item = selected_field(pinfo, name);
+
+    return item ? proto_construct_match_selected_string(item, NULL) : NULL;
+}
+
+static kraft_bool
+has_client(packet_info *pinfo USER_DATA_PARAMETER)
+{
+    return selected_field(pinfo, "kraft.client_id") != NULL;
+}
+
+static char *
+client_filter(packet_info *pinfo USER_DATA_PARAMETER)
+{
+    return filter_for(pinfo, "kraft.client_id");
+}
+
+static kraft_bool
+has_group(packet_info *pinfo USER_DATA_PARAMETER)
+{
+    return selected_field(pinfo, "kraft.group_id") != NULL;
+}
+
+static char *
+group_filter(packet_info *pinfo USER_DATA_PARAMETER)
+{
+    return filter_for(pinfo, "kraft.group_id");
+}
+
+void
+kraft_register_conversation_filters(void)
+{
+    register_conversation_filter("kraft", "Kafka client", has_client, client_filter NO_USER_DATA);
+    register_conversation_filter("kraft", "Kafka group", has_group, group_filter NO_USER_DATA);
+}
