@@ -26,12 +26,16 @@ static TSHARK: LazyLock<Option<TsharkOptions>> = LazyLock::new(|| {
     Some(TsharkOptions::parse(arguments))
 });
 
-/// epan's ids of the fields that tshark prints with `-e`, and that this plugin may add.
+/// epan's ids of the fields that tshark prints with `-e`, and that this plugin may add or have added.
 static PRINTED_FIELDS: LazyLock<Vec<c_int>> = LazyLock::new(|| {
     TSHARK
         .iter()
         .flat_map(|options| &options.printed_fields)
-        .filter(|name| name.starts_with("kraft.") || name.starts_with("kafka."))
+        .filter(|name| {
+            ["kraft.", "kafka.", "json."]
+                .iter()
+                .any(|prefix| name.starts_with(prefix))
+        })
         .filter_map(|name| Some(HeaderField::by_name(name)?.id()))
         .collect()
 });

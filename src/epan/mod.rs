@@ -25,6 +25,8 @@ mod diagnosis;
 mod dissect;
 mod frames;
 mod grid;
+mod object_list;
+mod objects;
 mod paint;
 mod panics;
 mod plugin;

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 
 use super::diagnosis::DiagnosisWindow;
 use super::frames::{Fingerprints, FrameNumbers};
+use super::object_list::ObjectList;
 use super::panics::catch_panic;
 use super::records::RecordPrinter;
 use super::stats_tree::StatsTrees;
@@ -39,6 +40,8 @@ pub(super) struct Plugin {
     pub(super) marks: Marks,
     /// The state of `-z kraft,records`, if that is given.
     pub(super) records: Option<RecordPrinter>,
+    /// The state of *Export Objects*.
+    pub(super) objects: ObjectList,
     /// The content of the Diagnosis window.
     pub(super) window: DiagnosisWindow,
 }
@@ -61,6 +64,7 @@ impl Plugin {
             evidence: EvidenceLog::default(),
             marks: Marks::default(),
             records: None,
+            objects: ObjectList::default(),
             window: DiagnosisWindow::default(),
         })
     }

@@ -64,6 +64,8 @@ fn the_secrets_of_connect_are_not_shown() {
         "{tree}"
     );
     assert!(!tree.contains(SECRET), "{tree}");
+    let (objects, _) = super::objects::export(&file, "objects-connect", "-q");
+    assert!(objects.values().all(Vec::is_empty), "{objects:?}");
     let record_fields = [
         "record.key",
         "record.key.text",
@@ -77,12 +79,11 @@ fn the_secrets_of_connect_are_not_shown() {
     ];
     // Filter on one field at a time, because what is decoded depends on the referenced fields.
     let record_fields = record_fields.map(|name| format!("kraft.{name}"));
-    for field in record_fields
-        .iter()
-        .map(String::as_str)
-        .chain(RECORDS_FIELDS)
-        .chain(["kafka.message_key", "kafka.message_value"])
-    {
+    for field in record_fields.iter().map(String::as_str).chain(RECORDS_FIELDS).chain([
+        "kafka.message_key",
+        "kafka.message_value",
+        "json.value.string",
+    ]) {
         let filter = format!("{field} contains \"{SECRET}\"");
         assert_eq!(tshark().run(&["-r", &file, "-Y", &filter]), "", "{filter}");
     }

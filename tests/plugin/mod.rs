@@ -23,6 +23,7 @@ mod leaks;
 mod marks;
 mod messages;
 mod midstream;
+mod objects;
 mod odd_names;
 mod options;
 mod packaging;

@@ -6,8 +6,9 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{ProduceRequest, RequestHeader};
 use kafka_protocol::protocol::{Encodable, StrBytes};
 
-use crate::support::batches::{batch, keyed_record};
+use crate::support::batches::{batch, keyed_record, record};
 use crate::support::capture_writer::{CaptureWriter, End};
+use crate::support::produce;
 use crate::support::tshark::tshark;
 
 /// Two records in each of the topics text, json, avro (schema 1), proto (2), jsonschema (3) and guid (the id is in a header).
@@ -44,7 +45,7 @@ fn produced_values(topic: &str, field: &str, options: &[&str]) -> Vec<String> {
 }
 
 /// Writes a capture in which one record is produced to each topic, and returns its path.
-fn produce_capture(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]) -> String {
+pub fn produce_capture(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]) -> String {
     let records = batch(0, 0, &[keyed_record(key, value)]);
     let partition = PartitionProduceData::default().with_records(Some(records.into()));
     let header = RequestHeader::default().with_request_api_version(7);
@@ -66,6 +67,72 @@ fn produce_capture(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]
         );
     }
     tshark().write(name, &writer.finish())
+}
+
+/// Writes a capture with one Produce request that has these values, and returns its path.
+pub fn produce_values(name: &str, values: &[&[u8]]) -> String {
+    let records: Vec<Vec<u8>> = (0..).zip(values).map(|(delta, value)| record(delta, value)).collect();
+    let request = produce::request_with_batches(9, 1, "shop", batch(0, 0, &records));
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    for segment in request.chunks(30_000) {
+        writer.send(&mut connection, End::Client, segment);
+    }
+    tshark().write(name, &writer.finish())
+}
+
+/// The number of JSON documents in the packet details, in which nothing may be malformed.
+fn json_documents(file: &str) -> usize {
+    let tree = tshark().run(&["-r", file, "-V"]);
+    assert!(!tree.contains("Malformed") && !tree.contains("Dissector bug"), "{file}");
+    tree.matches("JavaScript Object Notation").count()
+}
+
+#[test]
+fn json_needs_no_decode_as_unless_it_is_turned_off() {
+    for topic in ["json", "jsonschema"] {
+        let strings = |options: &[&str]| produced_values(topic, "json.value.string", options);
+        assert_eq!(strings(&[])[..3], ["green tea", "a", "b"], "{topic}");
+        assert!(strings(&["--disable-protocol", "json"]).is_empty());
+        assert!(strings(&["-d", &format!("kraft.topic=={topic},data")]).is_empty());
+    }
+}
+
+#[test]
+fn only_valid_json_within_the_limits_of_its_dissector_is_given_to_it() {
+    let nested = |depth: usize| format!("{}1{}", r#"{"a":1,"b":"#.repeat(depth), "}".repeat(depth));
+    let too_deep = nested(16);
+    let long_paths = format!(r#"{{"{}":[{}1]}}"#, "k".repeat(50_000), "1,".repeat(20_000));
+    let rejected: [&[u8]; 7] = [
+        b"{a}",
+        b"[1,]",
+        b"{} x",
+        b"[\"\xff\"]",
+        b"42",
+        too_deep.as_bytes(),
+        long_paths.as_bytes(),
+    ];
+    assert_eq!(json_documents(&produce_values("json-rejected.pcap", &rejected)), 0);
+    assert_eq!(
+        json_documents(&produce_values("json-deep.pcap", &[nested(15).as_bytes()])),
+        1
+    );
+}
+
+/// epan allows 500 layers in a frame.
+#[test]
+fn a_message_may_have_more_json_values_than_a_frame_has_layers() {
+    let file = produce_values("json-many.pcap", &[&br#"{"a":1}"#[..]; 600]);
+    assert_eq!(json_documents(&file), 600);
+}
+
+#[test]
+fn a_column_has_a_key_as_text_while_the_field_has_its_bytes() {
+    let file = produce_capture("column.pcap", &["notes"], "grün".as_bytes(), b"\x1b\xff");
+    let columns = r#"gui.column.format:"Key","%Cus:kraft.record.key","Value","%Cus:kraft.record.value""#;
+    let row = tshark().run(&["-r", &file, "-Y", "kraft", "-Ttabs", "-o", columns]);
+    assert_eq!(row, "\"grün\"\t1bff\n");
+    assert_eq!(values(&file, "kraft", "kraft.record.key", &[]), ["6772c3bc6e"]);
 }
 
 #[test]

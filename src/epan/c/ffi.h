@@ -27,6 +27,7 @@ typedef struct {
     gboolean needs_fields;                 /* a field of the plugin is needed */
     gboolean needs_builtin_fields;         /* a field of Wireshark's built-in Kafka dissector is needed */
     gboolean has_subdissectors;            /* keys or values are needed by subdissectors */
+    dissector_handle_t json;               /* for values that are JSON; NULL if its items are not needed */
     gboolean needs_payloads;               /* keys or values are needed by subdissectors, or to decode Avro */
     gboolean is_visible;                   /* the whole tree is visible, including texts */
     gboolean needs_protocol_item;          /* the protocol's item is needed, not only fields below it */
@@ -221,6 +222,9 @@ gboolean kraft_print_report(guint32 listener, gboolean is_masked);
 int kraft_records_start(const char *arguments);
 void kraft_records_packet(guint32 frame);
 void kraft_records_finish(void);
+void kraft_objects_pdu(const kraft_pdu *pdu);
+void kraft_objects_packet(void *list, guint32 frame);
+void kraft_objects_finish(void *list);
 void kraft_table_show(guint32 table);
 void kraft_table_reset(guint32 table);
 void kraft_window_reset(void);
@@ -246,6 +250,8 @@ void kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, t
 void kraft_register_tables(const kraft_table *tables, guint32 count);
 #define KRAFT_RECORDS 1000 /* the listener of -z kraft,records, which is no report */
 void kraft_register_option(const char *name, guint32 listener);
+void kraft_add_object(void *list, guint32 frame, const char *topic, const char *content_type, const char *name,
+    const guint8 *bytes, size_t length);
 void kraft_flush_stdout(void);
 void kraft_report_warning(const char *text);
 void kraft_clear_table(guint32 table);

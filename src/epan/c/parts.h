@@ -49,10 +49,11 @@ typedef struct {
 /* The tap of the tables, the reports and the Diagnosis window. */
 #define KRAFT_TAP "kraft_tables"
 
-/* protocol.c: the ids of the protocol and its gates */
+/* protocol.c: the ids of the protocol and its gates, and the program around them */
 extern int proto_kraft_gate;
 gboolean kraft_is_enabled(void);
 capture_file *kraft_gui_file(void);
+void kraft_listen(const char *tap, void *data, tap_reset_cb on_reset, tap_packet_cb on_packet, tap_draw_cb on_draw);
 dissector_handle_t kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix);
 
 /* guard.c: catches exceptions before they reach Rust */
@@ -124,10 +125,15 @@ void kraft_register_dns(void);
 
 /* topics.c: passes keys and values to subdissectors */
 gboolean kraft_has_subdissectors(void);
+dissector_handle_t kraft_json_if_needed(gboolean is_visible);
 void kraft_call_subdissectors(kraft_pdu *pdu);
 void kraft_register_topics(void);
 void kraft_register_formats(void);
 void kraft_check_subdissectors(void);
+
+/* objects.c: File > Export Objects */
+void kraft_feed_objects(const kraft_pdu *pdu);
+void kraft_register_objects(void);
 
 /* filters.c: the entries in the menu Conversation Filter */
 void kraft_register_conversation_filters(void);

@@ -47,3 +47,13 @@ kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix
     return register_dissector(filter, gate,
         proto_register_protocol_in_name_only(name, name, filter, protocol, FT_PROTOCOL));
 }
+
+/* Adds a listener without a filter to a tap. `data` identifies it, and any of the functions may be NULL. */
+void
+kraft_listen(const char *tap, void *data, tap_reset_cb on_reset, tap_packet_cb on_packet, tap_draw_cb on_draw)
+{
+    GString *error = register_tap_listener(tap, data, NULL, TL_REQUIRES_NOTHING, on_reset, on_packet, on_draw, NULL);
+
+    if (error)
+        g_error("%s", error->str); /* only if there is no such tap */
+}

@@ -15,6 +15,7 @@ kraft_register_protocol(void)
     kraft_register_statistics_tap();
     register_srt_table(proto_kraft, NULL, 1, kraft_srt_packet, kraft_srt_init, NULL);
     kraft_register_conversation_filters();
+    kraft_register_objects();
     kraft_register_marks();
     kraft_register_window();
     kraft_register_reports();

@@ -196,7 +196,8 @@ determine_needs(kraft_pdu *pdu)
     pdu->has_subdissectors = tree && kraft_has_subdissectors();
     determine_visibility(pdu);
     pdu->needs_experts = pdu->is_visible || needs_expert_fields || are_experts_tapped();
-    pdu->needs_payloads = pdu->has_subdissectors
+    pdu->json = tree ? kraft_json_if_needed(pdu->is_visible) : NULL;
+    pdu->needs_payloads = pdu->has_subdissectors || pdu->json
         || (kraft_prefs.has_schema_folder
             && (pdu->needs_experts || has_expert_column || (tree && kraft_is_avro_referenced())));
     pdu->needs_builtin_fields = tree && are_builtin_fields_needed();
@@ -299,6 +300,7 @@ decode_and_paint(kraft_pdu *pdu)
     /* Count the PDU before painting, which may throw an exception. */
     feed_statistics(pdu);
     feed_tables(pdu);
+    kraft_feed_objects(pdu);
     kraft_paint(pdu);
     return kraft_take_exception();
 }

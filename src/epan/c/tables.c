@@ -221,14 +221,11 @@ static void
 refresh_before_printing(void)
 {
     static gboolean is_added;
-    GString *error;
 
     if (is_added)
         return;
     is_added = TRUE;
-    error = register_tap_listener(KRAFT_TAP, tables, NULL, TL_REQUIRES_NOTHING, NULL, NULL, refresh_tables, NULL);
-    if (error)
-        g_error("%s", error->str); /* only if there is no such tap */
+    kraft_listen(KRAFT_TAP, tables, NULL, NULL, refresh_tables);
 }
 
 static int tap;

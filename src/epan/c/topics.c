@@ -1,6 +1,6 @@
 /*
  * Passes the keys and values of records to subdissectors. They are selected by topic name in dissector tables, which
- * Decode As and Lua can fill.
+ * Decode As and Lua can fill. Other values go to the JSON dissector if they are JSON.
  */
 #include "parts.h"
 
@@ -54,6 +54,19 @@ kraft_has_subdissectors(void)
     return has_subdissectors;
 }
 
+/* Wireshark's JSON dissector and its protocol; NULL if there is none. */
+static dissector_handle_t json_handle;
+static const header_field_info *json_protocol;
+
+/* The JSON dissector, if it is enabled and somebody reads its items; otherwise NULL. */
+dissector_handle_t
+kraft_json_if_needed(gboolean is_visible)
+{
+    if (!json_handle || (!is_visible && json_protocol->ref_type == HF_REF_TYPE_NONE))
+        return NULL;
+    return proto_is_protocol_enabled(find_protocol_by_id(json_protocol->id)) ? json_handle : NULL;
+}
+
 /* The dissector for the keys or values of a topic, or NULL. Remembers the first topic of the packet for Decode As. */
 dissector_handle_t
 kraft_find_subdissector(const kraft_pdu *pdu, const char *topic, gboolean is_key)
@@ -80,10 +93,17 @@ kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff
     wmem_list_append(pdu->frame_state->subdissector_calls, call);
 }
 
-/* If the dissector fails, the message and the following values are not affected. */
+/*
+ * If the dissector fails, the message and the following values are not affected. It leaves no layer in the frame: epan
+ * allows only 500, and TCP and TLS find their data by layer numbers, which must not depend on who needs the records.
+ */
 static void
 call_subdissector(const subdissector_call *call, packet_info *pinfo)
 {
+    const guint layer_count = wmem_list_count(pinfo->layers);
+    const guint8 layer = pinfo->curr_layer_num;
+    const guint8 protocol_layer = pinfo->curr_proto_layer_num;
+
     TRY {
         call_dissector_only(call->handle, call->tvb, pinfo, call->tree, NULL);
     }
@@ -91,6 +111,10 @@ call_subdissector(const subdissector_call *call, packet_info *pinfo)
         show_exception(call->tvb, pinfo, call->tree, EXCEPT_CODE, GET_MESSAGE);
     }
     ENDTRY;
+    while (wmem_list_count(pinfo->layers) > layer_count)
+        wmem_list_remove_frame(pinfo->layers, wmem_list_tail(pinfo->layers));
+    pinfo->curr_layer_num = layer;
+    pinfo->curr_proto_layer_num = protocol_layer;
 }
 
 static void
@@ -172,6 +196,9 @@ kraft_register_topics(void)
 void
 kraft_register_formats(void)
 {
+    json_handle = find_dissector("json");
+    if (json_handle)
+        json_protocol = proto_registrar_get_nth(dissector_handle_get_protocol_index(json_handle));
     for (guint i = 0; i < array_length(formats); i++) {
         dissector_handle_t format = find_dissector(formats[i]);
 

@@ -331,15 +331,6 @@ on_window_closed(void *data _U_)
     g_clear_pointer(&window.shown, g_free);
 }
 
-static void
-listen_to(const char *tap, void *data, tap_reset_cb on_reset, tap_packet_cb on_packet, tap_draw_cb on_draw)
-{
-    GString *error = register_tap_listener(tap, data, NULL, TL_REQUIRES_NOTHING, on_reset, on_packet, on_draw, NULL);
-
-    if (error)
-        g_error("%s", error->str); /* only if there is no such tap */
-}
-
 /*
  * Wireshark refuses to read the frames again for taps while it is busy. It then redissects them when it is done. That
  * is only the last resort: in a first pass, a display filter sees nothing of later frames, such as kraft.response_in.
@@ -390,8 +381,8 @@ kraft_open_window(void)
         *button = (funnel_bt_t){ .tw = window.text, .func = buttons[i].click, .free_fcn = g_free };
         ops->add_button(window.text, button, buttons[i].label);
     }
-    listen_to(KRAFT_TAP, &message_listener, NULL, on_kafka_frame, NULL);
-    listen_to("frame", &frame_listener, reset, on_any_frame, draw);
+    kraft_listen(KRAFT_TAP, &message_listener, NULL, on_kafka_frame, NULL);
+    kraft_listen("frame", &frame_listener, reset, on_any_frame, draw);
     set_text(has_capture ? READING : NO_CAPTURE);
     if (has_capture)
         read_frames(ops);

@@ -107,7 +107,7 @@ pub(super) struct Painter<'p> {
     pub(super) pending_delta: Option<ByteRange>,
     /// The number of items so far.
     pub(super) item_count: u32,
-    /// The result of [`max_items`].
+    /// The result of [`max_items`], less the items that are reserved for JSON.
     pub(super) max_items: u32,
     /// Whether items were left out because the tree is too large.
     pub(super) has_omitted_items: bool,

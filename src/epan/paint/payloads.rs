@@ -7,6 +7,7 @@ use super::item::{set_generated, set_label, set_text};
 use super::painter::Painter;
 use crate::analysis::current_format_field;
 use crate::bytes::tape::{ByteRange, FieldId, payload};
+use crate::decode::json::JsonShape;
 use crate::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use crate::decode::schema_registry;
 use crate::epan::registry::{HeaderField, Registry};
@@ -15,6 +16,15 @@ use crate::schema::messages::GENERATED;
 use crate::schema::{self, FieldSpec};
 use crate::summary::records::{as_printable_text, printable_prefix};
 use crate::util::text;
+
+/// Wireshark's JSON dissector calls a document malformed at 100 levels of its parser, and needs several for each object.
+const MAX_JSON_DEPTH: usize = 15;
+/// The items that the JSON dissector adds for a member, including hidden ones with the path.
+const ITEMS_PER_JSON_VALUE: usize = 8;
+/// The bytes of a path that take as much memory as an item: that dissector copies the path of each value several times.
+const PATH_BYTES_PER_ITEM: usize = 64;
+/// The part of [`MAX_ITEMS`](super::painter::MAX_ITEMS) that JSON leaves to the message itself.
+const ITEMS_WITHOUT_JSON: u32 = 500_000;
 
 /// The part of a record that a payload is.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -98,8 +108,10 @@ impl Painter<'_> {
             if let Some(hf) = role.text_field(registry).filter(|hf| hf.is_referenced()) {
                 self.add_payload_text(hf, tree, start, bytes);
             }
-            if self.packet.has_subdissectors != 0 && role != PayloadRole::Header {
-                self.queue_subdissector(role, tree, start, bytes);
+            if let Some(handle) = self.selected_subdissector(role) {
+                self.queue_subdissector(handle, tree, start, bytes);
+            } else if role == PayloadRole::Value && self.reserve_json_items(bytes) {
+                self.queue_subdissector(self.packet.json, tree, start, bytes);
             }
         }
     }
@@ -171,22 +183,47 @@ impl Painter<'_> {
         }
     }
 
-    /// Queues the key or value at `start` for the subdissector that is selected for the topic, if there is one. The
-    /// shim calls it after Rust has returned.
-    unsafe fn queue_subdissector(&mut self, role: PayloadRole, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
-        let is_topic_known = self.load_topic_name();
-        if !is_topic_known {
-            return;
+    /// The dissector that Decode As or a script has selected for this part of the surrounding topic's records, if any.
+    unsafe fn selected_subdissector(&mut self, role: PayloadRole) -> Option<sys::dissector_handle_t> {
+        if self.packet.has_subdissectors == 0 || role == PayloadRole::Header || !self.load_topic_name() {
+            return None;
         }
         self.terminate_text();
 
         let is_key = role == PayloadRole::Key;
         // SAFETY: as the caller promises. The topic is only used for a lookup.
         let handle = unsafe { sys::kraft_find_subdissector(self.packet, self.text.as_ptr().cast(), is_key.into()) };
-        if handle.is_null() {
-            return;
-        }
+        if handle.is_null() { None } else { Some(handle) }
+    }
 
+    /// Returns whether a value is to be shown as JSON, and if so, takes the room for its items from that of the tree.
+    fn reserve_json_items(&mut self, bytes: &[u8]) -> bool {
+        if self.packet.json.is_null() {
+            return false;
+        }
+        let Some(shape) = JsonShape::of(schema_registry::json_payload(bytes)) else {
+            return false;
+        };
+        let path_items = shape.depth.saturating_mul(shape.longest_name) / PATH_BYTES_PER_ITEM;
+        let items = shape.values.saturating_mul(ITEMS_PER_JSON_VALUE + path_items);
+        let room = self.max_items.saturating_sub(self.item_count.max(ITEMS_WITHOUT_JSON));
+        if shape.depth > MAX_JSON_DEPTH || items > room as usize {
+            // A visible tree still has the text of the value.
+            self.has_omitted_items |= !self.is_visible;
+            return false;
+        }
+        self.max_items -= items as u32;
+        true
+    }
+
+    /// Queues the key or value at `start` for a subdissector. The shim calls it after Rust has returned.
+    unsafe fn queue_subdissector(
+        &self,
+        handle: sys::dissector_handle_t,
+        tree: *mut sys::proto_tree,
+        start: u32,
+        bytes: &[u8],
+    ) {
         // SAFETY: the handle comes from epan. The name of a dissector is null, or ends with NUL.
         let name = unsafe {
             let name = sys::dissector_handle_get_dissector_name(handle);

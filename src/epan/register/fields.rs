@@ -8,7 +8,7 @@ use foldhash::HashMap;
 
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
 use crate::decode::avro::AVRO_EXPERT_INFOS;
-use crate::decode::records::{CONTROL_VALUES, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
+use crate::decode::records::{CONTROL_VALUES, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use crate::epan::registry::{AvroItems, HeaderField, ReferenceFlag, RegisteredExpert, Registry, subtree_range};
 use crate::epan::sys;
 use crate::schema::messages::{GENERATED, TAGS};
@@ -208,6 +208,11 @@ pub(super) unsafe fn register_fields() -> &'static [sys::hf_register_info] {
             display,
             strings,
         ));
+    }
+    // A column then has the text of a payload, if it is printable. Filters and `-T fields` still get its bytes.
+    for id in [RECORD_KEY, RECORD_VALUE, RECORD_HEADER_VALUE, SET_KEY, SET_VALUE] {
+        let index = FIELDS[field_index(id)].filter.expect("a payload has a filter");
+        fields[usize::from(index)].hfinfo.display |= sys::BASE_SHOW_UTF_8_PRINTABLE as c_int;
     }
     for extra in &EXTRA_FIELDS {
         fields.push(extra_field_info(extra, &mut value_strings));

@@ -13,6 +13,7 @@
 
 mod avro;
 pub(crate) mod export;
+pub(crate) mod file;
 mod queue;
 pub(crate) mod record;
 pub(crate) mod transfer;

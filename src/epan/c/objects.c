@@ -1,0 +1,74 @@
+/*
+ * File > Export Objects, and tshark's --export-objects.
+ *
+ * A produced record is listed with its response, which has the offset. Those without one are listed at the end, which
+ * epan does not announce. tables.c has the same problem, and explains the two solutions.
+ */
+#include "parts.h"
+
+#include <epan/export_object.h>
+
+static int objects_tap;
+
+/* The last frame with a PDU. */
+static guint32 last_frame;
+
+void
+kraft_feed_objects(const kraft_pdu *pdu)
+{
+    if (pdu->first_pass)
+        last_frame = pdu->frame;
+    if (!have_tap_listener(objects_tap))
+        return;
+    kraft_objects_pdu(pdu);
+    if (pdu->ordinal == 0)
+        tap_queue_packet(objects_tap, pdu->pinfo, NULL);
+}
+
+/* Adds a row to the list, which owns the copies of the texts and the bytes. */
+void
+kraft_add_object(void *list, guint32 frame, const char *topic, const char *content_type, const char *name,
+    const guint8 *bytes, size_t length)
+{
+    const export_object_list_t *objects = list;
+    export_object_entry_t *entry = g_new0(export_object_entry_t, 1);
+
+    entry->pkt_num = frame;
+    entry->hostname = g_strdup(topic);
+    entry->content_type = g_strdup(content_type);
+    entry->filename = g_strdup(name);
+    entry->payload_len = length;
+    entry->payload_data = wmem_memdup(NULL, bytes, length);
+    objects->add_entry(objects->gui_data, entry);
+}
+
+/* The only list of tshark; NULL before the first packet. */
+static void *tshark_list;
+
+static void
+finish_tshark_list(void *data _U_)
+{
+    kraft_objects_finish(tshark_list);
+}
+
+static tap_packet_status
+objects_packet(void *list, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_, tap_flags_t flags _U_)
+{
+    const guint32 frame = kraft_frame_of(pinfo);
+
+    kraft_objects_packet(list, frame);
+    if (!kraft_is_tshark()) {
+        if (PINFO_FD_VISITED(pinfo) && frame == last_frame)
+            kraft_objects_finish(list);
+    } else if (!tshark_list) {
+        tshark_list = list;
+        kraft_listen("kraft_eo", &tshark_list, NULL, NULL, finish_tshark_list);
+    }
+    return TAP_PACKET_REDRAW;
+}
+
+void
+kraft_register_objects(void)
+{
+    objects_tap = register_export_object(proto_kraft, objects_packet, NULL);
+}

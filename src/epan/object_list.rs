@@ -1,0 +1,91 @@
+//! The rows of *Export Objects*: the values of the records that `kraftshark records` prints. Nothing here calls Wireshark.
+
+use std::mem;
+
+use crate::analysis::{Analysis, Pdu, Summary};
+use crate::bytes::tape::Tape;
+use crate::export::records::export::RecordExport;
+use crate::export::records::file::RecordFile;
+use crate::export::records::transfer::Transfer;
+use crate::report::not_read;
+
+/// The time that Wireshark needs for its list grows with the square of the rows.
+const MAX_OBJECTS: usize = 20_000;
+/// Wireshark keeps all values in memory, and they are decompressed.
+const MAX_BYTES: usize = 500_000_000;
+
+/// The state of one pass over the capture.
+#[derive(Debug, Default)]
+pub(super) struct ObjectList {
+    export: RecordExport,
+    /// The batches in the packet that is being dissected. The GUI also dissects packets that it does not pass to taps.
+    transfers: Vec<Transfer>,
+    /// The last frame that was passed to the tap.
+    frame: u32,
+    count: usize,
+    bytes: usize,
+    /// Whether a record has exceeded a limit.
+    is_full: bool,
+}
+
+impl ObjectList {
+    /// Starts a new packet.
+    pub(super) fn begin_packet(&mut self) {
+        self.transfers.clear();
+    }
+
+    /// Processes the PDU that was dissected last.
+    pub(super) fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        self.transfers
+            .extend(self.export.read_pdu(summary, pdu, tape, &analysis.state));
+    }
+
+    /// Adds the batches of the current packet. An earlier frame than before begins a new list.
+    pub(super) fn on_tapped_frame(&mut self, frame: u32, analysis: &Analysis) {
+        let transfers = mem::take(&mut self.transfers);
+        if frame <= self.frame {
+            *self = ObjectList::default();
+        }
+        self.frame = frame;
+        if self.is_full {
+            return;
+        }
+        for transfer in transfers {
+            self.export.add(transfer, &analysis.state);
+        }
+    }
+
+    /// Gives up the Produce requests that have no response.
+    pub(super) fn finish(&mut self, analysis: &Analysis) {
+        self.export.finish(&analysis.state);
+    }
+
+    /// Passes each value whose outcome is known to `add`, with its frame. Returns a message if this reaches a limit.
+    pub(super) fn drain(&mut self, mut add: impl FnMut(u32, RecordFile)) -> Option<String> {
+        loop {
+            let record = self.export.next_record()?;
+            let Some(file) = RecordFile::of(&record, self.count + 1) else {
+                continue;
+            };
+            if self.count == MAX_OBJECTS || self.bytes + file.bytes.len() > MAX_BYTES {
+                self.is_full = true;
+                self.export = RecordExport::default();
+                return Some(format!(
+                    "The export of Kafka records has stopped at frame {}, after {} values with {} bytes. For all of them, \
+                     use kraftshark records, or open a smaller part of the capture.",
+                    record.frame, self.count, self.bytes
+                ));
+            }
+            self.count += 1;
+            self.bytes += file.bytes.len();
+            add(record.frame, file);
+        }
+    }
+
+    /// Describes everything that may hide records.
+    pub(super) fn not_read(&self, analysis: &Analysis) -> Vec<String> {
+        let of_capture = not_read::without_report(analysis, Vec::new());
+        let entries = self.export.not_read(of_capture, &analysis.state);
+        entries.iter().map(ToString::to_string).collect()
+    }
+}
