@@ -9,6 +9,8 @@ pub(crate) struct JsonShape {
     pub(crate) values: usize,
     /// The number of objects and arrays around the innermost value.
     pub(crate) depth: usize,
+    /// The number of escape sequences in all strings.
+    pub(crate) escapes: usize,
     /// The length of the longest name of a member, in bytes.
     pub(crate) longest_name: usize,
 }
@@ -27,7 +29,7 @@ impl JsonShape {
         let mut rest = bytes.iter();
         while let Some(byte) = rest.next() {
             match byte {
-                b'"' => last_string = skip_string(&mut rest),
+                b'"' => last_string = skip_string(&mut rest, &mut shape.escapes),
                 b':' => shape.longest_name = shape.longest_name.max(last_string),
                 b',' => shape.values += 1,
                 b'{' | b'[' => {
@@ -43,14 +45,15 @@ impl JsonShape {
     }
 }
 
-/// Consumes a string after its opening quote, and returns its length.
-fn skip_string(rest: &mut std::slice::Iter<u8>) -> usize {
+/// Consumes a string after its opening quote, counts its escape sequences, and returns its length.
+fn skip_string(rest: &mut std::slice::Iter<u8>, escapes: &mut usize) -> usize {
     let before = rest.len();
     while let Some(byte) = rest.next() {
         if *byte == b'"' {
             break;
         }
         if *byte == b'\\' {
+            *escapes += 1;
             rest.next();
         }
     }
@@ -66,6 +69,7 @@ mod tests {
         let expected = JsonShape {
             values: 4,
             depth: 2,
+            escapes: 1,
             longest_name: 4,
         };
         assert_eq!(JsonShape::of(br#" {"a": "]]\",:{", "tags": [1, 2]}"#), Some(expected));

@@ -78,6 +78,7 @@ const BUILTIN_NAMES: &AliasTable = &[
             Field("kraft.partition_response.base_offset"),
             Field("kraft.partition.committed_offset"),
             Field("kraft.partition.offset"),
+            Field("kraft.partition.old_style_offset"),
             Field("kraft.partition.high_watermark"),
             RecordField("kraft.record_batch.base_offset"),
             RecordField("kraft.record.offset"),

@@ -116,22 +116,20 @@ extern "C" fn kraft_paint_connection(packet: *mut sys::kraft_pdu) {
     with_plugin(|plugin| unsafe { paint::paint_connection(&*packet, plugin) });
 }
 
-/// Finds the evidence for the entries of the report, after the first pass. Returns the highest severity of the marks
-/// (`PI_WARN` or `PI_ERROR`, unless the user has changed it), or 0 if there are none.
+/// Finds the evidence for the entries of the report, after the first pass. Returns whether any frame has a mark.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_compute_marks() -> c_int {
-    let severity = with_plugin(|plugin| {
+    let has_marks = with_plugin(|plugin| {
         plugin.marks = Marks::new(&plugin.analysis, &mut plugin.evidence);
-        let expert = registry()?.expert(plugin.marks.worst()?.expert_info())?;
-        Some(expert.severity())
+        !plugin.marks.is_empty()
     });
-    if severity.is_none() {
+    if has_marks.is_none() {
         demand::warn(&format!(
             "Kafka problems are not marked on their packets. {}.",
             INTERNAL_ERROR.summary
         ));
     }
-    severity.flatten().unwrap_or(0)
+    has_marks.unwrap_or(false).into()
 }
 
 /// Shows for which problems and warnings a frame is evidence.
@@ -145,7 +143,7 @@ extern "C" fn kraft_paint_marks(packet: *mut sys::kraft_pdu) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_begin_frame() {
     with_plugin(|plugin| {
-        plugin.taps.begin_packet();
+        plugin.begin_packet();
         plugin.analysis.state.pdus.begin_frame();
     });
 }
@@ -154,7 +152,7 @@ extern "C" fn kraft_begin_frame() {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_revisit_frame(frame: u32) -> u32 {
     let first = with_plugin(|plugin| {
-        plugin.taps.begin_packet();
+        plugin.begin_packet();
         plugin.analysis.state.pdus.first_of_frame(frame)
     });
     match first.flatten() {

@@ -2,6 +2,8 @@
 
 use std::mem;
 
+use foldhash::HashMap;
+
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::Tape;
 use crate::export::records::export::RecordExport;
@@ -22,6 +24,8 @@ pub(super) struct ObjectList {
     transfers: Vec<Transfer>,
     /// The last frame that was passed to the tap.
     frame: u32,
+    /// How often each name has occurred. Wireshark numbers only 1000 files of one name, and overwrites the last.
+    names: HashMap<String, usize>,
     count: usize,
     bytes: usize,
     /// Whether a record has exceeded a limit.
@@ -64,7 +68,7 @@ impl ObjectList {
     pub(super) fn drain(&mut self, mut add: impl FnMut(u32, RecordFile)) -> Option<String> {
         loop {
             let record = self.export.next_record()?;
-            let Some(file) = RecordFile::of(&record, self.count + 1) else {
+            let Some(mut file) = RecordFile::of(&record, self.count + 1) else {
                 continue;
             };
             if self.count == MAX_OBJECTS || self.bytes + file.bytes.len() > MAX_BYTES {
@@ -76,6 +80,11 @@ impl ObjectList {
                     record.frame, self.count, self.bytes
                 ));
             }
+            let earlier = self.names.entry(file.name.clone()).or_default();
+            if let (1.., Some(dot)) = (*earlier, file.name.rfind('.')) {
+                file.name.insert_str(dot, &format!("({earlier})"));
+            }
+            *earlier += 1;
             self.count += 1;
             self.bytes += file.bytes.len();
             add(record.frame, file);

@@ -11,9 +11,6 @@ extern "C" fn kraft_objects_pdu(packet: *const sys::kraft_pdu) {
     // SAFETY: the shim passes its own struct.
     let packet = unsafe { &*packet };
     with_plugin(|plugin| {
-        if packet.ordinal == 0 {
-            plugin.objects.begin_packet();
-        }
         let Some(summary) = &plugin.summary else { return };
         // SAFETY: the bytes are epan's for this packet.
         let pdu = unsafe { packet.as_pdu() };
@@ -34,12 +31,13 @@ extern "C" fn kraft_objects_packet(list: *mut c_void, frame: u32) {
     }
 }
 
-/// Lists the remaining records. In tshark, also reports what could not be read.
+/// Lists the remaining records. In tshark, also reports what could not be read. `list` is null if no frame was tapped.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_objects_finish(list: *mut c_void) {
     let warning = with_plugin(|plugin| {
         plugin.objects.finish(&plugin.analysis);
-        // SAFETY: the list exists while its listener is called, and tshark never frees it.
+        // SAFETY: the list exists while its listener is called, and tshark never frees it. Without a tapped frame,
+        // there is nothing to add.
         let warning = unsafe { add_objects(list, plugin) };
         for message in plugin.objects.not_read(&plugin.analysis) {
             demand::warn_in_tshark(&format!("--export-objects: {message}"));

@@ -30,6 +30,8 @@ pub(super) struct Plugin {
     pub(super) avro: Option<AvroDecoder>,
     /// A buffer for texts, to avoid an allocation for each item.
     pub(super) text: String,
+    /// The number of tree items that are reserved for JSON in the current frame.
+    pub(super) json_items: u32,
     /// The open statistics trees.
     pub(super) trees: StatsTrees,
     /// The open tables and reports.
@@ -47,6 +49,13 @@ pub(super) struct Plugin {
 }
 
 impl Plugin {
+    /// Starts a dissection of a frame, in any pass.
+    pub(super) fn begin_packet(&mut self) {
+        self.taps.begin_packet();
+        self.objects.begin_packet();
+        self.json_items = 0;
+    }
+
     /// Creates the state on the heap. Otherwise, each entry point would reserve room for it on the stack.
     #[cold]
     #[inline(never)]
@@ -59,6 +68,7 @@ impl Plugin {
             summary: None,
             avro: None,
             text: String::new(),
+            json_items: 0,
             trees: StatsTrees::default(),
             taps: Taps::default(),
             evidence: EvidenceLog::default(),

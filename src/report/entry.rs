@@ -189,7 +189,7 @@ pub(super) const MAX_ENTRIES: usize = 1_000;
 /// Counts the entries of a report.
 pub(crate) struct EntryRoom {
     /// The number of entries that may still be written.
-    pub(super) left: usize,
+    left: usize,
     /// The number of entries for which there was no room.
     pub(super) omitted: u64,
 }
@@ -499,7 +499,7 @@ fn strip_label(text: &str) -> Option<&str> {
 }
 
 /// Puts `Warning: ` or `Error: ` before a text. A label continues in lower case: `Warning, broker 3: `.
-pub(crate) fn with_severity_prefix(severity: Severity, text: &RedactableText) -> RedactableText {
+pub(super) fn with_severity_prefix(severity: Severity, text: &RedactableText) -> RedactableText {
     let word = match severity {
         Severity::Chat | Severity::Note => return text.clone(),
         Severity::Warn => "Warning",

@@ -18,13 +18,13 @@ pub static MARK_EXPERT_INFOS: [ExpertInfo; 2] = [
         "problem",
         Severity::Error,
         ExpertGroup::Sequence,
-        "Evidence for a problem in the Kafka diagnosis",
+        "Kafka problem: see the packet details, or Kafka > Diagnosis",
     ),
     ExpertInfo::new(
         "warning",
         Severity::Warn,
         ExpertGroup::Sequence,
-        "Evidence for a warning in the Kafka diagnosis",
+        "Kafka warning: see the packet details, or Kafka > Diagnosis",
     ),
 ];
 
@@ -100,9 +100,9 @@ impl Marks {
         Marks { marks, evidence }
     }
 
-    /// The kind of the worst mark; `None` if there are no problems and no warnings.
-    pub(crate) fn worst(&self) -> Option<MarkKind> {
-        Some(self.marks.first()?.kind)
+    /// Whether there are no problems and no warnings.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.marks.is_empty()
     }
 
     /// The marks of a frame, in the order of the report.

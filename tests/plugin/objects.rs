@@ -81,3 +81,13 @@ fn the_export_stops_at_its_limit_and_says_so() {
         "{stderr}"
     );
 }
+
+#[test]
+fn an_empty_export_says_that_the_traffic_is_encrypted() {
+    let file = tshark().readable_copy(Path::new("captures/ok/tls-without-secrets.pcap"));
+    let (files, stderr) = export(&file, "objects-encrypted", "-q");
+    assert!(
+        files.is_empty() && stderr.contains("3 connections are encrypted"),
+        "{stderr}"
+    );
+}

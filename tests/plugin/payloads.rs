@@ -6,7 +6,8 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{ProduceRequest, RequestHeader};
 use kafka_protocol::protocol::{Encodable, StrBytes};
 
-use crate::support::batches::{batch, keyed_record, record};
+use crate::support::batches::{batch, batch_with_payload, keyed_record, record};
+use crate::support::bombs::Framing;
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::produce;
 use crate::support::tshark::tshark;
@@ -84,7 +85,9 @@ pub fn produce_values(name: &str, values: &[&[u8]]) -> String {
 /// The number of JSON documents in the packet details, in which nothing may be malformed.
 fn json_documents(file: &str) -> usize {
     let tree = tshark().run(&["-r", file, "-V"]);
-    assert!(!tree.contains("Malformed") && !tree.contains("Dissector bug"), "{file}");
+    for failure in ["Malformed", "Dissector bug", "Line-based text"] {
+        assert!(!tree.contains(failure), "{file}: {failure}");
+    }
     tree.matches("JavaScript Object Notation").count()
 }
 
@@ -101,9 +104,11 @@ fn json_needs_no_decode_as_unless_it_is_turned_off() {
 #[test]
 fn only_valid_json_within_the_limits_of_its_dissector_is_given_to_it() {
     let nested = |depth: usize| format!("{}1{}", r#"{"a":1,"b":"#.repeat(depth), "}".repeat(depth));
-    let too_deep = nested(16);
+    let too_deep = nested(13);
     let long_paths = format!(r#"{{"{}":[{}1]}}"#, "k".repeat(50_000), "1,".repeat(20_000));
-    let rejected: [&[u8]; 7] = [
+    let escapes = format!(r#"["{}"]"#, r"\n".repeat(150_000));
+    let rejected: [&[u8]; 8] = [
+        escapes.as_bytes(),
         b"{a}",
         b"[1,]",
         b"{} x",
@@ -114,9 +119,25 @@ fn only_valid_json_within_the_limits_of_its_dissector_is_given_to_it() {
     ];
     assert_eq!(json_documents(&produce_values("json-rejected.pcap", &rejected)), 0);
     assert_eq!(
-        json_documents(&produce_values("json-deep.pcap", &[nested(15).as_bytes()])),
+        json_documents(&produce_values("json-deep.pcap", &[nested(12).as_bytes()])),
         1
     );
+}
+
+#[test]
+fn the_messages_of_a_frame_share_the_room_for_json_and_a_filter_warns_of_the_rest() {
+    let numbers: Vec<u32> = (0..30_000).map(|number| number % 1000).collect();
+    let compressed = Framing::Gzip.compress(&record(0, format!("{numbers:?}").as_bytes()));
+    let request = |id| produce::request_with_batches(9, id, "shop", batch_with_payload(0, 1, 1, &compressed));
+    let mut writer = CaptureWriter::new();
+    let mut connection = writer.open(40_000, 9092);
+    writer.send(&mut connection, End::Client, &[request(1), request(2)].concat());
+    writer.send(&mut connection, End::Client, &request(3));
+    let file = tshark().write("json-frame.pcap", &writer.finish());
+    assert_eq!(json_documents(&file), 2);
+    let (tree, stderr) = tshark().output(&["-r", &file, "-V", "-Y", "json"]);
+    assert_eq!(tree.matches("not shown as JSON").count(), 1);
+    assert!(stderr.contains("Frame 4 has more Kafka records or fields"), "{stderr}");
 }
 
 /// epan allows 500 layers in a frame.

@@ -182,7 +182,7 @@ gboolean kraft_reference_printed_fields(void);
 void kraft_skip_unused_analysis(gboolean shows_findings);
 void kraft_paint_connection(kraft_pdu *frame);
 gboolean kraft_has_later_passes(void);
-int kraft_compute_marks(void);
+gboolean kraft_compute_marks(void);
 void kraft_paint_marks(kraft_pdu *frame);
 gboolean kraft_filter_reads_marks(const char *filter);
 void kraft_warn_of_early_marks(void);

@@ -11,7 +11,7 @@
 
 static struct {
     gboolean are_computed;
-    int severity;              /* of the worst mark; 0 if there is none */
+    gboolean exist;
     gboolean has_unmarked_row; /* a frame was shown before the first pass ended, as in a live capture */
 } marks;
 
@@ -30,7 +30,7 @@ compute_marks(void)
     if (marks.are_computed)
         return;
     marks.are_computed = TRUE;
-    marks.severity = kraft_is_enabled() ? kraft_compute_marks() : 0;
+    marks.exist = kraft_is_enabled() && kraft_compute_marks();
 }
 
 /* Whether any frame has a mark. Call this only for a frame that is revisited. */
@@ -41,24 +41,19 @@ kraft_has_marks(void)
         marks.has_unmarked_row = TRUE;
     else
         compute_marks();
-    return marks.severity != 0;
+    return marks.exist;
 }
 
-/* Whether the first pass has given the display filter or the status bar another result than the marks would. */
-static gboolean
-needs_rescan(const capture_file *file)
+static const char *
+filter_of(const capture_file *file)
 {
-    /* In a larger file, the color of the expert icon is not worth the wait. */
-    const guint32 max_frames_for_icon = 100000;
-
-    if (file->dfilter && kraft_filter_reads_marks(file->dfilter))
-        return TRUE;
-    return expert_get_highest_severity() < marks.severity && file->count <= max_frames_for_icon;
+    return file->dfilter ? file->dfilter : "";
 }
 
 /*
  * Renews what the GUI has derived from frames without marks. Only a redissection colors its rows again. Applying the
- * filter again renews its result, the open statistics, and the highest severity in the status bar.
+ * filter again renews its result and the open statistics. It is not done without need: it takes another pass, during
+ * which a table that the option -z opens gets no packets.
  */
 static void
 on_first_pass_done(void)
@@ -66,14 +61,14 @@ on_first_pass_done(void)
     const capture_file *file = kraft_gui_file();
     const funnel_ops_t *ops = funnel_get_funnel_ops();
 
-    if (!file)
+    if (!file || !(marks.has_unmarked_row || kraft_filter_reads_marks(filter_of(file))))
         return;
     compute_marks();
-    if (marks.severity == 0 || !(marks.has_unmarked_row || needs_rescan(file)))
+    if (!marks.exist)
         return;
     if (marks.has_unmarked_row)
         ops->redissect_packets(ops->ops_id);
-    ops->set_filter(ops->ops_id, file->dfilter ? file->dfilter : "");
+    ops->set_filter(ops->ops_id, filter_of(file));
     ops->apply_filter(ops->ops_id);
 }
 
@@ -81,7 +76,7 @@ static void
 on_file_open(void)
 {
     marks.are_computed = FALSE;
-    marks.severity = 0;
+    marks.exist = FALSE;
     marks.has_unmarked_row = FALSE;
 }
 

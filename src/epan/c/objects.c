@@ -57,18 +57,28 @@ objects_packet(void *list, packet_info *pinfo, epan_dissect_t *edt _U_, const vo
     const guint32 frame = kraft_frame_of(pinfo);
 
     kraft_objects_packet(list, frame);
-    if (!kraft_is_tshark()) {
-        if (PINFO_FD_VISITED(pinfo) && frame == last_frame)
-            kraft_objects_finish(list);
-    } else if (!tshark_list) {
+    if (kraft_is_tshark())
         tshark_list = list;
-        kraft_listen("kraft_eo", &tshark_list, NULL, NULL, finish_tshark_list);
-    }
+    else if (PINFO_FD_VISITED(pinfo) && frame == last_frame)
+        kraft_objects_finish(list);
     return TAP_PACKET_REDRAW;
+}
+
+/* tshark starts its export before it opens the file. What was not read is reported even if no packet is tapped. */
+static void
+on_file_open(void)
+{
+    static gboolean is_listening;
+
+    if (is_listening || !kraft_is_tshark() || !have_tap_listener(objects_tap))
+        return;
+    is_listening = TRUE;
+    kraft_listen("kraft_eo", &tshark_list, NULL, NULL, finish_tshark_list);
 }
 
 void
 kraft_register_objects(void)
 {
     objects_tap = register_export_object(proto_kraft, objects_packet, NULL);
+    register_init_routine(on_file_open);
 }

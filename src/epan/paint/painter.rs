@@ -109,6 +109,8 @@ pub(super) struct Painter<'p> {
     pub(super) item_count: u32,
     /// The result of [`max_items`], less the items that are reserved for JSON.
     pub(super) max_items: u32,
+    /// The number of items that are reserved for JSON in the whole frame.
+    pub(super) json_items: &'p mut u32,
     /// Whether items were left out because the tree is too large.
     pub(super) has_omitted_items: bool,
 }

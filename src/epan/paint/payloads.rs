@@ -17,14 +17,16 @@ use crate::schema::{self, FieldSpec};
 use crate::summary::records::{as_printable_text, printable_prefix};
 use crate::util::text;
 
-/// Wireshark's JSON dissector calls a document malformed at 100 levels of its parser, and needs several for each object.
-const MAX_JSON_DEPTH: usize = 15;
+/// Wireshark's JSON dissector gives up at 100 levels of its parser, and needs up to seven for each object.
+const MAX_JSON_DEPTH: usize = 12;
 /// The items that the JSON dissector adds for a member, including hidden ones with the path.
 const ITEMS_PER_JSON_VALUE: usize = 8;
 /// The bytes of a path that take as much memory as an item: that dissector copies the path of each value several times.
 const PATH_BYTES_PER_ITEM: usize = 64;
-/// The part of [`MAX_ITEMS`](super::painter::MAX_ITEMS) that JSON leaves to the message itself.
-const ITEMS_WITHOUT_JSON: u32 = 500_000;
+/// The items that take as much memory as the parser's tokens for one escape sequence.
+const ITEMS_PER_JSON_ESCAPE: usize = 3;
+/// The part of [`MAX_ITEMS`](super::painter::MAX_ITEMS) that JSON may take, in all messages of a frame together.
+const MAX_JSON_ITEMS: u32 = 400_000;
 
 /// The part of a record that a payload is.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,6 +74,14 @@ pub(super) fn needs_schema_ids(registry: &Registry) -> bool {
     is_referenced(PayloadRole::Key) || is_referenced(PayloadRole::Value)
 }
 
+/// The memory that the JSON dissector needs for a document, as a number of tree items.
+fn json_items(shape: JsonShape) -> u32 {
+    let path_items = shape.depth.saturating_mul(shape.longest_name) / PATH_BYTES_PER_ITEM;
+    let of_values = shape.values.saturating_mul(ITEMS_PER_JSON_VALUE + path_items);
+    let items = of_values.saturating_add(shape.escapes * ITEMS_PER_JSON_ESCAPE);
+    items.try_into().unwrap_or(u32::MAX)
+}
+
 impl Painter<'_> {
     /// Adds the items that are needed of a payload that is not secret.
     #[inline(never)]
@@ -110,8 +120,8 @@ impl Painter<'_> {
             }
             if let Some(handle) = self.selected_subdissector(role) {
                 self.queue_subdissector(handle, tree, start, bytes);
-            } else if role == PayloadRole::Value && self.reserve_json_items(bytes) {
-                self.queue_subdissector(self.packet.json, tree, start, bytes);
+            } else if role == PayloadRole::Value && !self.packet.json.is_null() {
+                self.queue_json(tree, start, bytes);
             }
         }
     }
@@ -196,24 +206,26 @@ impl Painter<'_> {
         if handle.is_null() { None } else { Some(handle) }
     }
 
-    /// Returns whether a value is to be shown as JSON, and if so, takes the room for its items from that of the tree.
-    fn reserve_json_items(&mut self, bytes: &[u8]) -> bool {
-        if self.packet.json.is_null() {
-            return false;
-        }
+    /// Queues the value at `start` for the JSON dissector, if it is JSON and the tree has room for its items.
+    unsafe fn queue_json(&mut self, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
         let Some(shape) = JsonShape::of(schema_registry::json_payload(bytes)) else {
-            return false;
+            return;
         };
-        let path_items = shape.depth.saturating_mul(shape.longest_name) / PATH_BYTES_PER_ITEM;
-        let items = shape.values.saturating_mul(ITEMS_PER_JSON_VALUE + path_items);
-        let room = self.max_items.saturating_sub(self.item_count.max(ITEMS_WITHOUT_JSON));
-        if shape.depth > MAX_JSON_DEPTH || items > room as usize {
-            // A visible tree still has the text of the value.
-            self.has_omitted_items |= !self.is_visible;
-            return false;
+        let items = json_items(shape);
+        let room_in_frame = MAX_JSON_ITEMS - *self.json_items;
+        let room_in_message = self.max_items.saturating_sub(self.item_count);
+        if shape.depth > MAX_JSON_DEPTH || items > room_in_frame.min(room_in_message) {
+            self.has_omitted_items |= HeaderField::by_name("json").is_some_and(HeaderField::is_referenced);
+            if self.is_visible {
+                // SAFETY: as the caller promises. In a visible tree, `tree` is the item of the value.
+                unsafe { sys::kraft_append_text(tree, c" (not shown as JSON: too large or too deep)".as_ptr()) };
+            }
+            return;
         }
-        self.max_items -= items as u32;
-        true
+        *self.json_items += items;
+        self.max_items -= items;
+        // SAFETY: as the caller promises.
+        unsafe { self.queue_subdissector(self.packet.json, tree, start, bytes) };
     }
 
     /// Queues the key or value at `start` for a subdissector. The shim calls it after Rust has returned.

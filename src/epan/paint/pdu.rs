@@ -10,7 +10,8 @@ use smallvec::SmallVec;
 use super::item::{PROTOCOL_LABEL, len_without_nul, set_label};
 use super::painter::{MAX_DEPTH, Painter, max_items};
 use super::payloads::needs_schema_ids;
-use crate::analysis::{Pdu, Summary};
+use crate::analysis::{Analysis, Pdu, Summary};
+use crate::bytes::tape::Tape;
 use crate::epan::demand::warn_in_tshark;
 use crate::epan::plugin::Plugin;
 use crate::epan::registry::{INTERNAL_ERROR, Registry, registry};
@@ -34,9 +35,7 @@ pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: 
     let text = &mut plugin.text;
     text.clear();
     if packet.needs_label != 0 || !packet.columns.is_null() {
-        text.push_str(PROTOCOL_LABEL);
-        summary.write_line(pdu.captured, &plugin.tape, analysis, text);
-        text.push('\0');
+        write_label(summary, pdu, &plugin.tape, analysis, text);
     }
     // SAFETY: as the caller promises. `text` ends with NUL if it is needed.
     let root = unsafe { paint_summary(packet, registry, text) };
@@ -76,6 +75,7 @@ pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: 
         pending_delta: None,
         item_count: 0,
         max_items: max_items(packet),
+        json_items: &mut plugin.json_items,
         has_omitted_items: false,
     };
     if packet.needs_fields != 0 {
@@ -89,6 +89,13 @@ pub(in crate::epan) unsafe fn paint(packet: &sys::kraft_pdu, pdu: &Pdu, plugin: 
     }
     // SAFETY: as the caller promises.
     unsafe { add_items(&mut painter, summary) };
+}
+
+/// Writes the label of the protocol item, with NUL at its end.
+fn write_label(summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis, out: &mut String) {
+    out.push_str(PROTOCOL_LABEL);
+    summary.write_line(pdu.captured, tape, analysis, out);
+    out.push('\0');
 }
 
 /// Says once that a frame lacks fields. Its expert item says so, too, but nobody sees a frame that a filter has missed.

@@ -28,6 +28,10 @@ const MAX_RELATED_SHOWN: usize = 5;
 /// The lines of the screen that the next prompt needs.
 const RESERVED_LINES: usize = 2;
 
+/// The verdict of the Diagnosis window, which has neither options nor a display filter, on a capture without Kafka.
+const NO_KAFKA_IN_WINDOW: &str = "No Kafka messages found. With TLS or an unusual port, name the port in Analyze > Decode As. \
+    A short snap length may hide them, too, and so may a capture without the requests";
+
 /// The notice in a masked report.
 pub(crate) const MASKED: &str =
     "Names are masked. The capture itself is not: it has all names, and may have records and passwords.";
@@ -542,7 +546,11 @@ impl<'a> ReportWriter<'a> {
     /// Adds the verdict, unless the list of problems takes its place.
     fn add_verdict_line(&mut self) {
         let verdict = self.report.verdict;
-        if let Some(text) = verdict_text(verdict) {
+        let text = match (verdict, self.frontend) {
+            (Verdict::NoKafka, Frontend::Gui) => Some(NO_KAFKA_IN_WINDOW),
+            _ => verdict_text(verdict),
+        };
+        if let Some(text) = text {
             let color = if verdict == Verdict::Ok { Green } else { Yellow };
             self.lines
                 .paragraph(color.on_default().bold(), "", &with_full_stop(text));
