@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the window "Diagnosis" in a real Wireshark, on a virtual display.
+"""Tests the marks on packets, the windows and the menus in a real Wireshark, on a virtual display.
 
 Usage: .ci/window.py PLUGIN [unittest's arguments]. It needs wireshark, Xvfb, xdotool and xclip.
 With KRAFT_SCREENS=FOLDER, each test leaves a screenshot there; that needs imagemagick.
@@ -21,9 +21,16 @@ NOBODY = 65534
 # As root, Wireshark ignores personal plugins.
 AS_USER = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"] if os.geteuid() == 0 else []
 TITLE = "Diagnosis"
-BUTTONS = ["Next problem", "Show packets", "Mask", "Copy", "Save HTML"]
+BUTTONS = ["Previous problem", "Next problem", "Show packets", "Refresh", "Mask", "Copy", "Save HTML"]
 TWO_BROKERS = "Two brokers have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094."
-CAPTURES = {"duplicate": "ok/problem-duplicate-id.pcap", "address": "ok/clients-wrong-address.pcap"}
+CAPTURES = {
+    "duplicate": "ok/problem-duplicate-id.pcap",
+    "address": "ok/clients-wrong-address.pcap",
+    "stuck": "cases/report-poison-pill.pcap",
+    "formats": "cases/payload-formats.pcap",
+}
+# Five rejected registrations with their requests, and a heartbeat of the broker that has the id.
+DUPLICATE_EVIDENCE = [92, 93, 95, 96, 122, 123, 152, 153, 182, 183, 212, 213]
 
 
 class Window(unittest.TestCase):
@@ -75,9 +82,32 @@ class Window(unittest.TestCase):
         [window] = self.until(f"the window {title}", lambda: self.find(title))
         self.tool("xdotool", "windowraise", window, "windowfocus", window, "sleep", "0.3", "key", "--delay", "200", *keys, "sleep", "0.3")
 
-    def open(self, title, *arguments):
+    def launch(self, *arguments):
         self.wireshark = self.start([*AS_USER, "wireshark", "-C", "KRaft", *arguments], env=self.env, cwd=self.home)
+
+    def open(self, title, *arguments):
+        self.launch(*arguments)
         self.open_diagnosis(title)
+
+    def clipboard(self):
+        return self.tool("xclip", "-out", "-selection", "clipboard")
+
+    def rows(self, title):
+        """The rows of the packet list, each as its cells. There must be at least two."""
+        self.press(title, "shift")
+        self.tool("xdotool", "mousemove", "100", "122", "click", "1")  # the first row
+        self.press(title, "ctrl+a", "ctrl+c")
+        return [line.split("\t") for line in self.clipboard().splitlines() if line[:1].isdigit()]
+
+    def marked(self, title):
+        return [int(row[0]) for row in self.rows(title) if row[-1].startswith("[Problem 1] ")]
+
+    def start_live(self, length):
+        """Writes the start of a capture to a pipe. Returns the pipe and the rest."""
+        capture = (self.home / "duplicate.pcap").read_bytes()
+        pipe = self.enterContext(open(self.home / "live", "r+b", buffering=0))
+        pipe.write(capture[:length])
+        return pipe, capture[length:]
 
     def open_diagnosis(self, title):
         self.until("the report", lambda: self.find(TITLE) or self.press(title, "alt+k", "d"))
@@ -87,7 +117,7 @@ class Window(unittest.TestCase):
 
         def attempt():
             self.click("Copy")
-            text = self.tool("xclip", "-out", "-selection", "clipboard")
+            text = self.clipboard()
             return words in text and text
 
         return self.until(repr(words), attempt)
@@ -97,26 +127,77 @@ class Window(unittest.TestCase):
         self.press(TITLE, "shift")
         self.tool("xdotool", "mousemove", "--window", *self.find(TITLE), "300", "100", "click", "1")
         self.press(TITLE, "ctrl+a", "ctrl+c")
-        return self.tool("xclip", "-out", "-selection", "clipboard")
+        return self.clipboard()
+
+    def click_from_corner(self, title, left, up):
+        """Clicks this many pixels away from the lower right corner of a window."""
+        self.press(title, "shift")
+        [window] = self.find(title)
+        width, height = map(int, re.search(r"(\d+)x(\d+)", self.tool("xdotool", "getwindowgeometry", window)).groups())
+        self.tool("xdotool", "mousemove", "--window", window, str(width - left), str(height - up), "click", "1")
 
     def click(self, *buttons):
         """The places of buttons depend on the font. So this goes there with Tab, from the search field above them."""
         for button in buttons:
-            self.press(TITLE, "shift")
-            [window] = self.find(TITLE)
-            height = re.search(r"HEIGHT=(\d+)", self.tool("xdotool", "getwindowgeometry", "--shell", window))[1]
-            self.tool("xdotool", "mousemove", "--window", window, "300", str(int(height) - 55), "click", "1")
+            self.click_from_corner(TITLE, 300, 55)
             self.press(TITLE, *["Tab"] * (1 + BUTTONS.index(button)), "space")
 
     def test_the_buttons_lead_through_the_problems_and_to_their_packets(self):
         self.open("address.pcap", "-r", "address.pcap")
         self.assertIn("\nNotes\n", self.copied("Problem 1 of 1\n  localhost:9999 refuses connections from clients"))
         self.click("Next problem")
-        self.assertIn("\nProblems\n", self.copied("Note 1 of 1\n  Brokers 1, 2 advertise the same address"))
-        self.click("Next problem", "Show packets")
+        self.assertIn("\nProblems\n", self.copied("Note 1 of 2\n  Brokers 1, 2 advertise the same address"))
+        self.click("Next problem", "Next problem", "Show packets")
         self.assertIn("Brokers 1, 2 advertise", self.copied("Problem 1 of 1"), "a display filter hides nothing of the report")
         self.press("address.pcap", "ctrl+slash", "ctrl+a", "ctrl+c")
-        self.assertRegex(self.tool("xclip", "-out", "-selection", "clipboard"), r"^frame\.number in \{17, 19, .*\}$")
+        self.assertRegex(self.clipboard(), r"^frame\.number in \{\d+, \d+, 17, 19, .*\}$", "Metadata, then the resets")
+        self.click("Previous problem")
+        self.copied("Note 2 of 2")
+
+    def test_show_packets_selects_the_marked_requests_and_responses(self):
+        self.open("duplicate.pcap", "-r", "duplicate.pcap")
+        self.assertNotRegex(self.copied(TWO_BROKERS), "--table|tshark")
+        self.click("Show packets")
+        self.assertEqual([int(row[0]) for row in self.rows("duplicate.pcap")], DUPLICATE_EVIDENCE)
+        self.assertEqual(self.marked("duplicate.pcap"), DUPLICATE_EVIDENCE)
+
+    def test_a_filter_on_the_marks_works_when_the_file_is_opened(self):
+        self.launch("-r", "stuck.pcap", "-Y", "kraft.problem == 1")
+        marked = self.until("the marks", lambda: self.marked("stuck.pcap"))
+        self.assertEqual(len(self.rows("stuck.pcap")), len(marked))
+
+    def test_the_marks_survive_a_redissection(self):
+        self.launch("-r", "duplicate.pcap")
+        self.until("the marks", lambda: self.marked("duplicate.pcap") == DUPLICATE_EVIDENCE)
+        # To ignore a packet, Wireshark dissects all others again.
+        self.press("duplicate.pcap", "End", "ctrl+d")
+        self.until("the redissection", lambda: "Ignored" in self.rows("duplicate.pcap")[-1][-1])
+        self.assertEqual(self.marked("duplicate.pcap"), DUPLICATE_EVIDENCE)
+
+    def test_the_marks_appear_when_a_live_capture_ends(self):
+        pipe, rest = self.start_live(12_000)
+        self.launch("-k", "-i", "./live")
+        self.until("the first packets", lambda: self.rows("live"))
+        pipe.write(rest)
+        self.until("all packets", lambda: len(self.rows("live")) == 242)
+        self.assertEqual(self.marked("live"), [])
+        pipe.close()
+        self.until("the marks", lambda: self.marked("live") == DUPLICATE_EVIDENCE)
+
+    def test_export_objects_saves_the_values(self):
+        folder = self.home / "saved"
+        folder.mkdir()
+        folder.chmod(0o777)
+        self.launch("-r", "formats.pcap", "-Y", "json")
+        self.until("the packets with JSON", lambda: self.rows("formats.pcap"))
+        # Export Objects is the third entry from the end, and KRaft is its fifth.
+        self.press("formats.pcap", "alt+f", "Up", "Up", "Up", "Right", *["Down"] * 4, "Return")
+        self.until("Save All", lambda: self.find("Save All Objects") or self.click_from_corner("KRaft object list", 310, 23))
+        self.press("Save All Objects", "ctrl+a")
+        self.tool("xdotool", "type", str(folder))
+        self.until("the folder", lambda: not self.find("Save All Objects") or self.tool("xdotool", "key", "Return", "sleep", "1"))
+        self.until("the files", lambda: len(list(folder.iterdir())) == 24)
+        self.assertIn('"green tea"', (folder / "json-0_0_k0_produce.json").read_text())
 
     def test_the_menu_opens_the_tables(self):
         self.wireshark = self.start([*AS_USER, "wireshark", "-r", "duplicate.pcap"], env=self.env, cwd=self.home)
@@ -124,6 +205,15 @@ class Window(unittest.TestCase):
             self.until(title, lambda: self.find(title) or self.press("duplicate.pcap", "alt+k", *keys, "Return"))
             # Its title has the name of the file, too.
             self.press(title, "Escape")
+
+    def test_a_table_that_the_command_line_opens_has_its_rows(self):
+        self.launch("-r", "stuck.pcap", "-z", "kraft,clients")
+
+        def copies_the_consumer():
+            self.click_from_corner("Kafka KRaft Clients", 230, 23)
+            return "consumer-pill-1" in self.clipboard()
+
+        self.until("the rows", copies_the_consumer)
 
     def test_the_window_shows_what_copy_gives(self):
         self.open("duplicate.pcap", "-r", "duplicate.pcap")
@@ -178,7 +268,7 @@ class Window(unittest.TestCase):
         def shows_the_request():
             self.tool("xdotool", "mousemove", "100", "118", "click", "1")  # the first row
             self.press("duplicate.pcap", "ctrl+c")
-            return "BrokerRegistration v4 Request" in self.tool("xclip", "-out", "-selection", "clipboard")
+            return "BrokerRegistration v4 Request" in self.clipboard()
 
         def apply_filter():
             self.press("duplicate.pcap", "ctrl+slash", "ctrl+a")
@@ -194,16 +284,27 @@ class Window(unittest.TestCase):
         self.assertTrue(shows_the_request())
 
     def test_it_follows_a_live_capture(self):
-        capture, pipe = (self.home / "duplicate.pcap").read_bytes(), os.open(self.home / "live", os.O_RDWR)
-        self.addCleanup(os.close, pipe)
-        os.write(pipe, capture[:12_000])
+        pipe, rest = self.start_live(12_000)
         self.open("live", "-k", "-i", "./live")
         self.assertNotIn(TWO_BROKERS, self.copied("No problems detected"))
-        os.write(pipe, capture[12_000:])
+        pipe.write(rest)
         self.copied(TWO_BROKERS)
         self.press(TITLE, "Escape")
         self.open_diagnosis("live")
         self.copied(TWO_BROKERS)
+
+    def test_new_packets_leave_the_text_alone_until_refresh(self):
+        pipe, rest = self.start_live(-10)
+        self.launch("-k", "-i", "./live")
+        self.until("the packets", lambda: len(self.rows("live")) == 241)
+        self.open_diagnosis("live")
+        before = self.copied("up to frame 241.")
+        pipe.write(rest)
+        self.until("the last packet", lambda: len(self.rows("live")) == 242)
+        time.sleep(4)  # Wireshark draws its windows every 3 s
+        self.assertEqual(self.copied(TWO_BROKERS), before)
+        self.click("Refresh")
+        self.copied("up to frame 242.")
 
 
 if __name__ == "__main__":
