@@ -207,6 +207,12 @@ impl Alias {
         })
     }
 
+    /// Whether the alias repeats any field, so that the message has to be searched for it.
+    pub(super) fn has_fields(&self) -> bool {
+        let is_field = |source: &AliasSource| matches!(source, Field(_) | RecordField(_) | Suffix(_) | Subject(_));
+        self.sources.iter().any(is_field)
+    }
+
     /// Whether records have to be decoded for the alias.
     pub(super) fn needs_records(&self) -> bool {
         self.sources.iter().any(|source| matches!(source, RecordField(_)))

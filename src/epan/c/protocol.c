@@ -1,4 +1,7 @@
-/* The id of the protocol, and the pseudo-protocols under which gates are registered. ports.c explains gates. */
+/*
+ * The id of the protocol, the pseudo-protocols under which gates are registered, and the helpers that all parts share:
+ * which program this is, and how to listen to a tap. ports.c explains gates.
+ */
 #include "parts.h"
 
 int proto_kraft = -1;

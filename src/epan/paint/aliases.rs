@@ -1,7 +1,6 @@
 //! Adds the hidden items of the [aliases](crate::epan::aliases) that are referenced.
 
 use std::ffi::c_int;
-use std::ptr;
 
 use super::item::set_generated;
 use super::painter::Painter;
@@ -20,12 +19,13 @@ impl<'p> Painter<'p> {
             // SAFETY: as the caller promises.
             unsafe {
                 for source in alias.sources {
-                    hide(
-                        self.add_message_alias(alias.hf, *source, summary)
-                            .unwrap_or(ptr::null_mut()),
-                    );
+                    if let Some(item) = self.add_message_alias(alias.hf, *source, summary) {
+                        hide(item);
+                    }
                 }
-                self.add_field_aliases(alias, self.tape.events(), self.bytes, false);
+                if alias.has_fields() {
+                    self.add_field_aliases(alias, self.tape.events(), self.bytes, false);
+                }
             }
         }
     }

@@ -293,7 +293,11 @@ pub(super) fn build_registry(
         partition_id: from_schema(FieldSubject::Partition.filter_name()),
         group_id: from_schema(FieldSubject::Group.filter_name()),
         transactional_id: from_schema(FieldSubject::Transaction.filter_name()),
-        client_id: from_schema("kraft.client_id"),
+        client_id: from_schema(
+            FIELDS[field_index(header::CLIENT_ID)]
+                .filter_name()
+                .expect("it has a filter"),
+        ),
         copy: extra(generated::COPY),
         retry_of: extra(generated::RETRY_OF),
         previous_registration: extra(generated::PREVIOUS_REGISTRATION),
