@@ -687,6 +687,18 @@ fn the_profile_has_columns_for_client_topic_and_response_time() {
     assert!(text.contains("\tconsumer-pill-1\tpill\t"), "{text}");
 }
 
+#[test]
+fn the_hidden_columns_of_the_profile_have_ports_broker_and_group() {
+    let with_all_columns = |capture, filter| in_profile(capture, &["-o", "gui.column.hidden:", "-Y", filter, "-Ttabs"]);
+    let text = with_all_columns("ok/problem-old-broker.pcap", "frame.number == 107");
+    assert!(
+        text.contains(",9093\t2\t2\t\t\t\tBrokerRegistration v3 Request"),
+        "{text}"
+    );
+    let text = with_all_columns("cases/report-poison-pill.pcap", "frame.number == 67");
+    assert!(text.contains("\tconsumer-pill-1\tpill\tpill\t"), "{text}");
+}
+
 /// Each column needs an explicit width in the profile, because Wireshark's default truncates its contents.
 #[test]
 fn the_profile_leaves_room_for_the_info_column() {

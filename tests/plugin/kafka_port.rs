@@ -4,6 +4,10 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use expect_test::expect;
+use kraft::{Entry, Report};
+use serde_json::json;
+
 use super::report::read;
 use super::tables::window_columns;
 use crate::support::capture_writer::{syn_destination_ports, with_broker_on_port};
@@ -45,6 +49,7 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
                 events,
                 "{file}: window and tshark"
             );
+            assert_window_marks_the_entries(&file, &report);
             let mut verdict = Vec::new();
             report
                 .write_verdict(kraft::Style::PLAIN, &mut verdict)
@@ -67,6 +72,38 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
         different.len() > 25,
         "each problem should have a distinct report: {different:#?}"
     );
+}
+
+/// Asserts that the first frame of each problem and warning has its sentences in sharkd, which reads a file as the GUI does.
+fn assert_window_marks_the_entries(file: &str, report: &Report) {
+    let entries: Vec<&Entry> = report.problems.iter().chain(&report.warnings).collect();
+    let beyond = format!(
+        "kraft.problem > {} or kraft.warning > {}",
+        report.problems.len(),
+        report.warnings.len()
+    );
+    let mut requests = vec![("load", json!({"file": file})), ("frames", json!({"filter": beyond}))];
+    for entry in &entries {
+        requests.push(("frame", json!({"frame": entry.first_frame, "proto": true})));
+    }
+    let (results, _) = tshark().sharkd_results(&[], &requests);
+    assert_eq!(results[1], json!([]), "{file}: the window has more entries");
+    for (entry, frame) in entries.iter().zip(&results[2..]) {
+        let mut sentences = Vec::new();
+        for mark in frame["tree"].as_array().expect("a frame has a tree") {
+            let filters = mark["n"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(|item| item["f"].as_str());
+            let values = filters.filter_map(|filter| filter.strip_prefix("kraft.diagnosis == "));
+            sentences.extend(values.map(|value| value.trim_matches('"').replace('\\', "")));
+        }
+        assert!(
+            sentences.join(" ").contains(&entry.to_string()),
+            "{file}: {entry}\n{sentences:?}"
+        );
+    }
 }
 
 fn without_ports(text: &str, ports: [u16; 2]) -> String {
@@ -188,6 +225,45 @@ fn the_page_lists_the_old_filter_names_that_work() {
     assert_eq!(working, legacy_names());
 }
 
+/// A name only has values while it is referenced, so each one is the only filter of its run.
+#[test]
+fn each_old_filter_name_works_alone_and_in_one_pass_on_real_clients() {
+    let file = tshark().readable_copy(&case(CLIENTS));
+    let names = Vec::from_iter(legacy_names());
+    let mut arguments = vec!["-2r", &file, "-Tfields", "-eframe.number"];
+    arguments.extend(names.iter().flat_map(|name| ["-e", name]));
+    let together = tshark().run(&arguments);
+
+    let mut unmatched = Vec::new();
+    for (index, name) in names.iter().enumerate() {
+        let mut expected = String::new();
+        for line in together.lines() {
+            let columns: Vec<&str> = line.split('\t').collect();
+            if !columns[index + 1].is_empty() {
+                expected += &format!("{}\t{}\n", columns[0], columns[index + 1]);
+            }
+        }
+        let alone = tshark().run(&["-r", &file, "-Y", name, "-Tfields", "-eframe.number", "-e", name]);
+        let with_value = alone.split_inclusive('\n').filter(|line| !line.ends_with("\t\n"));
+        // These two need the response.
+        if name != "kafka.response_frame" && name != "kafka.offset" {
+            assert_eq!(with_value.collect::<String>(), expected, "{name}");
+        }
+        if alone.is_empty() {
+            unmatched.push(&**name);
+        }
+    }
+    // These clients do not send the fields, and a single pass does not know the frame of a response.
+    expect![[r#"
+        kafka.consumer_group_instance
+        kafka.header_key
+        kafka.header_value
+        kafka.response_frame
+        kafka.sasl_mechanism
+        kafka.transactional_id"#]]
+    .assert_eq(&unmatched.join("\n"));
+}
+
 /// Users have filters and columns that were written for the built-in dissector.
 #[test]
 fn old_filter_names_find_our_messages_with_the_same_values() {
@@ -201,7 +277,7 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
         // The other dissector has a text for null, where ours has no field.
         tshark.run(&arguments).replace("[ Null ]", "")
     });
-    let mut compared = 0;
+    let mut without_value = Vec::new();
     for (index, name) in names.iter().enumerate() {
         let [expected, actual] = [&expected, &actual]
             .map(|printed| Vec::from_iter(printed.lines().filter_map(|line| line.split('\t').nth(index))));
@@ -210,9 +286,37 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
         if name != "kafka.offset" && name != "kafka.response_frame" {
             assert_eq!(actual, expected, "{name}");
         }
-        compared += usize::from(!expected.concat().is_empty());
+        if actual.concat().is_empty() {
+            without_value.push(&**name);
+        }
     }
-    assert!(compared > 20, "{compared}");
+    // The capture has only Produce messages.
+    expect![[r#"
+        kafka.client_software_name
+        kafka.client_software_version
+        kafka.cluster_id
+        kafka.consumer_group
+        kafka.consumer_group_instance
+        kafka.error_message
+        kafka.generation_id
+        kafka.header_key
+        kafka.header_value
+        kafka.host
+        kafka.isolation_level
+        kafka.last_stable_offset
+        kafka.max_bytes
+        kafka.max_wait_time
+        kafka.member_id
+        kafka.message_key
+        kafka.message_value
+        kafka.min_bytes
+        kafka.node_id
+        kafka.port
+        kafka.rebalance_timeout
+        kafka.sasl_mechanism
+        kafka.session_timeout
+        kafka.transactional_id"#]]
+    .assert_eq(&without_value.join("\n"));
     let file = tshark().readable_copy(&capture);
     let found = |arguments: &[&str]| frames(tshark(), &file, arguments).len();
     assert_eq!(found(&["-Y", "kafka and kraft"]), 40);

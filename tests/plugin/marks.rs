@@ -117,6 +117,14 @@ fn frames_without_a_kafka_message_are_marked_unless_the_protocol_is_disabled() {
 }
 
 #[test]
+fn a_dns_response_that_proves_the_cause_is_marked() {
+    let file = readable("captures/cases/tls-advertised-name.pcap");
+    let marked = values(&file, "dns and kraft.problem == 1", "_ws.col.Info");
+    let is_nxdomain = |info: &String| info.starts_with("[Problem 1] ") && info.contains("No such name");
+    assert!(!marked.is_empty() && marked.values().all(is_nxdomain), "{marked:?}");
+}
+
+#[test]
 fn occurrences_are_marked_even_if_the_report_has_too_many_to_count() {
     const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
     let mut writer = CaptureWriter::new();

@@ -12,7 +12,7 @@ use crate::support::batches::{batch, batch_with_payload, control_batch, record};
 use crate::support::bombs::gzip;
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{all_captures, in_parallel, name, regression_captures, sample};
-use crate::support::pdml::{for_each_packet, frame_number};
+use crate::support::pdml::{Pdus, for_each_packet, frame_number};
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::two_pass_output;
 use crate::support::{produce, registration};
@@ -168,6 +168,9 @@ fn a_second_pass_only_adds_what_comes_from_later_frames() {
 }
 
 /// Checks each expert item in the smallest capture that has it, and the other fields of these captures once.
+/// The filter names that also find what the tree shows under other names.
+const ALIASES: [&str; 3] = ["kraft.request", "kraft.response", "kraft.topic_name"];
+
 #[test]
 fn a_filter_finds_exactly_the_frames_whose_tree_has_its_name() {
     let mut captures = [all_captures(), sample(sample(regression_captures(), 0), 0)].concat();
@@ -178,8 +181,8 @@ fn a_filter_finds_exactly_the_frames_whose_tree_has_its_name() {
     let mut checks = BTreeMap::new();
     for capture in captures {
         let mut frames = frames_by_name(&capture);
-        // Links are added in several places, so one capture is not enough.
-        frames.retain(|name, _| !checked.contains(name) || LINKS.contains(name));
+        // Links and aliases have several sources, so one capture is not enough.
+        frames.retain(|name, _| !checked.contains(name) || LINKS.contains(name) || ALIASES.contains(name));
         if frames.keys().any(|name| name.starts_with("kraft.expert.")) || name(&capture).starts_with("codecs-") {
             checked.extend(frames.keys().copied());
             checks.insert(capture, frames);
@@ -339,10 +342,33 @@ fn frames_by_name(capture: &Path) -> FramesByName {
     for (frame, name) in &output.connection_items {
         frames.entry(name).or_default().insert(*frame);
     }
-    // These names are also aliases, which find more than the tree shows. `kafka_port.rs` tests what they find.
-    frames.remove("kraft.response");
-    frames.remove("kraft.topic_name");
+    add_aliases(&output.pdus, &mut frames);
     frames
+}
+
+/// Adds the frames in which a name is an alias, which the tree does not show.
+fn add_aliases(pdus: &Pdus, frames: &mut FramesByName) {
+    let mut has_all_headers = true;
+    for (frame, pdus) in pdus {
+        for items in pdus {
+            let is_on_wire = |name: &str| items.iter().any(|item| item.filter == name && item.len > 0);
+            has_all_headers &= is_on_wire("kraft.correlation_id");
+            let direction = if is_on_wire("kraft.api_key") {
+                "kraft.request"
+            } else {
+                "kraft.response"
+            };
+            frames.entry(direction).or_default().insert(*frame);
+            if items.iter().any(|item| item.filter == "kraft.topic.name") {
+                frames.entry("kraft.topic_name").or_default().insert(*frame);
+            }
+        }
+    }
+    // Without a header, the items of a PDU do not tell its direction.
+    if !has_all_headers {
+        frames.remove("kraft.request");
+        frames.remove("kraft.response");
+    }
 }
 
 /// Applies each name as a filter of its own. sharkd can do that without starting again for each.

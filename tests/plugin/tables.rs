@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::report::read;
+use super::report::{read, tshark_report};
 use crate::support::corpus::{all_captures, captures, in_parallel, name, sample};
-use crate::support::marks::findings_without_marks;
+use crate::support::marks::ExpertTable;
 use crate::support::pdml::is_malformed;
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::{Totals, table, totals, two_pass_output, with_totals};
@@ -26,8 +26,8 @@ fn two_passes_without_protocol_trees_print_the_same_totals_as_one() {
         let one = totals(capture);
         let two = Totals::parse(&with_totals(capture, &["-2", "-q"]));
         assert_eq!(one.statistics, two.statistics, "{}", name(capture));
-        let [one, two] = [one, &two].map(|totals| findings_without_marks(&totals.findings));
-        assert_eq!(one, two, "{}", name(capture));
+        let [one, two] = [one, &two].map(|totals| ExpertTable::parse(&totals.findings));
+        assert_eq!(one, two.without_marks(), "{}", name(capture));
     });
 }
 
@@ -37,9 +37,11 @@ fn tables_are_the_same_in_one_pass_and_two() {
     in_parallel(&all_captures(), |capture| {
         let [one, two] = [totals(capture), &two_pass_output(capture).totals];
         assert_eq!(one.statistics, two.statistics, "{}", name(capture));
+        let [mut one, mut two] = [one, two].map(|totals| ExpertTable::parse(&totals.findings));
         // In a tree, findings are in the order of their bytes.
-        let [one, two] = [one, two].map(|totals| BTreeSet::from_iter(findings_without_marks(&totals.findings)));
-        assert_eq!(one, two, "{}", name(capture));
+        one.rows.sort_unstable();
+        two.rows.sort_unstable();
+        assert_eq!(one, two.without_marks(), "{}", name(capture));
     });
 }
 
@@ -288,6 +290,22 @@ fn each_table_of_the_json_has_a_window_with_its_rows_and_only_its_columns() {
         assert!(columns.values().all(|cells| cells.len() == rows.len()), "{name}");
         assert!(rows.iter().all(|row| row.iter().count() == columns.len()), "{name}");
     }
+}
+
+#[test]
+fn the_timeline_window_has_the_events_of_the_report() {
+    in_parallel(&sample(all_captures(), 2), |capture| {
+        let columns = window_columns(&tshark().readable_copy(capture), "events");
+        let events = tshark_report(capture).events;
+        let texts: Vec<&str> = events.iter().map(|event| &*event.text).collect();
+        assert_eq!(columns["Description"], texts, "{}", name(capture));
+        let frames = columns["Frame"].iter().map(|cell| cell.trim().parse());
+        assert!(
+            frames.eq(events.iter().map(|event| Ok(event.frame))),
+            "{}",
+            name(capture)
+        );
+    });
 }
 
 /// A window compares the bytes of its cells.

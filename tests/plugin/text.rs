@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use expect_test::expect;
+use kraft::Certainty;
 use kraft::internals::report::entry::Entry;
 use kraft::internals::report::taps::{EVENTS_TAP, Tap};
 use kraft::internals::report::text::Style;
@@ -64,12 +65,21 @@ fn in_a_pipe_each_entry_is_printed_once_on_one_line() {
         let report = tshark_report(capture);
         let text = report.to_string();
         let timeline = text.split_once("\nTimeline").map_or("", |(_, timeline)| timeline);
-        for entry in [&report.problems, &report.resolved, &report.notes]
-            .into_iter()
-            .flatten()
-        {
+        let numbered = [&report.problems, &report.warnings].map(|entries| (1..).map(Some).zip(entries));
+        let others = report.resolved.iter().chain(&report.notes).map(|entry| (None, entry));
+        for (number, entry) in numbered.into_iter().flatten().chain(others) {
+            let margin = number.map_or_else(|| "  ".to_owned(), |number: u32| format!("  {number}. "));
+            let follows_cause = entry
+                .cause
+                .as_ref()
+                .is_some_and(|cause| cause.certainty == Certainty::Proven);
+            let margin = if follows_cause {
+                " ".repeat(margin.len())
+            } else {
+                margin
+            };
             let parts = [
-                format!(" {}.\n", entry.text),
+                format!("\n{margin}{}.\n", entry.text),
                 entry.remedy.to_string(),
                 // A long list of frames is shortened.
                 format!(": {}", entry.filter.split(',').next().unwrap_or_default()),

@@ -1,5 +1,6 @@
 //! End-to-end tests: other dissectors can decode the keys and values of records, selected with Decode As or Lua.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::support::capture_writer::{CaptureWriter, End};
@@ -9,44 +10,40 @@ use crate::support::tshark::tshark;
 /// A producer and a consumer with one topic per codec. The records contain JSON, text and binary data.
 const CODECS: &str = "captures/ok/codecs-kafka-4.4.pcap";
 
-fn fields(arguments: &[&str]) -> Vec<String> {
+/// The protocol column and the lines of text in each frame for which the dissector of plain text was called.
+fn lines_of_text(arguments: &[&str]) -> Vec<String> {
     let capture = tshark().readable_copy(Path::new(CODECS));
-    let all = [
-        &[
-            "-r",
-            &capture,
-            "-Y",
-            "json",
-            "-T",
-            "fields",
-            "-e",
-            "json.key",
-            "-e",
-            "_ws.col.Protocol",
-        ],
-        arguments,
-    ];
-    tshark().run(&all.concat()).lines().map(str::to_owned).collect()
+    let options = ["-r", &capture, "-Y", "data-text-lines and not json"];
+    let fields = ["-Tfields", "-e_ws.col.Protocol", "-etext"];
+    let printed = tshark().run(&[&options, &fields[..], arguments].concat());
+    printed.lines().map(str::to_owned).collect()
 }
 
+/// The values are JSON, so this also shows that the user's choice takes precedence.
 #[test]
 fn decode_as_works_for_the_messages_of_a_topic() {
-    assert_eq!(fields(&[]), Vec::<String>::new());
+    let with_records = |topic: &str| {
+        let records = kraft::Reader::new().file(CODECS).topic(topic).records();
+        BTreeSet::from_iter(records.expect("a capture").map(|record| record.frame)).len()
+    };
+    assert_eq!(lines_of_text(&[]), Vec::<String>::new());
     for topic in ["codec-none", "codec-gzip", "codec-snappy", "codec-lz4", "codec-zstd"] {
-        let lines = fields(&["-d", &format!("kraft.topic=={topic},json")]);
-        assert!(lines.len() >= 2, "{topic}: {lines:?}");
-        assert!(
-            lines.iter().all(|line| line.contains("order,item,price,paid\tKRaft")),
-            "{topic}: {lines:?}"
-        );
+        let lines = lines_of_text(&["-d", &format!("kraft.topic=={topic},data-text-lines")]);
+        assert_eq!(lines.len(), with_records(topic), "{topic}: {lines:?}");
+        let has_order = |line: &String| line.starts_with("KRaft\t") && line.contains(r#"{"order":"#);
+        assert!(lines.iter().all(has_order), "{topic}: {lines:?}");
     }
-    assert_eq!(fields(&["-d", "kraft.topic==another,json"]), Vec::<String>::new());
+    let of_another_topic = lines_of_text(&["-d", "kraft.topic==another,data-text-lines"]);
+    assert_eq!(of_another_topic, Vec::<String>::new());
 }
 
 #[test]
 fn the_second_pass_shows_the_same() {
-    let once = fields(&["-d", "kraft.topic==codec-zstd,json"]);
-    assert_eq!(fields(&["-2", "-d", "kraft.topic==codec-zstd,json"]), once);
+    let once = lines_of_text(&["-d", "kraft.topic==codec-zstd,data-text-lines"]);
+    assert_eq!(
+        lines_of_text(&["-2", "-d", "kraft.topic==codec-zstd,data-text-lines"]),
+        once
+    );
 }
 
 /// The value of a record is decoded as a Produce request, whose own value goes to the same subdissector. After that

@@ -435,17 +435,17 @@ fn the_second_pass_shows_what_the_first_did() {
     });
 }
 
-/// Returns the number, protocol column, Info column without marks, and protocol layers of each frame.
+/// Returns the number, protocol column, Info column and protocol layers of each frame, without the marks of a
+/// second pass.
 fn rows(tshark: &Tshark, file: &str, capture: &[u8], arguments: &[&str]) -> Vec<[String; 4]> {
     let file = tshark.write(file, capture);
     let fields = ["frame.number", "_ws.col.Protocol", "_ws.col.Info", "frame.protocols"];
     let fields: Vec<&str> = fields.iter().flat_map(|field| ["-e", field]).collect();
     let output = tshark.run(&[&["-n", "-r", &file], arguments, &["-T", "fields"], &fields].concat());
+    let has_marks = arguments.contains(&"-2");
     let rows = output.lines().map(|line| {
-        fields_without_marks(line)
-            .split('\t')
-            .map(str::to_owned)
-            .collect::<Vec<_>>()
+        let line = if has_marks { &fields_without_marks(line) } else { line };
+        line.split('\t').map(str::to_owned).collect::<Vec<_>>()
     });
     rows.filter_map(|row| row.try_into().ok()).collect()
 }

@@ -1,5 +1,7 @@
 //! Removes the marks of problems and warnings from the output of a second pass, to compare it with a first pass.
 
+use std::collections::BTreeMap;
+
 /// Whether a text starts with `Problem 1` or `Warning 2`.
 pub fn starts_with_mark(text: &str) -> bool {
     let number = text.strip_prefix("Problem ").or_else(|| text.strip_prefix("Warning "));
@@ -24,19 +26,45 @@ fn field_without_marks(field: &str) -> &str {
     &field[..end.unwrap_or(field.len())]
 }
 
-/// The rows of `-z expert` that are no marks, each after the name of its severity.
-pub fn findings_without_marks(printed: &str) -> Vec<(&str, &str)> {
-    let mut severity = "";
-    let mut rows = Vec::new();
-    for line in printed.lines() {
-        let is_mark = line
-            .split_once("KRaft  ")
-            .is_some_and(|(_, text)| starts_with_mark(text));
-        if line.starts_with(char::is_alphabetic) {
-            severity = line.split(' ').next().unwrap_or_default();
-        } else if line.trim_start().starts_with(char::is_numeric) && !is_mark {
-            rows.push((severity, line));
+/// The output of `-z expert` as the total in each heading, and the rows, each after the name of its severity.
+#[derive(Debug, Default, PartialEq)]
+pub struct ExpertTable<'a> {
+    pub totals: BTreeMap<&'a str, u32>,
+    pub rows: Vec<(&'a str, &'a str)>,
+}
+
+impl ExpertTable<'_> {
+    /// Parses the table.
+    pub fn parse(printed: &str) -> ExpertTable<'_> {
+        let mut table = ExpertTable::default();
+        let mut severity = "";
+        for line in printed.lines() {
+            if let Some((name, total)) = line.strip_suffix(')').and_then(|line| line.split_once(" (")) {
+                if line.starts_with(char::is_alphabetic) {
+                    severity = name;
+                    table.totals.insert(name, total.parse().expect("a heading has a total"));
+                }
+            }
+            if line.trim_start().starts_with(char::is_numeric) {
+                table.rows.push((severity, line));
+            }
         }
+        table
     }
-    rows
+
+    /// The table without the rows of marks, and without their share of the totals.
+    pub fn without_marks(mut self) -> Self {
+        self.rows.retain(|(severity, row)| {
+            let is_mark = row
+                .split_once("KRaft  ")
+                .is_some_and(|(_, text)| starts_with_mark(text));
+            if is_mark {
+                let frequency = row.split_whitespace().next().and_then(|word| word.parse::<u32>().ok());
+                *self.totals.entry(severity).or_default() -= frequency.expect("a row begins with its frequency");
+            }
+            !is_mark
+        });
+        self.totals.retain(|_, total| *total > 0);
+        self
+    }
 }
