@@ -1,7 +1,8 @@
 //! Lays out the sections of a table for epan's statistics tables, which have one set of columns and sort texts byte by
 //! byte. All cells are texts, because a numeric cell of epan cannot be unknown. Nothing here calls Wireshark.
 
-use crate::report::rows::{Cell, ColumnType, TableSection, omitted_rows_text};
+use crate::report::cell::{Cell, ColumnType};
+use crate::report::rows::{TableSection, omitted_rows_text};
 use crate::util::name::RedactableText;
 
 /// A column of a [`Grid`].
@@ -28,7 +29,7 @@ impl Grid {
         let merged = merge_columns(&sections);
         let columns = merged.iter().map(|&(name, column_type)| GridColumn {
             heading: name.to_owned(),
-            is_right_aligned: !matches!(column_type, ColumnType::Text | ColumnType::Duration),
+            is_right_aligned: !column_type.is_text() && !matches!(column_type, ColumnType::Duration),
         });
         // tshark puts a bar between columns.
         let format = |column_type: ColumnType, cell: &Cell| column_type.format(cell).replace('|', "\u{a6}");
@@ -45,8 +46,10 @@ impl Grid {
     pub(super) fn for_window(section: TableSection) -> Grid {
         let columns = section.columns.clone();
         let mut section = format_section(section, &columns, format_without_unit);
-        for column in 0..columns.len() {
-            pad_numbers(&mut section.rows, column);
+        for (index, (_, column_type)) in columns.iter().enumerate() {
+            if !column_type.is_text() {
+                pad_numbers(&mut section.rows, index);
+            }
         }
         let columns = columns.into_iter().map(|(name, column_type)| GridColumn {
             heading: match column_type {
@@ -54,7 +57,7 @@ impl Grid {
                 ColumnType::Time => format!("{name} (s)"),
                 _ => name.to_owned(),
             },
-            is_right_aligned: column_type != ColumnType::Text,
+            is_right_aligned: !column_type.is_text(),
         });
         Grid {
             columns: columns.collect(),
@@ -68,7 +71,7 @@ pub(super) fn add_message(section: &mut TableSection, message: String) {
     let skipped = section
         .columns
         .iter()
-        .take_while(|(_, column_type)| *column_type != ColumnType::Text)
+        .take_while(|(_, column_type)| !column_type.is_text())
         .count();
     let mut row = vec![Cell::Unknown; skipped];
     row.push(RedactableText::from(message).into());
@@ -112,33 +115,19 @@ fn format_section(
 /// Formats a duration in milliseconds and a time in seconds, each with a fixed number of decimals.
 fn format_without_unit(column_type: ColumnType, cell: &Cell) -> String {
     match (column_type, cell) {
-        (ColumnType::Duration, Cell::Seconds(seconds)) => format!("{:.2}", seconds * 1e3),
-        (_, Cell::Seconds(seconds)) => format!("{seconds:.3}"),
-        _ => cell.to_string(),
+        (ColumnType::Duration, Cell::Float(seconds)) => format!("{:.2}", seconds * 1e3),
+        (ColumnType::Time, Cell::Float(seconds)) => format!("{seconds:.3}"),
+        _ => column_type.format(cell),
     }
 }
 
-/// Pads the cells of a column that begin with a number, so that their decimal points are at the same position. Negative
-/// numbers then sort before all others, but not among themselves.
+/// Pads the numbers in a column to one width. They have the same number of decimals, so they then sort by their values.
+/// Negative numbers, which only a wrong clock gives, do not.
 fn pad_numbers(rows: &mut [Vec<String>], column: usize) {
-    let Some(width) = rows.iter().filter_map(|row| integer_digits(&row[column])).max() else {
-        return;
-    };
-    for row in rows {
-        if let Some(digits) = integer_digits(&row[column]) {
-            row[column].insert_str(0, &" ".repeat(width - digits));
-        }
+    let width = rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
+    for row in rows.iter_mut().filter(|row| !row[column].is_empty()) {
+        row[column] = format!("{:>width$}", row[column]);
     }
-}
-
-/// The number of digits at the start of `244.50`, `10.7:1` or `2 of 20`. `None` unless the first word is a number.
-fn integer_digits(text: &str) -> Option<usize> {
-    let word = text.split([' ', ':', ',']).next()?;
-    let is_number = word.ends_with(|c: char| c.is_ascii_digit()) && word.parse::<f64>().is_ok();
-    if !is_number {
-        return None;
-    }
-    Some(word.bytes().take_while(u8::is_ascii_digit).count())
 }
 
 /// The columns of all sections. One that the first section lacks is inserted next to its neighbor.
@@ -167,17 +156,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn padded_texts_sort_like_the_numbers_at_their_start() {
-        let ascending: [&[&str]; 3] = [
-            &["", "-1.50", "0.42", "99.00", "244.00", "19065.00"],
-            &["9.5:1", "10.7:1"],
-            &["2.637 s, frame 560", "13.184 s, frame 78"],
-        ];
-        for texts in ascending {
-            let mut rows: Vec<Vec<String>> = texts.iter().map(|text| vec![text.to_string()]).collect();
-            pad_numbers(&mut rows, 0);
-            assert!(rows.is_sorted(), "{rows:?}");
-        }
-        assert_eq!(integer_digits("10.0.0.7:9092"), None);
+    fn padded_numbers_sort_by_their_values() {
+        let mut rows = ["", "0.42", "99.00", "244.00", "19065.00"].map(|text| vec![text.to_owned()]);
+        pad_numbers(&mut rows, 0);
+        assert!(rows.is_sorted(), "{rows:?}");
     }
 }

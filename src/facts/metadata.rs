@@ -278,8 +278,8 @@ pub(crate) struct TopicLayout {
     pub(crate) partitions: u32,
     /// The highest number of replicas that a partition has.
     pub(crate) replicas: u32,
-    /// The ids of the brokers that lead partitions, in ascending order. Only the lowest ones of many are kept.
-    pub(crate) leaders: SmallVec<[i32; 4]>,
+    /// The ids of the brokers that lead partitions, in ascending order; `None` if there are too many to keep.
+    pub(crate) leaders: Option<SmallVec<[i32; 4]>>,
     /// The number of partitions without a leader.
     pub(crate) offline: u32,
     /// The number of partitions with a replica outside the ISR.
@@ -301,7 +301,7 @@ pub(crate) fn topic_layouts(view: &StructView, names: &NameTable) -> Vec<TopicLa
             topic: names.intern(NameKind::Topic, name),
             partitions: 0,
             replicas: 0,
-            leaders: SmallVec::new(),
+            leaders: Some(SmallVec::new()),
             offline: 0,
             under_replicated: 0,
         };
@@ -318,7 +318,7 @@ impl TopicLayout {
         const LEADER: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
         const REPLICAS: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.ReplicaNodes");
         const ISR: u16 = METADATA_RESPONSE.ord("Topics.Topic.Partitions.Partition.IsrNodes");
-        const MAX_LEADERS: usize = 8;
+        const MAX_LEADERS: usize = 256;
 
         let length = |ord| partition.count(ord).map_or(0, |(count, _)| count);
         self.partitions += 1;
@@ -330,9 +330,11 @@ impl TopicLayout {
             self.offline += 1;
             return;
         };
-        if let Err(index) = self.leaders.binary_search(&leader) {
-            self.leaders.insert(index, leader);
-            self.leaders.truncate(MAX_LEADERS);
+        let Some(leaders) = &mut self.leaders else { return };
+        match leaders.binary_search(&leader) {
+            Ok(_) => {}
+            Err(_) if leaders.len() == MAX_LEADERS => self.leaders = None,
+            Err(index) => leaders.insert(index, leader),
         }
     }
 }

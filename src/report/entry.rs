@@ -5,8 +5,8 @@ use std::fmt::Write;
 
 use foldhash::{HashMap, HashSet};
 
+use super::cell::{Cell, Cells};
 use super::filter;
-use super::rows::{Cell, Cells};
 use super::rule_name::RuleName;
 use crate::bytes::expert::Severity;
 use crate::diagnosis::component::{Component, ComponentKind, Status};
@@ -217,6 +217,8 @@ pub(crate) struct EntryBuilder<'a> {
     state: &'a State,
     /// The topic names that are inferred, each with the placeholder of its id.
     inferred_ids: HashMap<Name, Name>,
+    /// The client ids that several hosts use.
+    shared_ids: HashSet<Name>,
 }
 
 impl<'a> EntryBuilder<'a> {
@@ -225,6 +227,7 @@ impl<'a> EntryBuilder<'a> {
         EntryBuilder {
             state,
             inferred_ids: state.inferred_topics.ids_by_name(),
+            shared_ids: state.clients.shared_ids(),
         }
     }
 
@@ -298,7 +301,12 @@ impl<'a> EntryBuilder<'a> {
             last_time: tally.last.time,
             filter: match tally.frames.numbers() {
                 Some(frames) => filter::of_frames(frames),
-                None => filter::of_component(main.component, [tally.first.frame, tally.last.frame], names),
+                None => filter::of_component(
+                    main.component,
+                    [tally.first.frame, tally.last.frame],
+                    &self.shared_ids,
+                    names,
+                ),
             },
             proof: Vec::new(),
             related: Vec::new(),
@@ -312,15 +320,14 @@ impl<'a> EntryBuilder<'a> {
         headlines: &[&LoggedFinding],
         tally: &Tally,
     ) -> (RedactableText, Option<Cause>) {
-        let names = &self.state.names;
-        let headline = describe(headlines, tally, names);
+        let headline = self.describe(headlines, tally);
         match group.main().explained_symptom() {
             Some(symptom) => {
                 let cause = Cause {
                     text: headline,
                     certainty: headlines[0].certainty(),
                 };
-                (describe(&[symptom], tally, names), Some(cause))
+                (self.describe(&[symptom], tally), Some(cause))
             }
             None => (headline, None),
         }
@@ -350,20 +357,36 @@ impl<'a> EntryBuilder<'a> {
         }
         remedy.compact()
     }
-}
 
-/// The words of the first of several problems that say the same, with the parties and partitions of all of them.
-fn describe(problems: &[&LoggedFinding], tally: &Tally, names: &NameTable) -> RedactableText {
-    let main = &problems[0];
-    let affected = affected_parties(problems);
-    let mut text = RedactableText::default();
-    if affected.len() == 1 {
-        write_label(main, &mut text);
+    /// The words of the first of several problems that say the same, with the parties and partitions of all of them.
+    fn describe(&self, problems: &[&LoggedFinding], tally: &Tally) -> RedactableText {
+        let names = &self.state.names;
+        let main = &problems[0];
+        let affected = affected_parties(problems);
+        let mut text = RedactableText::default();
+        if affected.len() == 1 {
+            write_label(main, &mut text);
+        }
+        tally.words_of(main).write(names, &mut text);
+        if self.are_ambiguous(&affected) {
+            say!("Affected: ").write_next(names, &mut text);
+            write_abbreviated_list(&affected, &mut text, |who, out| write_who(*who, names, out));
+        }
+        write_other_targets(problems, names, &mut text);
+        text.compact()
     }
-    tally.words_of(main).write(names, &mut text);
-    write_affected(&affected, names, &mut text);
-    write_other_targets(problems, names, &mut text);
-    text.compact()
+
+    /// Whether the words of a problem leave open who is affected: there are several parties, or a client shares its id.
+    fn are_ambiguous(&self, parties: &[Component]) -> bool {
+        match parties {
+            [] | [Component::Partition(_), ..] => false,
+            [party] => {
+                let id = party.client().and_then(|client| client.id);
+                id.is_some_and(|id| self.shared_ids.contains(&id))
+            }
+            _ => true,
+        }
+    }
 }
 
 /// The parties of these problems, without duplicates.
@@ -402,7 +425,7 @@ fn to_cell(argument: &Argument, names: &NameTable) -> Cell {
         | Argument::RetriableError(number)
         | Argument::Level(number)
         | Argument::Size(number) => Cell::Number(number),
-        Argument::Seconds(duration) | Argument::Time(duration) => Cell::Seconds(duration.as_secs_f64()),
+        Argument::Seconds(duration) | Argument::Time(duration) => Cell::Float(duration.as_secs_f64()),
         _ => build_text(|out| argument.write(names, out)).into(),
     }
 }
@@ -437,14 +460,6 @@ pub(crate) fn write_who(who: Component, names: &NameTable, out: &mut RedactableT
         _ => who.name(),
     };
     name.write(names, out);
-}
-
-/// Lists the affected parties, if there are several.
-fn write_affected(parties: &[Component], names: &NameTable, out: &mut RedactableText) {
-    if parties.len() > 1 && !matches!(parties[0], Component::Partition(_)) {
-        say!("Affected: ").write_next(names, out);
-        write_abbreviated_list(parties, out, |who, out| write_who(*who, names, out));
-    }
 }
 
 /// Lists the affected topics or partitions, except for the first one, which the cause already names.

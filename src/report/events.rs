@@ -6,10 +6,11 @@ use std::hash::BuildHasher;
 use foldhash::quality::FixedState;
 use foldhash::{HashMap, HashSet};
 
+use super::cell::{Cell, ColumnType};
 use super::changes;
 use super::entry::{with_severity_prefix, write_label};
 use super::rows::Rows;
-use super::rows::{Cell, ColumnType, TableSection};
+use super::rows::TableSection;
 use super::selection::{Selection, TappedPdu};
 use crate::analysis::Analysis;
 use crate::diagnosis::component::Component;
@@ -59,7 +60,7 @@ impl EventList {
     pub(super) fn into_section(self, start: Timestamp) -> TableSection {
         let cells = |event: Event| {
             vec![
-                Cell::Seconds((event.time - start).as_secs_f64()),
+                Cell::Float((event.time - start).as_secs_f64()),
                 Cell::Number(event.frame.into()),
                 Cell::Number(event.count.into()),
                 Cell::Number(event.last_frame.into()),
@@ -71,9 +72,9 @@ impl EventList {
             title: "Timeline",
             columns: vec![
                 ("Time", ColumnType::Time),
-                ("Frame", ColumnType::Count),
-                ("Count", ColumnType::Count),
-                ("Last frame", ColumnType::Count),
+                ("Frame", ColumnType::Integer),
+                ("Count", ColumnType::Integer),
+                ("Last frame", ColumnType::Integer),
                 ("Description", ColumnType::Text),
             ],
             rows: self.events.into_iter().map(cells).collect(),

@@ -6,6 +6,8 @@
 use std::fmt::Write;
 use std::net::IpAddr;
 
+use foldhash::HashSet;
+
 use crate::diagnosis::component::{Component, ReaderId};
 use crate::facts::client::ClientKey;
 use crate::util::name::{Endpoint, Name, NameKind, NameTable};
@@ -27,8 +29,14 @@ pub(crate) fn of_frames(frames: &[u32]) -> String {
     filter
 }
 
-/// The filter for the traffic of a component. `evidence` are the first and the last frame that show its state.
-pub(super) fn of_component(component: Component, evidence: [u32; 2], names: &NameTable) -> String {
+/// The filter for the traffic of a component. `evidence` are the first and the last frame that show its state, and
+/// `shared_ids` the client ids that several hosts use.
+pub(super) fn of_component(
+    component: Component,
+    evidence: [u32; 2],
+    shared_ids: &HashSet<Name>,
+    names: &NameTable,
+) -> String {
     let [first, last] = evidence;
     let frames = of_frames(if first == last { &evidence[..1] } else { &evidence });
     // The traffic of others may be all that the capture has about a node or a partition.
@@ -39,7 +47,7 @@ pub(super) fn of_component(component: Component, evidence: [u32; 2], names: &Nam
         | Component::Reader(ReaderId::ShareGroup(group), _) => of_name("kraft.group_id", group, names),
         Component::Client(client, _)
         | Component::Producer(client, _)
-        | Component::Reader(ReaderId::Consumer(client), _) => of_client(client, names),
+        | Component::Reader(ReaderId::Consumer(client), _) => of_client(client, shared_ids, names),
         Component::Endpoint { client_host, server } => of_host(client_host, names)
             .zip(of_server(server, names))
             .map(|(client, server)| format!("{client} and {server}")),
@@ -64,9 +72,21 @@ pub(super) fn of_server(server: Endpoint, names: &NameTable) -> Option<String> {
     Some(format!("{host} and tcp.port == {}", server.port))
 }
 
-fn of_client(client: ClientKey, names: &NameTable) -> Option<String> {
-    let by_id = client.id.and_then(|id| of_name("kraft.client_id", id, names));
-    by_id.or_else(|| of_host(client.host, names))
+fn of_client(client: ClientKey, shared_ids: &HashSet<Name>, names: &NameTable) -> Option<String> {
+    let Some(mut filter) = client.id.and_then(|id| of_name("kraft.client_id", id, names)) else {
+        return of_host(client.host, names);
+    };
+    if client.id.is_some_and(|id| shared_ids.contains(&id)) {
+        add_host(client.host, names, &mut filter);
+    }
+    Some(filter)
+}
+
+/// Limits a filter to the packets of a host, if its name is an IP address.
+pub(super) fn add_host(host: Name, names: &NameTable, filter: &mut String) {
+    if let Some(host) = of_host(host, names) {
+        let _ = write!(filter, " and {host}");
+    }
 }
 
 /// The filter for the packets of a host. Returns `None` unless its name is an IP address.

@@ -4,8 +4,8 @@
 use foldhash::HashMap;
 
 use super::Report;
+use super::cell::{Cell, Cells};
 use super::entry::Entry;
-use super::rows::{Cell, Cells};
 use crate::util::name::{NameKind, RedactableText};
 
 /// The replacement for a server's error message, which may contain any name.
@@ -122,9 +122,21 @@ impl NameMasker {
                 Cell::Text(filter) if key == "filter" && !filter.starts_with(FRAME_FILTER_PREFIX) => {
                     *cell = Cell::Unknown;
                 }
-                Cell::Text(text) => self.mask_text(text),
-                Cell::Unknown | Cell::Number(_) | Cell::Seconds(_) => {}
+                _ => self.mask_cell(cell),
             }
+        }
+    }
+
+    fn mask_cell(&mut self, cell: &mut Cell) {
+        match cell {
+            Cell::Text(text) => self.mask_text(text),
+            Cell::List(items) => {
+                for item in items {
+                    self.mask_cell(item);
+                }
+            }
+            Cell::Object(cells) => self.mask_cells(cells),
+            Cell::Unknown | Cell::Number(_) | Cell::Float(_) => {}
         }
     }
 

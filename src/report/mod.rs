@@ -1,6 +1,7 @@
 //! The report: one value with the diagnosis of a capture. The text, JSON and HTML output and Wireshark's windows only
 //! render it.
 
+pub mod cell;
 mod changes;
 pub mod entry;
 pub(crate) mod events;
@@ -25,10 +26,11 @@ pub(crate) mod updates;
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, io};
 
+use self::cell::Cells;
 use self::entry::{Entry, EntryBuilder, EntryRoom, MAX_ENTRIES_SHOWN};
 use self::events::{EVENTS_TABLE, Event, EventList};
 use self::evidence::EvidenceLog;
-use self::rows::{Cells, TableContext};
+use self::rows::TableContext;
 use self::selection::Selection;
 use self::tables::table::Table;
 use self::timeline::{Timeline, TimelineBuilder};
@@ -42,7 +44,7 @@ use crate::util::name::RedactableText;
 use crate::util::time::Timestamp;
 
 /// The version of the JSON format.
-const FORMAT: u32 = 2;
+const FORMAT: u32 = 3;
 
 /// The diagnosis of a capture. `{report}` prints it as text. The field names are a stable interface, because scripts
 /// read them in JSON.

@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 
 use super::Report;
+use super::cell::{Cell, Cells, ColumnType};
 use super::row_entries::status_of_word;
-use super::rows::{Cell, Cells, ColumnType, STATUS_COLUMN, json_key};
+use super::rows::{STATUS_COLUMN, json_key};
 use super::tables::Layout;
 use crate::diagnosis::component::Status;
 use crate::summary::phrases::METADATA_TOPIC;
@@ -130,7 +131,7 @@ fn is_first_epoch_error(error: &Cells) -> bool {
 fn is_unused(topic: &Cells) -> bool {
     let has_no_clients = ["producers", "consumers"]
         .iter()
-        .all(|key| topic.get(key).is_none_or(|cell| *cell == Cell::Unknown));
+        .all(|key| topic.get(key).is_none_or(|cell| cell.items().is_empty()));
     let has_no_records = ["records_produced", "records_consumed"]
         .iter()
         .all(|key| number_in(topic, key) == 0);
@@ -229,8 +230,8 @@ impl Excerpt {
 impl ShownColumn {
     /// Whether any of these rows has a value in the column.
     pub(super) fn has_value_in(&self, rows: &[&Cells]) -> bool {
-        rows.iter()
-            .any(|row| row.get(&self.key).is_some_and(|cell| *cell != Cell::Unknown))
+        let mut cells = rows.iter().filter_map(|row| row.get(&self.key));
+        cells.any(|cell| !self.column_type.format(cell).is_empty())
     }
 }
 
@@ -258,7 +259,7 @@ pub(super) fn status_of(row: &Cells) -> Status {
 fn number_in(row: &Cells, key: &str) -> i64 {
     match row.get(key) {
         Some(Cell::Number(number)) => *number,
-        Some(Cell::Seconds(seconds)) => (seconds * 1e3) as i64,
+        Some(Cell::Float(seconds)) => (seconds * 1e3) as i64,
         _ => 0,
     }
 }

@@ -1,31 +1,29 @@
-//! The building blocks of tables: cells, column definitions, keyed rows, and rendered sections.
+//! The building blocks of tables: column definitions, keyed rows, and rendered sections.
 
 use std::borrow::Borrow;
-use std::fmt::{self, Display, Write};
+use std::fmt::Write;
 use std::hash::{BuildHasher, Hash};
-use std::ops::Index;
-use std::sync::Arc;
 
 use foldhash::HashSet;
 use foldhash::fast::RandomState;
 use hashlink::LinkedHashMap;
 use hashlink::linked_hash_map::RawEntryMut;
-use serde::ser::{Serialize, Serializer};
 
+use super::cell::{Cell, Cells, ColumnType, Keys};
 use super::row_entries::{RowEntries, RowEntry, RowOwner, status_word};
 use super::selection::Selection;
 use crate::analysis::Analysis;
 use crate::diagnosis::component::Status;
 use crate::diagnosis::fold::Diagnosis;
 use crate::facts::client::ClientKey;
-use crate::schema::error_codes::ERROR_CODES;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name, RedactableText, TextSink};
-use crate::util::pdu::FrameRef;
 use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of rows in a section.
 pub(crate) const MAX_ROWS: usize = 11_000;
+/// The maximum number of cells in all lists of a section. A list that exceeds the rest is unknown, because it must not be cut.
+const MAX_NESTED_CELLS: usize = 250_000;
 /// The highest number of omitted rows that is counted.
 const MAX_OMITTED_ROWS: usize = 200_000;
 
@@ -35,109 +33,6 @@ pub(crate) const STATUS_COLUMN: &str = "Status";
 pub(crate) const PROBLEM_COLUMN: &str = "Problem";
 /// The name of the column with display filters.
 pub(crate) const FILTER_COLUMN: &str = "Filter";
-
-/// The type of a column.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ColumnType {
-    /// Text.
-    Text,
-    /// An id or a small number, which may be unknown.
-    Number,
-    /// A count of frames or messages.
-    Count,
-    /// A count of bytes or records, or an offset. It may need more than 32 bits, and may be unknown.
-    Total,
-    /// A point in time, in seconds since the first frame, like Wireshark's *Time* column.
-    Time,
-    /// A duration. Its cells hold seconds, and are shown in milliseconds if they are short.
-    Duration,
-}
-
-impl ColumnType {
-    /// Formats a cell of a column of this type.
-    pub(crate) fn format(self, cell: &Cell) -> String {
-        match (self, cell) {
-            (ColumnType::Duration, Cell::Seconds(seconds)) => DisplayDuration(*seconds).to_string(),
-            _ => cell.to_string(),
-        }
-    }
-}
-
-/// A table cell, or a named value of an entry. A cell can be compared with a number or a string.
-#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-#[serde(untagged)]
-pub enum Cell {
-    /// The value is unknown. This is `null` in JSON.
-    Unknown,
-    /// A non-empty string.
-    Text(Box<RedactableText>),
-    /// An integer.
-    Number(i64),
-    /// A number of seconds.
-    Seconds(f64),
-}
-
-impl From<RedactableText> for Cell {
-    fn from(text: RedactableText) -> Cell {
-        if text.text.is_empty() {
-            Cell::Unknown
-        } else {
-            Cell::Text(Box::new(text))
-        }
-    }
-}
-
-impl PartialEq<i64> for Cell {
-    fn eq(&self, other: &i64) -> bool {
-        *self == Cell::Number(*other)
-    }
-}
-
-impl PartialEq<&str> for Cell {
-    /// Panics if the cell is the name of an error, and `other` looks like one but is none. Otherwise, a test with a
-    /// misspelled error could never fail.
-    #[track_caller]
-    fn eq(&self, other: &&str) -> bool {
-        let Cell::Text(text) = self else { return false };
-        let is_error = |name: &str| ERROR_CODES.iter().any(|error| error.name == name);
-        let is_upper_case = !other.is_empty() && other.chars().all(|c| c.is_ascii_uppercase() || c == '_');
-        let is_misspelled = is_upper_case && is_error(text) && !is_error(other);
-        assert!(
-            !is_misspelled,
-            "{text} is compared with {other:?}, which is no error of Kafka"
-        );
-        **text == *other
-    }
-}
-
-impl Display for Cell {
-    /// An unknown value is displayed as an empty string.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Cell::Unknown => Ok(()),
-            Cell::Text(text) => f.write_str(text),
-            Cell::Number(number) => write!(f, "{number}"),
-            Cell::Seconds(seconds) => write!(f, "{seconds:.3} s"),
-        }
-    }
-}
-
-/// Displays a duration, given in seconds, in a unit that suits its length: `0.42 ms`, `49 ms`, `19.065 s`.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct DisplayDuration(pub(crate) f64);
-
-impl Display for DisplayDuration {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let seconds = self.0;
-        let millis = seconds * 1e3;
-        match millis.abs() {
-            0.0 => f.write_str("0 ms"),
-            ..9.995 => write!(f, "{millis:.2} ms"),
-            ..999.5 => write!(f, "{millis:.0} ms"),
-            _ => write!(f, "{seconds:.3} s"),
-        }
-    }
-}
 
 /// A column of rows of type `R`.
 #[derive(Debug)]
@@ -159,6 +54,7 @@ enum CellSource<R> {
     OptionalSeconds(fn(&R) -> Option<TimeDelta>),
     Timestamp(fn(&R) -> Timestamp),
     OptionalTimestamp(fn(&R) -> Option<Timestamp>),
+    Data(ColumnType, fn(&R, &TableContext) -> Cell),
     /// The section of the report that has the first entry of the row.
     Status,
     /// The words of that entry.
@@ -237,6 +133,18 @@ pub(crate) const fn optional_timestamp<R>(name: &'static str, value_of: fn(&R) -
     }
 }
 
+/// A column of any type.
+pub(crate) const fn data<R>(
+    name: &'static str,
+    column_type: ColumnType,
+    cell_of: fn(&R, &TableContext) -> Cell,
+) -> Column<R> {
+    Column {
+        name,
+        source: CellSource::Data(column_type, cell_of),
+    }
+}
+
 /// The column that says in which section of the report the [owner](Row::owner) of a row has its first entry.
 pub(crate) const fn status<R>() -> Column<R> {
     Column {
@@ -257,9 +165,10 @@ impl<R> Column<R> {
     const fn kind(&self) -> ColumnType {
         match self.source {
             CellSource::Text(_) | CellSource::Status | CellSource::Problem => ColumnType::Text,
-            CellSource::Number(_) => ColumnType::Number,
-            CellSource::Count(_) => ColumnType::Count,
-            CellSource::Total(_) | CellSource::Observed(_) => ColumnType::Total,
+            CellSource::Number(_) | CellSource::Count(_) | CellSource::Total(_) | CellSource::Observed(_) => {
+                ColumnType::Integer
+            }
+            CellSource::Data(column_type, _) => column_type,
             CellSource::Seconds(_) | CellSource::OptionalSeconds(_) => ColumnType::Duration,
             CellSource::Timestamp(_) | CellSource::OptionalTimestamp(_) => ColumnType::Time,
         }
@@ -267,7 +176,7 @@ impl<R> Column<R> {
 
     fn cell(&self, row: &R, entry: Option<RowEntry>, context: &TableContext) -> Cell {
         let analysis = context.analysis;
-        let since_start = |time: Timestamp| Cell::Seconds((time - analysis.state.coverage.start).as_secs_f64());
+        let since_start = |time| context.time_cell(time);
         match self.source {
             CellSource::Text(write) => {
                 let mut text = RedactableText::default();
@@ -283,12 +192,13 @@ impl<R> Column<R> {
                 Some(0) if context.has_gaps => Cell::Unknown,
                 value => value.map_or(Cell::Unknown, Cell::Number),
             },
-            CellSource::Seconds(value_of) => Cell::Seconds(value_of(row).as_secs_f64()),
+            CellSource::Seconds(value_of) => Cell::Float(value_of(row).as_secs_f64()),
             CellSource::OptionalSeconds(value_of) => {
-                value_of(row).map_or(Cell::Unknown, |duration| Cell::Seconds(duration.as_secs_f64()))
+                value_of(row).map_or(Cell::Unknown, |duration| Cell::Float(duration.as_secs_f64()))
             }
             CellSource::Timestamp(value_of) => since_start(value_of(row)),
             CellSource::OptionalTimestamp(value_of) => value_of(row).map_or(Cell::Unknown, since_start),
+            CellSource::Data(_, cell_of) => cell_of(row, context),
             CellSource::Status => match entry.and_then(|entry| status_word(entry.status)) {
                 Some(word) => RedactableText::from(word.to_owned()).into(),
                 None => Cell::Unknown,
@@ -404,6 +314,8 @@ pub(crate) struct TableContext<'a> {
     pub(crate) entries: RowEntries<'a>,
     /// Whether the capture lacks packets, parts of them, or one direction.
     has_gaps: bool,
+    /// The client ids that several hosts use.
+    shared_ids: HashSet<Name>,
 }
 
 impl<'a> TableContext<'a> {
@@ -415,7 +327,29 @@ impl<'a> TableContext<'a> {
             diagnosis,
             entries: RowEntries::new(diagnosis, &analysis.state),
             has_gaps: analysis.state.byte_account().has_gaps(),
+            shared_ids: analysis.state.clients.shared_ids(),
         }
+    }
+
+    /// A point in time, as seconds since the first frame.
+    pub(crate) fn time_cell(&self, time: Timestamp) -> Cell {
+        Cell::Float((time - self.analysis.state.coverage.start).as_secs_f64())
+    }
+
+    /// A name from the wire.
+    pub(crate) fn name_cell(&self, name: Name) -> Cell {
+        Cell::of_name(name, &self.analysis.state.names)
+    }
+
+    /// A display filter for the messages of a client, with its address if it shares its id. Empty if it has sent no id.
+    pub(crate) fn client_filter(&self, client: ClientKey) -> RedactableText {
+        let mut filter = RedactableText::default();
+        let Some(id) = client.id else { return filter };
+        write_filter("kraft.client_id", id, self.analysis, &mut filter);
+        if self.shared_ids.contains(&id) && !filter.is_empty() {
+            super::filter::add_host(client.host, &self.analysis.state.names, &mut filter.text);
+        }
+        filter.compact()
     }
 
     /// Renders up to [`MAX_ROWS`] rows, and prefers those with an entry in the report. `omitted_rows` is the number of
@@ -433,9 +367,18 @@ impl<'a> TableContext<'a> {
             rows.truncate(MAX_ROWS);
         }
 
-        let cells = |row: &R| {
+        let mut room = MAX_NESTED_CELLS;
+        let mut cell = |column: &Column<R>, row: &R, entry| {
+            let cell = column.cell(row, entry, self);
+            let Some(rest) = room.checked_sub(cell.nested_cells()) else {
+                return Cell::Unknown;
+            };
+            room = rest;
+            cell
+        };
+        let mut cells = |row: &R| {
             let entry = entry_of(row);
-            R::COLUMNS.iter().map(|column| column.cell(row, entry, self)).collect()
+            R::COLUMNS.iter().map(|column| cell(column, row, entry)).collect()
         };
         TableSection {
             name: R::NAME,
@@ -490,7 +433,7 @@ impl<K: Copy + Eq + Hash, R, const MAX: usize> Rows<K, R, MAX> {
 }
 
 /// A rendered section of a table.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct TableSection {
     /// The name of the section in JSON.
     pub(crate) name: &'static str,
@@ -506,20 +449,14 @@ pub struct TableSection {
 
 impl TableSection {
     /// The JSON keys of the columns: *Last seen* is `last_seen`.
-    pub(crate) fn keys(&self) -> Arc<[String]> {
+    pub(super) fn keys(&self) -> Keys {
         self.columns.iter().map(|(name, _)| json_key(name)).collect()
     }
 
     /// Converts the rows to the form that a [`Report`](super::Report) has.
     pub(crate) fn into_rows(self) -> Vec<Cells> {
         let keys = self.keys();
-        self.rows
-            .into_iter()
-            .map(|cells| Cells {
-                keys: Arc::clone(&keys),
-                cells,
-            })
-            .collect()
+        self.rows.into_iter().map(|cells| Cells::new(&keys, cells)).collect()
     }
 }
 
@@ -533,71 +470,6 @@ pub(crate) fn json_key(column: &str) -> String {
     words.to_lowercase().replace([' ', '-'], "_")
 }
 
-/// A row of a table, or the named values of an entry. The cells have the same keys as in JSON: `row["records_produced"]
-/// == 67`.
-#[derive(Clone, Debug, PartialEq, serde::Deserialize)]
-#[serde(from = "LinkedHashMap<String, Cell>")]
-pub struct Cells {
-    keys: Arc<[String]>,
-    cells: Vec<Cell>,
-}
-
-impl Cells {
-    /// The cell with this key, if there is one.
-    pub fn get(&self, key: &str) -> Option<&Cell> {
-        self.iter().find(|(cell_key, _)| *cell_key == key).map(|(_, cell)| cell)
-    }
-
-    /// The keys and cells, from left to right.
-    pub fn iter(&self) -> impl Iterator<Item = (&str, &Cell)> {
-        self.keys.iter().map(String::as_str).zip(&self.cells)
-    }
-
-    /// The keys and mutable cells, from left to right.
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&str, &mut Cell)> {
-        self.keys.iter().map(String::as_str).zip(&mut self.cells)
-    }
-}
-
-impl Index<&str> for Cells {
-    type Output = Cell;
-
-    /// Panics if there is no such key.
-    fn index(&self, key: &str) -> &Cell {
-        self.get(key)
-            .unwrap_or_else(|| panic!("There is no key {key}, only {}", self.keys.join(", ")))
-    }
-}
-
-impl From<LinkedHashMap<String, Cell>> for Cells {
-    fn from(object: LinkedHashMap<String, Cell>) -> Cells {
-        object.into_iter().collect()
-    }
-}
-
-impl FromIterator<(String, Cell)> for Cells {
-    fn from_iter<I: IntoIterator<Item = (String, Cell)>>(entries: I) -> Cells {
-        let (keys, mut cells): (Vec<String>, Vec<Cell>) = entries.into_iter().unzip();
-        cells.shrink_to_fit();
-        Cells {
-            keys: keys.into(),
-            cells,
-        }
-    }
-}
-
-impl Serialize for Cells {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.iter())
-    }
-}
-
-/// Writes the time since the first frame, and the frame number: `0.123 s, frame 12`.
-pub(crate) fn write_time_and_frame(at: FrameRef, analysis: &Analysis, out: &mut RedactableText) {
-    let seconds = (at.time - analysis.state.coverage.start).as_secs_f64();
-    let _ = write!(out.text, "{seconds:.3} s, frame {}", at.frame);
-}
-
 /// Writes a display filter for a name: `kraft.group_id == "billing"`. Writes nothing if the name is long or has special
 /// characters.
 pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &mut RedactableText) {
@@ -608,25 +480,6 @@ pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &m
             text.extend(bytes.iter().map(|byte| char::from(*byte)));
         });
         out.text.push('"');
-    }
-}
-
-/// Writes the first five items of a list. Three dots stand for the rest.
-pub(crate) fn write_list<T>(
-    items: impl Iterator<Item = T>,
-    out: &mut RedactableText,
-    mut write: impl FnMut(T, &mut RedactableText),
-) {
-    const MAX_LISTED: usize = 5;
-    for (index, item) in items.enumerate().take(MAX_LISTED + 1) {
-        if index > 0 {
-            out.text.push_str(", ");
-        }
-        if index == MAX_LISTED {
-            out.text.push_str("...");
-            return;
-        }
-        write(item, out);
     }
 }
 
@@ -650,13 +503,6 @@ pub(crate) fn write_client(client: ClientKey, analysis: &Analysis, out: &mut Red
 pub(crate) fn write_name(name: Option<Name>, analysis: &Analysis, out: &mut RedactableText) {
     if let Some(name) = name {
         analysis.state.names.write(name, out);
-    }
-}
-
-/// Writes a display filter for the messages of a client, if it has sent an id.
-pub(crate) fn write_client_filter(client: ClientKey, analysis: &Analysis, out: &mut RedactableText) {
-    if let Some(id) = client.id {
-        write_filter("kraft.client_id", id, analysis, out);
     }
 }
 

@@ -256,7 +256,7 @@ fn the_round_trip_time_of_a_server_is_not_that_of_one_delayed_ack() {
     let report = report_of("crowd");
     let busiest = &report.tables["servers"][0];
     assert!(
-        matches!(busiest["rtt"], Cell::Seconds(seconds) if seconds < 0.0001),
+        matches!(busiest["rtt"], Cell::Float(seconds) if seconds < 0.0001),
         "{busiest:?}"
     );
 }
@@ -301,7 +301,7 @@ fn a_fetch_without_a_response_is_the_last_fetch() {
     let report = report_of("wait-over-read-timeout");
     let consumer = &report.tables["consumers"][0];
     assert!(
-        matches!(consumer["last_fetch"], Cell::Seconds(seconds) if seconds.round() == 64.0),
+        matches!(consumer["last_fetch"], Cell::Float(seconds) if seconds.round() == 64.0),
         "{consumer:?}"
     );
 }

@@ -46,7 +46,7 @@ fn report(name: &str) -> Report {
 fn number(row: &Cells, key: &str) -> f64 {
     match row[key] {
         Cell::Number(number) => number as f64,
-        Cell::Seconds(seconds) => seconds,
+        Cell::Float(seconds) => seconds,
         _ => panic!("{key} is no number in {row:?}"),
     }
 }

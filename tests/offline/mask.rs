@@ -132,7 +132,9 @@ fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
         "{problem:?}"
     );
     assert!(
-        group["group"] == "group-1" && group["clients"] == "client-1" && group["filter"] == kraft::Cell::Unknown,
+        group["group"] == "group-1"
+            && group["clients"].items() == ["client-1"]
+            && group["filter"] == kraft::Cell::Unknown,
         "{group:?}"
     );
     assert!(report.timeline.lags[0].group == "group-1" && report.tables["topics"][0]["topic"] == "topic-1");

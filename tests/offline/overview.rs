@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use kraft::{Cell, Cells, ComponentKind, Entry, Report, Style};
 
+use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{all_captures, in_parallel, name, regression_captures};
+use crate::support::produce;
 
 const LATE_POLL: &str = "ok/clients-late-poll.pcap";
 
@@ -186,8 +188,14 @@ fn the_inventory_has_the_settings_of_a_producer() {
         let client = row(&report, "clients", "client", &format!("producer-{codec}"));
         let settings = cells(client, &["role", "authentication", "acks", "idempotent", "codec"]);
         assert_eq!(settings, format!("producer | none | all | yes | {codec}"));
-        assert!(client["compression_ratio"].to_string().ends_with(":1"), "{client:?}");
-        assert!(client["api_versions"].to_string().contains("Produce v13"), "{client:?}");
+        let has_ratio = matches!(client["compression_ratio"], Cell::Float(0.9..1.2));
+        assert!(has_ratio, "{client:?}");
+        let produce = client["api_versions"]
+            .items()
+            .iter()
+            .find(|api| api["api"] == "Produce");
+        let versions = r#"{"api":"Produce","min_version":13,"max_version":13}"#;
+        assert_eq!(produce.expect("it produces").to_string(), versions);
     }
 }
 
@@ -252,7 +260,34 @@ fn the_error_that_keeps_a_broker_out_is_a_problem() {
 fn a_leader_is_seen_as_long_as_it_serves_the_log() {
     let report = report("ok/problem-duplicate-id.pcap");
     assert!(
-        matches!(report.tables["leaders"][0]["last_seen"], Cell::Seconds(12.0..)),
+        matches!(report.tables["leaders"][0]["last_seen"], Cell::Float(12.0..)),
         "{report}"
+    );
+}
+
+#[test]
+fn json_has_the_whole_list_that_the_text_abbreviates() {
+    let mut writer = CaptureWriter::new();
+    for number in 0..8 {
+        let mut connection = writer.open(40_000 + number, 9092);
+        writer.send(
+            &mut connection,
+            End::Client,
+            &produce::request(9, 1, format!("shop-{number}").leak(), 10),
+        );
+    }
+    let report = kraft::report_from(&writer.finish()[..]).expect("it is a capture");
+    let ids: Vec<String> = (0..8).map(|number| format!("shop-{number}")).collect();
+    let json = serde_json::to_value(&report).expect("it is JSON");
+    assert_eq!(json["tables"]["topics"][0]["producers"], serde_json::json!(ids));
+
+    let mut text = Vec::new();
+    report
+        .write_tables(&["topics"], kraft::Style::PLAIN, &mut text)
+        .expect("a vector can be written");
+    let text = String::from_utf8_lossy(&text);
+    assert!(
+        text.contains("shop-0, shop-1, shop-2, shop-3, shop-4 and 3 more"),
+        "{text}"
     );
 }

@@ -20,21 +20,20 @@ fn rebalances(frames: &[Frame]) -> Vec<Cells> {
 }
 
 fn column(rows: &[Cells], key: &str) -> Vec<String> {
-    rows.iter().map(|row| row[key].to_string()).collect()
+    let text = |row: &Cells| match &row[key] {
+        Cell::Float(seconds) => format!("{seconds:.3} s"),
+        cell => cell.to_string(),
+    };
+    rows.iter().map(text).collect()
 }
 
-/// Expands `ann: orders-0..2,5 payments-1; bob: none`.
-fn parse_assignment(text: &str) -> Assignment {
+fn assignment_of(row: &Cells) -> Assignment {
     let mut assignment = Assignment::new();
-    for member in text.split("; ") {
-        let (client, topics) = member.split_once(": ").expect("a member has partitions");
-        let partitions = assignment.entry(client.to_owned()).or_default();
-        for (topic, runs) in topics.split(' ').filter_map(|topic| topic.rsplit_once('-')) {
-            for run in runs.split(',') {
-                let (first, last) = run.split_once("..").unwrap_or((run, run));
-                let [first, last] = [first, last].map(|index| index.parse::<u32>().expect("it is a number"));
-                partitions.extend((first..=last).map(|index| format!("{topic}-{index}")));
-            }
+    for member in row["assignment"].items() {
+        let partitions = assignment.entry(member["client"].to_string()).or_default();
+        for topic in member["assignment"].items() {
+            let indexes = topic["partitions"].items().iter();
+            partitions.extend(indexes.map(|index| format!("{}-{index}", topic["topic"])));
         }
     }
     assignment
@@ -46,9 +45,7 @@ fn each_generation_has_the_assignment_that_the_consumers_have_logged() {
         let log = std::fs::read(format!("captures/cases/rebalance-{protocol}.assignments.json")).expect("it exists");
         let logged: BTreeMap<String, Assignment> = serde_json::from_slice(&log).expect("it is JSON");
         let rows = rebalances(&recording(protocol));
-        let assignments = column(&rows, "assignment")
-            .into_iter()
-            .map(|text| parse_assignment(&text));
+        let assignments = rows.iter().map(assignment_of);
         let shown: Vec<_> = column(&rows, "generation").into_iter().zip(assignments).collect();
         assert_eq!(shown, Vec::from_iter(logged), "{protocol}");
     }

@@ -29,7 +29,7 @@ fn the_report_has_the_keys_that_its_page_lists() {
         assert_eq!(keys(report), documented_keys("Keys"));
         assert_eq!(
             (&report["format"], &report["version"]),
-            (&json!(2), &json!(env!("CARGO_PKG_VERSION")))
+            (&json!(3), &json!(env!("CARGO_PKG_VERSION")))
         );
         assert_eq!(keys(&report["capture"]), documented_keys("capture"));
         for entry in entries(report) {

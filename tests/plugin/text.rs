@@ -299,31 +299,31 @@ fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
     let report = tshark_report(Path::new("captures/ok/problem-duplicate-id.pcap"));
     expect![[r#"
         Quorum nodes
-        Node  Status  Address         State              Epoch  Log end  Lag  Last seen  Filter                               Votes requested  Votes granted  Pre-votes  Cluster  Problem
-        3000          127.0.0.1:9093  leader                 1        9        12.351 s  kraft.controller_id == 3000                        0              0
-           1          127.0.0.1       observer               1        9    0   12.363 s  kraft.replica_state.replica_id == 1                0              0
-           1          127.0.0.1       duplicate node.id      1        8    0   12.262 s  kraft.replica_state.replica_id == 1                0              0
+        Node  Status  Address         State              Epoch  Log end  Lag  Last seen  Filter                               Votes requested  Votes granted  Pre-votes requested  Pre-votes granted  Cluster  Problem
+        3000          127.0.0.1:9093  leader                 1        9        12.351 s  kraft.controller_id == 3000                        0              0                    0                  0
+           1          127.0.0.1       observer               1        9    0   12.363 s  kraft.replica_state.replica_id == 1                0              0                    0                  0
+           1          127.0.0.1       duplicate node.id      1        8    0   12.262 s  kraft.replica_state.replica_id == 1                0              0                    0                  0
 
         Leaders by epoch
-        Node  State                                    Epoch  Last seen  Filter              Cluster
-        3000  leader, first seen at 1.751 s, frame 20      1   12.351 s  frame.number == 20
+        Node  State   Epoch  First seen  Last seen  Filter              Cluster
+        3000  leader      1     1.751 s   12.351 s  frame.number == 20
     "#]].assert_eq(&table_of(&report, "quorum"));
     expect![[r#"
         Quorum nodes
         Node  Address         State              Epoch  Log end  Lag  Last seen
         3000  127.0.0.1:9093  leader                 1        9        12.351 s
             Filter: kraft.controller_id == 3000; Votes requested: 0; Votes granted: 0
+            Pre-votes requested: 0; Pre-votes granted: 0
            1  127.0.0.1       observer               1        9    0   12.363 s
             Filter: kraft.replica_state.replica_id == 1; Votes requested: 0
-            Votes granted: 0
+            Votes granted: 0; Pre-votes requested: 0; Pre-votes granted: 0
            1  127.0.0.1       duplicate node.id      1        8    0   12.262 s
             Filter: kraft.replica_state.replica_id == 1; Votes requested: 0
-            Votes granted: 0
+            Votes granted: 0; Pre-votes requested: 0; Pre-votes granted: 0
 
         Leaders by epoch
-        Node  State                                    Epoch  Last seen
-        3000  leader, first seen at 1.751 s, frame 20      1   12.351 s
-            Filter: frame.number == 20
+        Node  State   Epoch  First seen  Last seen  Filter
+        3000  leader      1     1.751 s   12.351 s  frame.number == 20
     "#]]
     .assert_eq(&written(|out| report.write_tables(&["quorum"], SCREEN, out)));
     assert_eq!(table_of(&report, "topics"), "Topics: none in this capture\n");

@@ -14,7 +14,7 @@ use kafka_protocol::protocol::StrBytes;
 use kraft::internals::analysis::Analysis;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::report::Report;
-use kraft::internals::report::rows::Cell;
+use kraft::internals::report::cell::{Cell, ColumnType};
 use kraft::internals::report::taps::{EVENTS_TAP, REPORT_TAP, Tap, TapId, Taps};
 use kraft::internals::state::changes::Change;
 use kraft::internals::util::pdu::PduId;
@@ -86,18 +86,14 @@ fn rows_of_section(scenario: &Scenario, name: &str, section: usize, filter: impl
     let section = run_tap(scenario, number, filter)
         .sections(&scenario.analysis)
         .swap_remove(section);
-    let cell_text = |cell: Cell| match cell {
-        Cell::Unknown => String::new(),
-        Cell::Text(text) => text.text,
-        Cell::Number(number) => number.to_string(),
-        Cell::Seconds(seconds) => seconds.to_string(),
+    let cell_text = |column_type: ColumnType, cell: Cell| match cell {
+        Cell::List(_) => column_type.format(&cell),
+        _ => cell.to_string(),
     };
     let row = |cells: Vec<Cell>| {
-        section
-            .columns
-            .iter()
-            .map(|(name, _)| *name)
-            .zip(cells.into_iter().map(cell_text))
+        let columns = section.columns.iter().zip(cells);
+        columns
+            .map(|((name, column_type), cell)| (*name, cell_text(*column_type, cell)))
             .collect()
     };
     section.rows.into_iter().map(row).collect()
@@ -456,9 +452,10 @@ fn a_response_counts_if_its_request_does() {
         scenario.request(connection, 4, &registration(id));
         scenario.respond(connection, &accepted(7));
     }
-    let registered = |filter: fn(u32) -> bool| cells(&rows(&scenario, "brokers", filter), &["Broker", "Registered"]);
-    assert_eq!(registered(|frame| frame == 1), ["1 | 0.000 s, frame 2, epoch 7"]);
-    assert_eq!(registered(|frame| frame == 4), ["2 | 0.000 s, frame 4, epoch 7"]);
+    let columns = ["Broker", "Registered", "Registered frame", "Broker epoch"];
+    let registered = |filter: fn(u32) -> bool| cells(&rows(&scenario, "brokers", filter), &columns);
+    assert_eq!(registered(|frame| frame == 1), ["1 | 0 | 2 | 7"]);
+    assert_eq!(registered(|frame| frame == 4), ["2 | 0 | 4 | 7"]);
 }
 
 #[test]
@@ -472,9 +469,16 @@ fn votes_are_counted_for_their_candidate() {
     let rows = rows(&scenario, "quorum", |_| true);
     let counts = cells(
         &rows,
-        &["Node", "State", "Votes requested", "Votes granted", "Pre-votes"],
+        &[
+            "Node",
+            "State",
+            "Votes requested",
+            "Votes granted",
+            "Pre-votes requested",
+            "Pre-votes granted",
+        ],
     );
-    assert_eq!(counts, ["1 | candidate | 1 | 1 | 1 of 2", "3 | voter | 0 | 0 | "]);
+    assert_eq!(counts, ["1 | candidate | 1 | 1 | 2 | 1", "3 | voter | 0 | 0 | 0 | 0"]);
 }
 
 #[test]
@@ -527,8 +531,18 @@ fn a_broker_may_be_known_from_the_metadata_log_alone() {
         &fetch_response(METADATA_TOPIC, batch(0, 0, &[record(0, &register(5, [1; 16], 7))])),
     );
     let rows = rows(&scenario, "brokers", |_| true);
-    let cells = cells(&rows, &["Broker", "Process", "Registered", "Heartbeats"]);
-    assert_eq!(cells, ["5 | AQEBAQ | 0.000 s, frame 2, epoch 7 | 0"]);
+    let cells = cells(
+        &rows,
+        &[
+            "Broker",
+            "Process",
+            "Registered",
+            "Registered frame",
+            "Broker epoch",
+            "Heartbeats",
+        ],
+    );
+    assert_eq!(cells, ["5 | AQEBAQ | 0 | 2 | 7 | 0"]);
 }
 
 #[test]
@@ -621,8 +635,16 @@ fn topics_and_clients_count_produced_and_consumed_records() {
         cells(&topics, &columns),
         ["orders | shop | 4 | worker-2 | 2 | 0 | kraft.topic.name == \"orders\""]
     );
-    let throughput = cells(&topics, &["Produced/s", "Consumed/s", "End-to-end latency"]);
-    assert_eq!(throughput, ["2.0 records, 0.1 kB |  | mean 2.250 s, max 2.250 s"]);
+    let throughput = cells(
+        &topics,
+        &[
+            "Produced/s",
+            "Consumed/s",
+            "End-to-end latency",
+            "Max end-to-end latency",
+        ],
+    );
+    assert_eq!(throughput, ["2 |  | 2.25 | 2.25"]);
     let clients = rows(&scenario, "clients", |_| true);
     let expected = ["shop | ::1 | 2 | ", "worker-2 | ::2 | 1 | 1"];
     assert_eq!(cells(&clients, &["Client", "Address", "Requests", "Errors"]), expected);

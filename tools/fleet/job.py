@@ -18,7 +18,7 @@ from datetime import datetime
 
 COMMAND = "kraftshark"
 PASSED_ON = "--port", "--controller-port", "--session-timeout"
-REPORT_FORMAT = 2
+REPORT_FORMAT = 3
 CAPTURES_IN_A_PARQUET_FILE = 10_000
 SUMMARY_LINES = 5
 

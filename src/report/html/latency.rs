@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::limits::PageLimits;
 use super::section::PageSection;
 use crate::report::Report;
-use crate::report::rows::{Cell, Cells, ColumnType};
+use crate::report::cell::{Cell, Cells, ColumnType};
 use crate::report::text::lines::pluralize;
 
 const MAX_BARS: usize = 12;
@@ -145,7 +145,7 @@ fn percent(row: &Cells, phase: &str) -> i64 {
 
 /// The number of seconds in which a client was neither idle nor in a long poll.
 fn busy_seconds(row: &Cells) -> f64 {
-    let Some(Cell::Seconds(total)) = row.get("total_time") else {
+    let Some(Cell::Float(total)) = row.get("total_time") else {
         return 0.0;
     };
     let busy_percent = 100.0 - idle_percent(row) as f64;

@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 
+use crate::report::cell::{Cells, ColumnType};
 use crate::report::entry::MAX_ENTRIES_SHOWN;
-use crate::report::rows::{Cells, ColumnType};
 use crate::report::text::lines::{pluralize, sanitize};
 use crate::report::timeline::MAX_LANES;
 use crate::util::text::truncate_utf8;

@@ -6,8 +6,9 @@ use super::limits::{PageLimits, omitted_note};
 use super::section::PageSection;
 use crate::diagnosis::component::Status;
 use crate::report::Report;
+use crate::report::cell::Cells;
 use crate::report::overview::{MAX_OVERVIEW_ROWS, ShownColumn, all_columns, status_of};
-use crate::report::rows::{Cells, ColumnType, FILTER_COLUMN, PROBLEM_COLUMN};
+use crate::report::rows::{FILTER_COLUMN, PROBLEM_COLUMN};
 use crate::report::tables::{Layout, layouts};
 use crate::report::text::lines::pluralize;
 
@@ -54,13 +55,13 @@ fn table(columns: &[ShownColumn], rows: &[&Cells], limits: PageLimits) -> Markup
     html! {
         .table {
             table {
-                thead { tr { @for column in columns { th.number[column.column_type != ColumnType::Text] { (column.name) } } } }
+                thead { tr { @for column in columns { th.number[!column.column_type.is_text()] { (column.name) } } } }
                 tbody {
                     @for row in rows {
                         tr.failing[status_of(row) == Status::Failing].degraded[status_of(row) == Status::Degraded] {
                             @for column in columns {
                                 @let text = limits.cell_text(row, &column.key, column.column_type);
-                                td.number[column.column_type != ColumnType::Text].long[text.len() > MAX_UNWRAPPED_BYTES] { (text) }
+                                td.number[!column.column_type.is_text()].long[text.len() > MAX_UNWRAPPED_BYTES] { (text) }
                             }
                         }
                     }

@@ -6,11 +6,12 @@ use super::failures;
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::diagnosis::sentence::Argument;
+use crate::report::cell::{Cell, ColumnType};
 use crate::report::filter;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, count, number, optional_seconds, optional_timestamp, problem,
-    status, text, total, write_cluster, write_name, write_time_and_frame,
+    Column, CountedRows, Row, TableContext, TableSection, count, data, number, optional_seconds, optional_timestamp,
+    problem, status, text, total, write_cluster, write_name,
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION};
@@ -55,12 +56,16 @@ impl Row for BrokerRow {
         text("Source", |row, analysis, out| write_name(row.host, analysis, out)),
         text("State", BrokerRow::write_state),
         problem(),
-        text("Registered", BrokerRow::write_registered),
-        text("Unfenced", |row, analysis, out| {
-            if let Some(at) = row.unfenced {
-                write_time_and_frame(at, analysis, out);
-            }
+        data("Registered", ColumnType::Time, |row, context| {
+            let registered = row.registered(context.analysis);
+            registered.map_or(Cell::Unknown, |(at, _)| context.time_cell(at.time))
         }),
+        total("Registered frame", |row, analysis| {
+            Some(row.registered(analysis)?.0.frame.into())
+        }),
+        total("Broker epoch", |row, analysis| Some(row.registered(analysis)?.1)),
+        optional_timestamp("Unfenced", |row| Some(row.unfenced?.time)),
+        total("Unfenced frame", |row, _| Some(row.unfenced?.frame.into())),
         optional_timestamp("Last seen", |row| row.last_request_at),
         count("Heartbeats", |row| row.heartbeats),
         optional_seconds("Longest gap", |row| row.max_heartbeat_gap),
@@ -130,16 +135,14 @@ impl BrokerRow {
         }
     }
 
-    fn write_registered(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let Some(process) = self.process(analysis) else { return };
-        let registered = match process.registration {
+    /// The frame that shows the accepted registration, and the broker epoch; `None` if no frame does.
+    fn registered(&self, analysis: &Analysis) -> Option<(FrameRef, i64)> {
+        let process = self.process(analysis)?;
+        let at = match process.registration {
             RegistrationStatus::NotCaptured => self.accepted.or(self.logged),
             _ => self.accepted,
         };
-        if let (Some(at), Some(epoch)) = (registered, process.epoch) {
-            write_time_and_frame(at, analysis, out);
-            let _ = write!(out.text, ", epoch {epoch}");
-        }
+        at.zip(process.epoch)
     }
 
     fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {

@@ -1,6 +1,8 @@
 //! The clients table: an inventory with a row for each client id on each host.
 
+use std::cmp::Reverse;
 use std::fmt::Write;
+use std::sync::LazyLock;
 
 use super::counters::Period;
 use super::table::Table;
@@ -10,10 +12,11 @@ use crate::decode::compression::Codec;
 use crate::facts::client::ClientKey;
 use crate::facts::client::is_node_client_id;
 use crate::facts::produce::ProducerSettings;
+use crate::report::cell::{Cell, ColumnType, Keys, keys};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, count, optional_seconds, problem, status, text, to_total,
-    total, write_client_filter, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, count, data, optional_seconds, problem, status, text,
+    to_total, total, write_name,
 };
 use crate::report::selection::TappedPdu;
 use crate::schema;
@@ -22,7 +25,7 @@ use crate::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUE
 use crate::state::connection::{Connection, is_regular_api};
 use crate::util::name::{Name, RedactableText};
 use crate::util::pdu::{ConnectionId, Direction, PduId};
-use crate::util::time::{TimeDelta, Timestamp};
+use crate::util::time::TimeDelta;
 
 /// The number of batches of each producer that are decompressed for its compression ratio.
 const SAMPLED_BATCHES: u32 = 64;
@@ -149,14 +152,12 @@ impl ProducerProfile {
         }
     }
 
-    fn write_ratio(&self, out: &mut RedactableText) {
-        if self.compressed_bytes > 0 {
-            let _ = write!(
-                out.text,
-                "{:.1}:1",
-                self.uncompressed_bytes as f64 / self.compressed_bytes as f64
-            );
+    /// The size of the sampled records over their compressed size; `None` if none were compressed.
+    fn compression_ratio(&self) -> Option<f64> {
+        if self.compressed_bytes == 0 {
+            return None;
         }
+        Some(self.uncompressed_bytes as f64 / self.compressed_bytes as f64)
     }
 }
 
@@ -234,18 +235,25 @@ impl Row for ClientRow {
         text("Codec", |row, _, out| {
             row.write_producer(out, ProducerProfile::write_codec);
         }),
-        text("Compression ratio", |row, _, out| {
-            row.write_producer(out, ProducerProfile::write_ratio);
+        data("Compression ratio", ColumnType::Decimal, |row, _| {
+            let ratio = row.producer.as_ref().and_then(|producer| producer.compression_ratio());
+            ratio.map_or(Cell::Unknown, Cell::Float)
         }),
         total("Records/batch", |row, _| {
             let producer = row.producer.as_ref()?;
             to_total((producer.records + producer.batches / 2).checked_div(producer.batches)?)
         }),
-        text("API versions", |row, _, out| row.write_versions(out)),
-        text("Requests by API", ClientRow::write_requests),
+        data("API versions", ColumnType::List(format_versions), |row, _| {
+            row.apis.iter().map(ApiUsage::versions).collect()
+        }),
+        data(
+            "Requests by API",
+            ColumnType::List(format_requests),
+            ClientRow::requests,
+        ),
         problem(),
-        text("Filter", |row, analysis, out| {
-            write_client_filter(row.client, analysis, out);
+        data("Filter", ColumnType::Text, |row, context| {
+            context.client_filter(row.client).into()
         }),
     ];
 
@@ -360,21 +368,9 @@ impl ClientRow {
         });
     }
 
-    /// Writes `Metadata v12, Produce v9-11`, in the order of their first use.
-    fn write_versions(&self, out: &mut RedactableText) {
-        for (index, usage) in self.apis.iter().enumerate() {
-            let separator = if index > 0 { ", " } else { "" };
-            let _ = write!(out.text, "{separator}{} v{}", usage.api.name, usage.lowest_version);
-            if usage.highest_version > usage.lowest_version {
-                let _ = write!(out.text, "-{}", usage.highest_version);
-            }
-        }
-    }
-
-    /// Writes `Heartbeat 18 (7-58 s), Fetch 12 (4-10 s)`, the most frequent API first. The times show what a client has
-    /// stopped doing. ApiVersions and SASL are only listed if it has not got beyond them.
-    fn write_requests(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let seconds = |time: Timestamp| (time - analysis.state.coverage.start).as_secs_f64().round() as i64;
+    /// The requests of each API, the most frequent first. ApiVersions and SASL are only listed if the client has not got
+    /// beyond them.
+    fn requests(&self, context: &TableContext) -> Cell {
         let mut apis: Vec<&ApiUsage> = self
             .apis
             .iter()
@@ -383,18 +379,57 @@ impl ClientRow {
         if apis.is_empty() {
             apis.extend(&self.apis);
         }
-        apis.sort_by_key(|usage| std::cmp::Reverse(usage.requests));
-        for (index, usage) in apis.into_iter().enumerate() {
-            let separator = if index > 0 { ", " } else { "" };
-            let first = seconds(usage.period.first);
-            let last = seconds(usage.period.last);
-            let _ = write!(out.text, "{separator}{} {} ({first}", usage.api.name, usage.requests);
-            let _ = if last > first {
-                write!(out.text, "-{last} s)")
-            } else {
-                write!(out.text, " s)")
-            };
-        }
+        apis.sort_by_key(|usage| Reverse(usage.requests));
+        apis.into_iter().map(|usage| usage.requests(context)).collect()
+    }
+}
+
+impl ApiUsage {
+    fn name(&self) -> Cell {
+        RedactableText::from(self.api.name.to_owned()).into()
+    }
+
+    fn versions(&self) -> Cell {
+        static KEYS: LazyLock<Keys> = LazyLock::new(|| keys(&["api", "min_version", "max_version"]));
+        let lowest = Cell::Number(self.lowest_version.into());
+        let highest = Cell::Number(self.highest_version.into());
+        Cell::object(&KEYS, [self.name(), lowest, highest])
+    }
+
+    fn requests(&self, context: &TableContext) -> Cell {
+        static KEYS: LazyLock<Keys> = LazyLock::new(|| keys(&["api", "requests", "first", "last"]));
+        let first = context.time_cell(self.period.first);
+        let last = context.time_cell(self.period.last);
+        Cell::object(&KEYS, [self.name(), Cell::Number(self.requests.into()), first, last])
+    }
+}
+
+/// Returns `Metadata v12, Produce v9-11`.
+fn format_versions(apis: &[Cell]) -> String {
+    let format = |api: &Cell| {
+        let versions = format_range(api.member("min_version"), api.member("max_version"));
+        format!("{} v{versions}", api.member("api"))
+    };
+    apis.iter().map(format).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns `Heartbeat 18 (7-58 s), Fetch 12 (4-10 s)`. The times show what a client has stopped doing.
+fn format_requests(apis: &[Cell]) -> String {
+    let format = |api: &Cell| {
+        let period = format_range(api.member("first"), api.member("last"));
+        format!("{} {} ({period} s)", api.member("api"), api.member("requests"))
+    };
+    apis.iter().map(format).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns `7-58` in whole numbers, or `7` if both are the same.
+fn format_range(first: &Cell, last: &Cell) -> String {
+    let first = format!("{first:.0}");
+    let last = format!("{last:.0}");
+    if first == last {
+        first
+    } else {
+        format!("{first}-{last}")
     }
 }
 

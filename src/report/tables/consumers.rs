@@ -11,10 +11,11 @@ use crate::diagnosis::sentence::Argument;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchConfig;
+use crate::report::cell::ColumnType;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, observed, optional_seconds, optional_timestamp, status, text,
-    to_total, total, write_client, write_client_filter, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, data, observed, optional_seconds, optional_timestamp, status,
+    text, to_total, total, write_client, write_name,
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
@@ -129,8 +130,8 @@ impl Row for ConsumerRow {
         }),
         total("Min bytes", |row, _| to_total(row.fetches?.config()?.min_bytes)),
         optional_seconds("Max wait", |row| Some(row.fetches?.config()?.max_wait)),
-        text("Filter", |row, analysis, out| {
-            write_client_filter(row.client, analysis, out);
+        data("Filter", ColumnType::Text, |row, context| {
+            context.client_filter(row.client).into()
         }),
     ];
 

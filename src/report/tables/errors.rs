@@ -9,10 +9,11 @@ use crate::diagnosis::sentence::Argument;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::traffic::CountedError;
+use crate::report::cell::{Cell, ColumnType};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, count, status, text, timestamp, write_client,
-    write_client_filter, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, count, data, status, text, timestamp, write_client,
+    write_name,
 };
 use crate::report::selection::TappedPdu;
 use crate::schema;
@@ -98,7 +99,7 @@ impl Row for ErrorRow {
             write_name(Some(row.key.client.host), analysis, out);
         }),
         text("Message", |row, analysis, out| write_name(row.message, analysis, out)),
-        text("Filter", ErrorRow::write_filter),
+        data("Filter", ColumnType::Text, ErrorRow::filter),
     ];
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
@@ -119,18 +120,19 @@ impl ErrorRow {
     }
 
     /// Writes a display filter for the client's responses with this error, from any server and about any resource.
-    fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
+    fn filter(&self, context: &TableContext) -> Cell {
         // The fields of an Envelope response name the broker and the Envelope.
         let (client, api) = match self.key.forwarded_by {
             Some(broker) => (broker, ENVELOPE_REQUEST.key),
             None => (self.key.client, self.key.api),
         };
         let code = self.key.code;
-        write_client_filter(client, analysis, out);
-        if !out.text.is_empty() {
-            out.text.push_str(" and ");
+        let mut filter = context.client_filter(client);
+        if !filter.is_empty() {
+            filter.text.push_str(" and ");
         }
-        let _ = write!(out.text, "kraft.api_key == {api} and kraft.error == {code}");
+        let _ = write!(filter.text, "kraft.api_key == {api} and kraft.error == {code}");
+        filter.compact().into()
     }
 
     fn write_resource(&self, analysis: &Analysis, out: &mut RedactableText) {

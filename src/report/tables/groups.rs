@@ -1,6 +1,6 @@
 //! The groups table, with a row for each consumer group.
 
-use std::fmt::Write;
+use std::sync::LazyLock;
 
 use foldhash::HashMap;
 
@@ -9,14 +9,15 @@ use super::offsets::partitions_of;
 use super::rebalances::selected_rebalances;
 use super::table::Table;
 use crate::analysis::Analysis;
+use crate::report::cell::{Cell, ColumnType, Keys, PLAIN_LIST, abbreviate, keys};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, number, problem, status, text, total, write_filter,
-    write_list, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, data, number, problem, status, text, total, write_filter,
+    write_name,
 };
 use crate::report::selection::TappedPdu;
 use crate::state::group::{ConsumerGroup, GroupState};
-use crate::util::name::{Name, RedactableText};
+use crate::util::name::Name;
 
 /// A group.
 #[derive(Debug)]
@@ -52,13 +53,13 @@ impl Row for GroupRow {
             let members = group.live_members(analysis.state.now).count();
             Some(members.try_into().unwrap_or(i32::MAX))
         }),
-        text("Clients", GroupRow::write_clients),
+        data("Clients", PLAIN_LIST, GroupRow::clients),
         total("Rebalances", |row, _| row.rebalances),
         total("Lag", |row, analysis| {
             let partitions = partitions_of(row.group, row.group(analysis)?, analysis);
             sum_of(partitions.iter().map(|partition| partition.lag()?.try_into().ok()))
         }),
-        text("Lag by partition", GroupRow::write_lags),
+        data("Lag by partition", ColumnType::List(format_lags), GroupRow::lags),
         text("Filter", |row, analysis, out| {
             write_filter("kraft.group_id", row.group, analysis, out);
         }),
@@ -84,34 +85,50 @@ impl GroupRow {
         Some(group)
     }
 
-    fn write_clients(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let Some(group) = self.group(analysis) else {
-            return;
+    fn clients(&self, context: &TableContext) -> Cell {
+        let analysis = context.analysis;
+        let Some(group) = self.with_known_members(analysis) else {
+            return Cell::Unknown;
         };
         let members = group.live_members(analysis.state.now);
         let mut clients: Vec<Name> = members.filter_map(|member| member.client.id).collect();
         clients.sort_unstable();
         clients.dedup();
-        write_list(clients.into_iter(), out, |client, out| {
-            analysis.state.names.write(client, out);
-        });
+        clients.into_iter().map(|client| context.name_cell(client)).collect()
     }
 
-    /// Writes the lag of each partition, largest first.
-    fn write_lags(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let Some(group) = self.group(analysis) else {
-            return;
+    /// The lag of each partition in which it is known, largest first.
+    fn lags(&self, context: &TableContext) -> Cell {
+        static KEYS: LazyLock<Keys> = LazyLock::new(|| keys(&["topic", "partition", "lag"]));
+        let Some(group) = self.group(context.analysis) else {
+            return Cell::Unknown;
         };
-        let mut lags: Vec<_> = partitions_of(self.group, group, analysis)
+        let mut lags: Vec<_> = partitions_of(self.group, group, context.analysis)
             .iter()
             .filter_map(|row| Some((row.lag()?, row.target.topic, row.target.partition?)))
             .collect();
+        if lags.is_empty() {
+            return Cell::Unknown;
+        }
         lags.sort_by_key(|(lag, topic, partition)| (std::cmp::Reverse(*lag), *topic, *partition));
-        write_list(lags.into_iter(), out, |(lag, topic, partition), out| {
-            analysis.state.names.write(topic, out);
-            let _ = write!(out.text, "-{partition}: {lag}");
-        });
+        let to_cell = |(lag, topic, partition): (i64, Name, i32)| {
+            let partition = Cell::Number(partition.into());
+            Cell::object(&KEYS, [context.name_cell(topic), partition, Cell::Number(lag)])
+        };
+        lags.into_iter().map(to_cell).collect()
     }
+}
+
+/// Returns `orders-0: 64, orders-1: 3`.
+fn format_lags(lags: &[Cell]) -> String {
+    abbreviate(lags, |lag| {
+        format!(
+            "{}-{}: {}",
+            lag.member("topic"),
+            lag.member("partition"),
+            lag.member("lag")
+        )
+    })
 }
 
 /// The table `-z kraft,groups`.

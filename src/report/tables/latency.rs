@@ -159,6 +159,9 @@ impl Row for SlowRequestRow {
         seconds("Latency", |row| row.latency),
         optional_seconds("Queue time", |row| Some(row.queue_and_service?.0)),
         optional_seconds("Service time", |row| Some(row.queue_and_service?.1)),
+        text("Client address", |row, analysis, out| {
+            analysis.state.names.write(row.client.host, out);
+        }),
         text("Filter", |row, _, out| {
             let _ = write!(out.text, "frame.number == {0} or kraft.response_in == {0}", row.frame);
         }),

@@ -1,12 +1,13 @@
 //! The members table: the members that each group has at the end of the capture.
 
-use super::rebalances::write_partitions;
+use super::rebalances::{format_partitions, partitions_cell};
 use super::table::Table;
 use crate::analysis::Analysis;
+use crate::report::cell::{Cell, ColumnType, PLAIN_LIST};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, optional_seconds, status, text, timestamp, write_client,
-    write_client_filter, write_list, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, data, optional_seconds, status, text, timestamp,
+    write_client, write_name,
 };
 use crate::report::selection::TappedPdu;
 use crate::state::group::GroupMember;
@@ -38,17 +39,17 @@ impl Row for MemberRow {
         timestamp("Last", |row| row.member.last_request.time),
         optional_seconds("Session timeout", |row| row.member.timeouts.session),
         optional_seconds("Rebalance timeout", |row| row.member.timeouts.max_poll_interval),
-        text("Subscription", |row, analysis, out| {
-            let topics = row.member.subscription.iter().flat_map(|topics| topics.iter());
-            write_list(topics, out, |topic, out| write_name(Some(*topic), analysis, out));
-        }),
-        text("Assignment", |row, analysis, out| {
-            if let Some(partitions) = &row.member.partitions {
-                write_partitions(partitions, &analysis.state, out);
+        data("Subscription", PLAIN_LIST, |row, context| {
+            match &row.member.subscription {
+                Some(topics) => topics.iter().map(|topic| context.name_cell(*topic)).collect(),
+                None => Cell::Unknown,
             }
         }),
-        text("Filter", |row, analysis, out| {
-            write_client_filter(row.member.client, analysis, out);
+        data("Assignment", ColumnType::List(format_partitions), |row, context| {
+            partitions_cell(row.member.partitions.as_deref(), context)
+        }),
+        data("Filter", ColumnType::Text, |row, context| {
+            context.client_filter(row.member.client).into()
         }),
     ];
 

@@ -49,6 +49,9 @@ impl Row for OffsetRow {
                 write_client(owner, analysis, out);
             }
         }),
+        text("Client address", |row, analysis, out| {
+            write_name(row.owner.map(|owner| owner.host), analysis, out);
+        }),
         total("Committed", |row, _| row.committed),
         optional_timestamp("Last advance", |row| row.advanced_at),
         total("Position", |row, _| row.position),

@@ -9,10 +9,11 @@ use crate::analysis::Analysis;
 use crate::diagnosis::sentence::Argument;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
+use crate::report::cell::ColumnType;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, Row, TableContext, TableSection, observed, optional_seconds, optional_timestamp, status, text,
-    to_total, total, write_client, write_client_filter, write_name,
+    Column, CountedRows, Row, TableContext, TableSection, data, observed, optional_seconds, optional_timestamp, status,
+    text, to_total, total, write_client, write_name,
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::PRODUCE_REQUEST;
@@ -94,8 +95,8 @@ impl Row for ProducerRow {
         optional_seconds("Pause", |row| row.producer.times.pause.mean()),
         optional_timestamp("First", |row| Some(row.sent.period?.first)),
         optional_timestamp("Last", |row| Some(row.sent.period?.last)),
-        text("Filter", |row, analysis, out| {
-            write_client_filter(row.client, analysis, out);
+        data("Filter", ColumnType::Text, |row, context| {
+            context.client_filter(row.client).into()
         }),
     ];
 

@@ -11,7 +11,7 @@ use crate::analysis::Analysis;
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, number, problem, status, text, timestamp, total,
-    write_cluster, write_server_filter, write_time_and_frame,
+    write_cluster, write_server_filter,
 };
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{
@@ -102,12 +102,8 @@ impl Row for NodeRow {
         text("Filter", NodeRow::write_filter),
         count("Votes requested", |row| row.votes.requested),
         count("Votes granted", |row| row.votes.granted),
-        text("Pre-votes", |row, _, out| {
-            let VoteCounts { requested, granted } = row.pre_votes;
-            if requested > 0 {
-                let _ = write!(out.text, "{granted} of {requested}");
-            }
-        }),
+        count("Pre-votes requested", |row| row.pre_votes.requested),
+        count("Pre-votes granted", |row| row.pre_votes.granted),
         text("Cluster", |row, analysis, out| write_cluster_of(row.id, analysis, out)),
     ];
 
@@ -212,12 +208,9 @@ impl Row for LeaderRow {
     const TITLE: &'static str = "Leaders by epoch";
     const COLUMNS: &'static [Column<LeaderRow>] = &[
         number("Node", |row, _| Some(row.node)),
-        text("State", |row, analysis, out| {
-            out.text.push_str(QuorumRole::Leader.name());
-            out.text.push_str(", first seen at ");
-            write_time_and_frame(row.at, analysis, out);
-        }),
+        text("State", |_, _, out| out.text.push_str(QuorumRole::Leader.name())),
         number("Epoch", |row, _| Some(row.epoch)),
+        timestamp("First seen", |row| row.at.time),
         timestamp("Last seen", |row| row.last_seen),
         text("Filter", |row, _, out| {
             let _ = write!(out.text, "frame.number == {}", row.at.frame);

@@ -1,13 +1,15 @@
 //! The rebalances table, with a row for each rebalance of a group.
 
 use std::fmt::Write;
+use std::sync::LazyLock;
 
 use super::table::Table;
 use crate::analysis::Analysis;
 use crate::facts::errors::TopicPartition;
 use crate::facts::group::CLASSIC_PROTOCOL;
+use crate::report::cell::{Cell, ColumnType, Keys, keys};
 use crate::report::rows::{
-    Column, MAX_ROWS, Row, TableContext, TableSection, optional_seconds, text, timestamp, total, write_filter,
+    Column, MAX_ROWS, Row, TableContext, TableSection, data, optional_seconds, text, timestamp, total, write_filter,
 };
 use crate::report::selection::TappedPdu;
 use crate::state::State;
@@ -15,8 +17,11 @@ use crate::state::group::rebalance::{Assignee, MemberLabel, Rebalance, Rebalance
 use crate::util::name::{Name, RedactableText};
 use crate::util::time::{TimeDelta, Timestamp};
 
-/// The length of an assignment, in bytes, after which the rest is left out.
+/// The length in bytes after which the text of an assignment leaves out the rest.
 const MAX_LENGTH: usize = 1_000;
+
+/// The name of a member whose client id is unknown.
+const UNKNOWN_MEMBER: &str = "another member";
 
 /// One rebalance.
 #[derive(Debug)]
@@ -38,7 +43,11 @@ impl Row for RebalanceRow {
         timestamp("Start", |row| row.start),
         optional_seconds("Duration", |row| row.duration),
         text("Trigger", RebalanceRow::write_trigger),
-        text("Assignment", RebalanceRow::write_assignment),
+        data(
+            "Assignment",
+            ColumnType::List(format_assignment),
+            RebalanceRow::assignment,
+        ),
         text("Filter", |row, analysis, out| {
             write_filter("kraft.group_id", row.group, analysis, out);
         }),
@@ -86,29 +95,29 @@ impl RebalanceRow {
         });
     }
 
-    /// Writes the partitions of each member: `ann: orders-0,1 payments-0; bob: none`.
-    fn write_assignment(&self, analysis: &Analysis, out: &mut RedactableText) {
-        for (index, assignee) in self.assignees.iter().enumerate() {
-            if index > 0 {
-                out.text.push_str("; ");
-            }
-            if out.text.len() > MAX_LENGTH {
-                let _ = write!(out.text, "and {} more", self.assignees.len() - index);
-                return;
-            }
-            self.write_member(assignee.member, &analysis.state, out);
-            if let Some(partitions) = &assignee.partitions {
-                out.text.push_str(": ");
-                write_partitions(partitions, &analysis.state, out);
-            }
+    /// The partitions of each member that is known to have finished the rebalance.
+    fn assignment(&self, context: &TableContext) -> Cell {
+        static KEYS: LazyLock<Keys> = LazyLock::new(|| keys(&["client", "client_address", "assignment"]));
+        if self.assignees.is_empty() {
+            return Cell::Unknown;
         }
+        let to_cell = |assignee: &Assignee| {
+            let client = name_of(assignee.member).map_or(Cell::Unknown, |name| context.name_cell(name));
+            let address = match assignee.member {
+                MemberLabel::Client(client) => context.name_cell(client.host),
+                MemberLabel::Listed(_) => Cell::Unknown,
+            };
+            let partitions = partitions_cell(assignee.partitions.as_deref(), context);
+            Cell::object(&KEYS, [client, address, partitions])
+        };
+        self.assignees.iter().map(to_cell).collect()
     }
 
     /// Writes the client id of a member, and also its host if a member on another host has the same id.
     fn write_member(&self, member: MemberLabel, state: &State, out: &mut RedactableText) {
         match name_of(member) {
             Some(name) => state.names.write(name, out),
-            None => out.text.push_str("another member"),
+            None => out.text.push_str(UNKNOWN_MEMBER),
         }
         let MemberLabel::Client(client) = member else { return };
         let is_namesake = |other: &Assignee| match other.member {
@@ -146,11 +155,42 @@ fn is_awaiting_members(rebalance: &Rebalance, state: &State) -> bool {
     })
 }
 
-/// Writes sorted partitions: `orders-0..3,7 payments-0,1`, or `none`.
-pub(super) fn write_partitions(partitions: &[TopicPartition], state: &State, out: &mut RedactableText) {
-    if partitions.is_empty() {
-        out.text.push_str("none");
+/// Returns `ann: orders-0,1 payments-0; bob: none`. Members with the same client id are shown with their addresses.
+fn format_assignment(members: &[Cell]) -> String {
+    let mut text = String::new();
+    for (index, member) in members.iter().enumerate() {
+        if index > 0 {
+            text.push_str("; ");
+        }
+        if text.len() > MAX_LENGTH {
+            let _ = write!(text, "and {} more", members.len() - index);
+            break;
+        }
+        let client = member.member("client");
+        let address = member.member("client_address");
+        let is_namesake = |other: &Cell| {
+            let other_address = other.member("client_address");
+            other.member("client") == client && other_address != address && *other_address != Cell::Unknown
+        };
+        let _ = match (client, address) {
+            (Cell::Unknown, _) => write!(text, "{UNKNOWN_MEMBER}"),
+            (_, Cell::Text(address)) if members.iter().any(is_namesake) => write!(text, "{client} ({address})"),
+            _ => write!(text, "{client}"),
+        };
+        if let Cell::List(topics) = member.member("assignment") {
+            let _ = write!(text, ": {}", format_partitions(topics));
+        }
     }
+    text
+}
+
+/// Sorted partitions as a list of topics, each with its partition indexes. It is unknown if they were not captured.
+pub(super) fn partitions_cell(partitions: Option<&[TopicPartition]>, context: &TableContext) -> Cell {
+    static KEYS: LazyLock<Keys> = LazyLock::new(|| keys(&["topic", "partitions"]));
+    let Some(partitions) = partitions else {
+        return Cell::Unknown;
+    };
+    let state = &context.analysis.state;
     let mut topics = Vec::new();
     for of_topic in partitions.chunk_by(|one, other| one.topic == other.topic) {
         let topic = state.inferred_topics.latest_name(of_topic[0], &state.names).topic;
@@ -158,26 +198,41 @@ pub(super) fn write_partitions(partitions: &[TopicPartition], state: &State, out
     }
     topics.sort_by_cached_key(|(topic, _)| state.names.bytes(*topic));
 
-    for (index, (topic, of_topic)) in topics.into_iter().enumerate() {
-        if index > 0 {
-            out.text.push(' ');
-        }
-        state.names.write(topic, out);
-        let indexes: Vec<i32> = of_topic.iter().filter_map(|target| target.partition).collect();
+    let to_cell = |(topic, of_topic): (Name, &[TopicPartition])| {
+        let indexes = of_topic.iter().filter_map(|target| target.partition);
+        let indexes = indexes.map(|index| Cell::Number(index.into())).collect();
+        Cell::object(&KEYS, [context.name_cell(topic), indexes])
+    };
+    topics.into_iter().map(to_cell).collect()
+}
+
+/// Formats the items of a [`partitions_cell`]: `orders-0..3,7 payments-0,1`, or `none`.
+pub(super) fn format_partitions(topics: &[Cell]) -> String {
+    if topics.is_empty() {
+        return "none".to_owned();
+    }
+    let are_consecutive = |one: &Cell, next: &Cell| match (one, next) {
+        (Cell::Number(one), Cell::Number(next)) => one.checked_add(1) == Some(*next),
+        _ => false,
+    };
+    let mut text = String::new();
+    for (index, topic) in topics.iter().enumerate() {
+        let space = if index > 0 { " " } else { "" };
+        let _ = write!(text, "{space}{}", topic.member("topic"));
         let mut separator = '-';
-        for run in indexes.chunk_by(|one, next| one.checked_add(1) == Some(*next)) {
-            if out.text.len() > MAX_LENGTH {
-                out.text.push_str(" ...");
-                return;
+        for run in topic.member("partitions").items().chunk_by(are_consecutive) {
+            if text.len() > MAX_LENGTH {
+                return text + " ...";
             }
             let _ = match run {
-                [first, second] => write!(out.text, "{separator}{first},{second}"),
-                [first, .., last] => write!(out.text, "{separator}{first}..{last}"),
-                _ => write!(out.text, "{separator}{}", run[0]),
+                [first, second] => write!(text, "{separator}{first},{second}"),
+                [first, .., last] => write!(text, "{separator}{first}..{last}"),
+                _ => write!(text, "{separator}{}", run[0]),
             };
             separator = ',';
         }
     }
+    text
 }
 
 /// The rebalances whose first or last message has passed the filter, from the past ones and those `under_way`.

@@ -2,18 +2,20 @@
 
 use std::fmt::Write;
 
-use smallvec::SmallVec;
+use foldhash::HashSet;
 
 use super::counters::{Durations, latest_name};
 use super::table::Table;
 use crate::analysis::Analysis;
+use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::facts::metadata::TopicLayout;
 use crate::facts::traffic::{TopicTraffic, TopicUse};
+use crate::report::cell::{Cell, ColumnType, PLAIN_LIST};
 use crate::report::row_entries::RowOwner;
 use crate::report::rows::{
-    Column, CountedRows, DisplayDuration, Row, TableContext, TableSection, count, observed, optional_timestamp,
-    problem, status, text, total, write_filter, write_list,
+    Column, CountedRows, Row, TableContext, TableSection, count, data, observed, optional_seconds, optional_timestamp,
+    problem, status, text, total, write_filter,
 };
 use crate::report::selection::TappedPdu;
 use crate::util::bounded::BoundedMap;
@@ -22,15 +24,17 @@ use crate::util::pdu::FrameRef;
 use crate::util::text::rfc4122;
 use crate::util::time::Timestamp;
 
-/// The maximum number of clients that are kept for each topic.
-const MAX_CLIENTS: usize = 6;
+/// The maximum number of producers and consumers that all topics together list.
+const MAX_LISTED_CLIENTS: usize = 100_000;
 /// The maximum number of batches that wait for a consumer. Many are never consumed during the capture.
 const MAX_UNCONSUMED_BATCHES: usize = 100_000;
 
 /// The producers or the consumers of a topic, and their traffic.
 #[derive(Debug, Default)]
 struct TopicThroughput {
-    clients: SmallVec<[Name; MAX_CLIENTS]>,
+    clients: HashSet<Name>,
+    /// Whether a client has not fitted into the list.
+    lacks_clients: bool,
     records: i64,
     bytes: i64,
     /// The first message.
@@ -40,14 +44,11 @@ struct TopicThroughput {
 }
 
 impl TopicThroughput {
-    fn add(&mut self, traffic: &TopicTraffic, records: i64, client: Option<Name>, at: FrameRef) {
+    fn add(&mut self, traffic: &TopicTraffic, records: i64, at: FrameRef) {
         self.first.get_or_insert(at);
         self.last = Some(at);
         self.records += records;
         self.bytes += i64::from(traffic.bytes);
-        if let Some(client) = client {
-            self.add_client(client);
-        }
     }
 
     fn merge_earlier(&mut self, earlier: TopicThroughput) {
@@ -55,34 +56,43 @@ impl TopicThroughput {
         self.last = self.last.or(earlier.last);
         self.records += earlier.records;
         self.bytes += earlier.bytes;
-        for client in earlier.clients {
-            self.add_client(client);
-        }
+        self.clients.extend(earlier.clients);
+        self.lacks_clients |= earlier.lacks_clients;
     }
 
-    fn add_client(&mut self, client: Name) {
-        if !self.clients.contains(&client) && self.clients.len() < MAX_CLIENTS {
-            self.clients.push(client);
-        }
-    }
-
-    /// Writes `80.0 records, 6.3 kB`. Less than a second of traffic has no rate.
-    fn write_rate(&self, out: &mut RedactableText) {
-        let (Some(first), Some(last)) = (self.first, self.last) else {
+    /// Lists a client, if it has an id. `listed` counts the clients of all topics.
+    fn add_client(&mut self, client: ClientKey, listed: &mut usize) {
+        let Some(id) = client.id.filter(|id| !self.clients.contains(id)) else {
             return;
         };
-        let seconds = (last.time - first.time).as_secs_f64();
-        if seconds >= 1.0 && self.bytes > 0 {
-            let records = self.records as f64 / seconds;
-            let bytes = self.bytes as f64 / seconds;
-            let _ = write!(out.text, "{records:.1} records, {:.1} kB", bytes / 1e3);
+        if *listed == MAX_LISTED_CLIENTS {
+            self.lacks_clients = true;
+            return;
         }
+        self.clients.insert(id);
+        *listed += 1;
     }
 
-    fn write_clients(&self, analysis: &Analysis, out: &mut RedactableText) {
-        write_list(self.clients.iter(), out, |client, out| {
-            analysis.state.names.write(*client, out);
-        });
+    /// An amount per second. Less than a second of traffic has no rate.
+    fn rate(&self, amount: i64) -> Cell {
+        let (Some(first), Some(last)) = (self.first, self.last) else {
+            return Cell::Unknown;
+        };
+        let seconds = (last.time - first.time).as_secs_f64();
+        if seconds < 1.0 || self.bytes == 0 {
+            return Cell::Unknown;
+        }
+        Cell::Float(amount as f64 / seconds)
+    }
+
+    /// The client ids, in the order in which they have appeared in the capture.
+    fn clients(&self, context: &TableContext) -> Cell {
+        if self.lacks_clients {
+            return Cell::Unknown;
+        }
+        let mut clients = Vec::from_iter(&self.clients);
+        clients.sort_unstable();
+        clients.into_iter().map(|client| context.name_cell(*client)).collect()
     }
 }
 
@@ -107,30 +117,34 @@ impl Row for TopicRow {
     const COLUMNS: &'static [Column<TopicRow>] = &[
         text("Topic", |row, analysis, out| analysis.state.names.write(row.topic, out)),
         status(),
-        text("Producers", |row, analysis, out| {
-            row.produced.write_clients(analysis, out);
-        }),
+        data("Producers", PLAIN_LIST, |row, context| row.produced.clients(context)),
         observed("Records produced", |row| Some(row.produced.records)),
         observed("Bytes produced", |row| Some(row.produced.bytes)),
-        text("Consumers", |row, analysis, out| {
-            row.consumed.write_clients(analysis, out);
-        }),
+        data("Consumers", PLAIN_LIST, |row, context| row.consumed.clients(context)),
         observed("Records consumed", |row| Some(row.consumed.records)),
         observed("Bytes consumed", |row| Some(row.consumed.bytes)),
         count("Errors", |row| row.errors),
-        text("Produced/s", |row, _, out| row.produced.write_rate(out)),
-        text("Consumed/s", |row, _, out| row.consumed.write_rate(out)),
-        text("End-to-end latency", |row, _, out| {
-            if let (Some(mean), Some(max)) = (row.latency.mean(), row.latency.max) {
-                let [mean, max] = [mean, max].map(|latency| DisplayDuration(latency.as_secs_f64()));
-                let _ = write!(out.text, "mean {mean}, max {max}");
-            }
+        data("Produced/s", ColumnType::Decimal, |row, _| {
+            row.produced.rate(row.produced.records)
         }),
+        data("Bytes produced/s", ColumnType::Decimal, |row, _| {
+            row.produced.rate(row.produced.bytes)
+        }),
+        data("Consumed/s", ColumnType::Decimal, |row, _| {
+            row.consumed.rate(row.consumed.records)
+        }),
+        data("Bytes consumed/s", ColumnType::Decimal, |row, _| {
+            row.consumed.rate(row.consumed.bytes)
+        }),
+        optional_seconds("End-to-end latency", |row| row.latency.mean()),
+        optional_seconds("Max end-to-end latency", |row| row.latency.max),
         total("Partitions", |row, _| Some(row.layout()?.partitions.into())),
         total("Replicas", |row, _| Some(row.layout()?.replicas.into())),
-        text("Leaders", |row, _, out| {
-            let leaders = row.layout().into_iter().flat_map(|layout| &layout.leaders);
-            write_list(leaders, out, |leader, out| _ = write!(out.text, "{leader}"));
+        data("Leaders", PLAIN_LIST, |row, _| {
+            let Some(leaders) = row.layout().and_then(|layout| layout.leaders.as_ref()) else {
+                return Cell::Unknown;
+            };
+            leaders.iter().map(|id| Cell::Number((*id).into())).collect()
         }),
         total("Under-replicated", |row, _| Some(row.layout()?.under_replicated.into())),
         total("Offline", |row, _| Some(row.layout()?.offline.into())),
@@ -187,6 +201,8 @@ pub(crate) struct TopicTable {
     topics: CountedRows<Name, TopicRow>,
     /// When each batch that has not been consumed yet was produced, by topic and checksum.
     unconsumed: BoundedMap<(Name, u32), Timestamp, MAX_UNCONSUMED_BATCHES>,
+    /// The number of clients that the rows list.
+    listed_clients: usize,
 }
 
 impl Table for TopicTable {
@@ -219,14 +235,15 @@ impl Table for TopicTable {
             match traffic.usage {
                 TopicUse::Produce => {
                     let records = traffic.produced_delta();
-                    row.produced.add(traffic, records, pdu.client.id, pdu.frame_ref);
+                    row.produced.add(traffic, records, pdu.frame_ref);
+                    row.produced.add_client(pdu.client, &mut self.listed_clients);
                     for checksum in &traffic.batch_checksums {
                         self.unconsumed.get_or_insert_with((topic, *checksum), || now);
                     }
                 }
                 TopicUse::Consume => {
-                    row.consumed
-                        .add(traffic, traffic.records.into(), pdu.client.id, pdu.frame_ref);
+                    row.consumed.add(traffic, traffic.records.into(), pdu.frame_ref);
+                    row.consumed.add_client(pdu.client, &mut self.listed_clients);
                     for checksum in &traffic.batch_checksums {
                         if let Some(produced_at) = self.unconsumed.remove(&(topic, *checksum)) {
                             row.latency.add(now - produced_at);
@@ -289,8 +306,8 @@ impl TopicTable {
                 .last
                 .is_some_and(|last| context.selection.contains(last.response.pdu));
             let row = self.topics.get_mut(&latest_name(target, context.analysis).topic);
-            if let (true, Some(row), Some(id)) = (is_selected, row, client.id) {
-                row.consumed.add_client(id);
+            if let (true, Some(row)) = (is_selected, row) {
+                row.consumed.add_client(client, &mut self.listed_clients);
             }
         }
     }

@@ -5,8 +5,8 @@ use textwrap::{Options, WordSeparator, WordSplitter};
 
 use super::lines::{BOLD, FAINT, Lines, NORMAL, TextStyle, sanitize, width_of};
 use crate::diagnosis::component::Status;
+use crate::report::cell::{Cell, Cells, ColumnType};
 use crate::report::overview::{OverviewSection, ShownColumn, status_of};
-use crate::report::rows::{Cell, Cells, ColumnType};
 
 /// The width of the overview in a pipe, and its maximum width on a terminal.
 pub(super) const OVERVIEW_WIDTH: usize = 120;
@@ -66,8 +66,8 @@ fn style_of(status: Status) -> TextStyle {
 impl FittedColumn {
     fn new(column: &ShownColumn, rows: &[&Cells]) -> FittedColumn {
         let cell_text = |row: &&Cells| match (column.column_type, row.get(&column.key)) {
-            (_, None | Some(Cell::Unknown)) if column.column_type != ColumnType::Text => "-".to_owned(),
-            (ColumnType::Time, Some(Cell::Seconds(seconds))) => format!("{seconds:.1} s"),
+            (_, None | Some(Cell::Unknown)) if !column.column_type.is_text() => "-".to_owned(),
+            (ColumnType::Time, Some(Cell::Float(seconds))) => format!("{seconds:.1} s"),
             (column_type, cell) => sanitize(&column_type.format(cell.unwrap_or(&Cell::Unknown))),
         };
         let cells: Vec<String> = rows.iter().map(cell_text).collect();
@@ -76,7 +76,7 @@ impl FittedColumn {
         FittedColumn {
             word_width: words.map(width_of).max().unwrap_or(0).min(MAX_WORD_WIDTH),
             name: column.name,
-            is_text: column.column_type == ColumnType::Text,
+            is_text: column.column_type.is_text(),
             width: widest.max(column.name.len()),
             cells,
         }

@@ -4,7 +4,8 @@ use std::io;
 
 use super::lines::{BOLD, Lines, NORMAL, Style, sanitize, width_of};
 use super::report::add_not_read;
-use crate::report::rows::{Cells, ColumnType, PROBLEM_COLUMN, TableSection, omitted_rows_text};
+use crate::report::cell::Cells;
+use crate::report::rows::{PROBLEM_COLUMN, TableSection, omitted_rows_text};
 use crate::report::tables::{TABLES, layouts};
 use crate::report::{EVENTS_TABLE, Report};
 
@@ -123,7 +124,7 @@ fn columns(layout: &TableSection, rows: &[Cells]) -> Vec<TextColumn> {
         let widest_cell = cells.iter().map(|cell| width_of(cell)).max().unwrap_or(0);
         columns.push(TextColumn {
             name,
-            is_text: column_type == ColumnType::Text,
+            is_text: column_type.is_text(),
             width: widest_cell.min(MAX_COLUMN_WIDTH).max(name.len()),
             cells,
         });

@@ -2,6 +2,7 @@
 
 pub(super) mod update_client;
 
+use foldhash::HashSet;
 use smallvec::SmallVec;
 
 use crate::facts::client::ClientKey;
@@ -325,6 +326,13 @@ impl Clients {
     /// The group membership of a client, or `None` if it has not sent a request to a group.
     pub(crate) fn membership_mut(&mut self, client: ClientKey) -> Option<&mut Membership> {
         self.all.get_mut(&client)?.membership.as_mut()
+    }
+
+    /// The client ids that several hosts use.
+    pub(crate) fn shared_ids(&self) -> HashSet<Name> {
+        let mut seen = HashSet::default();
+        let ids = self.all.iter().filter_map(|(client, _)| client.id);
+        ids.filter(|id| !seen.insert(*id)).collect()
     }
 
     /// The number of entries that were evicted.

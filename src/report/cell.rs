@@ -1,0 +1,272 @@
+//! The values in tables. A cell holds data, which JSON prints as it is; the type of its column turns it into text.
+
+use std::fmt::{self, Display};
+use std::ops::Index;
+use std::sync::Arc;
+
+use hashlink::LinkedHashMap;
+use serde::ser::{Serialize, Serializer};
+
+use crate::schema::error_codes::ERROR_CODES;
+use crate::util::name::{Name, NameTable, RedactableText};
+
+/// The type of a column.
+#[derive(Clone, Copy, Debug)]
+pub enum ColumnType {
+    /// Text.
+    Text,
+    /// An id, a count or an offset.
+    Integer,
+    /// A rate or a ratio, which is shown with one decimal.
+    Decimal,
+    /// A point in time, in seconds since the first frame, like Wireshark's *Time* column.
+    Time,
+    /// A duration. Its cells hold seconds, and are shown in milliseconds if they are short.
+    Duration,
+    /// A list, with the function that turns its items into text.
+    List(fn(&[Cell]) -> String),
+}
+
+impl ColumnType {
+    /// Whether the cells are shown as words, as opposed to numbers.
+    pub(crate) const fn is_text(self) -> bool {
+        matches!(self, ColumnType::Text | ColumnType::List(_))
+    }
+
+    /// Formats a cell of a column of this type.
+    pub fn format(self, cell: &Cell) -> String {
+        match (self, cell) {
+            (ColumnType::Decimal, Cell::Float(number)) => format!("{number:.1}"),
+            (ColumnType::Time, Cell::Float(seconds)) => format!("{seconds:.3} s"),
+            (ColumnType::Duration, Cell::Float(seconds)) => format_duration(*seconds),
+            (ColumnType::List(format), Cell::List(items)) => format(items),
+            _ => cell.to_string(),
+        }
+    }
+}
+
+/// Formats a duration in a unit that suits its length: `0.42 ms`, `49 ms`, `19.065 s`.
+fn format_duration(seconds: f64) -> String {
+    let millis = seconds * 1e3;
+    match millis.abs() {
+        0.0 => "0 ms".to_owned(),
+        ..9.995 => format!("{millis:.2} ms"),
+        ..999.5 => format!("{millis:.0} ms"),
+        _ => format!("{seconds:.3} s"),
+    }
+}
+
+/// Joins the first five items of a list, and counts the others: `a, b, c, d, e and 3 more`.
+pub(super) fn abbreviate(items: &[Cell], format: fn(&Cell) -> String) -> String {
+    const MAX_LISTED: usize = 5;
+    let listed: Vec<String> = items.iter().take(MAX_LISTED).map(format).collect();
+    match items.len() - listed.len() {
+        0 => listed.join(", "),
+        more => format!("{} and {more} more", listed.join(", ")),
+    }
+}
+
+/// The type of a column with a list of names or numbers.
+pub(super) const PLAIN_LIST: ColumnType = ColumnType::List(|items| abbreviate(items, Cell::to_string));
+
+/// A table cell, or a named value of an entry. A cell can be compared with a number or a string.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[serde(untagged)]
+pub enum Cell {
+    /// The value is unknown. This is `null` in JSON.
+    Unknown,
+    /// A non-empty string.
+    Text(Box<RedactableText>),
+    /// An integer.
+    Number(i64),
+    /// A rate, a ratio, or a time or duration in seconds.
+    Float(f64),
+    /// A complete list.
+    List(Box<[Cell]>),
+    /// An item of a list that has several values.
+    Object(Box<Cells>),
+}
+
+impl Cell {
+    /// A name from the wire, which is masked on request.
+    pub(super) fn of_name(name: Name, names: &NameTable) -> Cell {
+        let mut text = RedactableText::default();
+        names.write(name, &mut text);
+        text.compact().into()
+    }
+
+    /// An object with a value for each key.
+    pub(super) fn object<const N: usize>(keys: &Keys, values: [Cell; N]) -> Cell {
+        debug_assert_eq!(keys.len(), N);
+        Cell::Object(Box::new(Cells::new(keys, values.into())))
+    }
+
+    /// The items of a list. Any other cell has none.
+    pub fn items(&self) -> &[Cell] {
+        match self {
+            Cell::List(items) => items,
+            _ => &[],
+        }
+    }
+
+    /// The value of an object with this key. It is unknown if there is none, as in a report that somebody has edited.
+    pub(super) fn member(&self, key: &str) -> &Cell {
+        match self {
+            Cell::Object(cells) => cells.get(key).unwrap_or(&Cell::Unknown),
+            _ => &Cell::Unknown,
+        }
+    }
+
+    /// The number of cells inside this one, at any depth.
+    pub(super) fn nested_cells(&self) -> usize {
+        let inner = match self {
+            Cell::Object(object) => &object.cells,
+            _ => self.items(),
+        };
+        inner.iter().map(|cell| 1 + cell.nested_cells()).sum()
+    }
+}
+
+impl From<RedactableText> for Cell {
+    fn from(text: RedactableText) -> Cell {
+        if text.text.is_empty() {
+            Cell::Unknown
+        } else {
+            Cell::Text(Box::new(text))
+        }
+    }
+}
+
+impl FromIterator<Cell> for Cell {
+    fn from_iter<I: IntoIterator<Item = Cell>>(items: I) -> Cell {
+        Cell::List(items.into_iter().collect())
+    }
+}
+
+impl Index<&str> for Cell {
+    type Output = Cell;
+
+    /// Panics unless the cell is an object with this key.
+    #[track_caller]
+    fn index(&self, key: &str) -> &Cell {
+        match self {
+            Cell::Object(cells) => &cells[key],
+            _ => panic!("{self:?} is no object, so it has no key {key}"),
+        }
+    }
+}
+
+impl PartialEq<i64> for Cell {
+    fn eq(&self, other: &i64) -> bool {
+        *self == Cell::Number(*other)
+    }
+}
+
+impl PartialEq<&str> for Cell {
+    /// Panics if the cell is a list, or if it is the name of an error, and `other` looks like one but is none.
+    /// Otherwise, a test with a misspelled error could never fail.
+    #[track_caller]
+    fn eq(&self, other: &&str) -> bool {
+        assert!(
+            !matches!(self, Cell::List(_)),
+            "The list {self} is compared with {other:?}. Compare its items()"
+        );
+        let Cell::Text(text) = self else { return false };
+        let is_error = |name: &str| ERROR_CODES.iter().any(|error| error.name == name);
+        let is_upper_case = !other.is_empty() && other.chars().all(|c| c.is_ascii_uppercase() || c == '_');
+        let is_misspelled = is_upper_case && is_error(text) && !is_error(other);
+        assert!(
+            !is_misspelled,
+            "{text} is compared with {other:?}, which is no error of Kafka"
+        );
+        **text == *other
+    }
+}
+
+impl Display for Cell {
+    /// An unknown value is displayed as an empty string, and a list or an object as JSON.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Cell::Unknown => Ok(()),
+            Cell::Text(text) => f.write_str(text),
+            Cell::Number(number) => Display::fmt(number, f),
+            Cell::Float(number) => Display::fmt(number, f),
+            Cell::List(_) | Cell::Object(_) => f.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?),
+        }
+    }
+}
+
+/// The keys of [`Cells`], which all rows of a table or all items of a column share.
+pub(super) type Keys = Arc<[String]>;
+
+/// Creates the keys for the items of a column.
+pub(super) fn keys(names: &[&str]) -> Keys {
+    names.iter().map(|name| (*name).to_owned()).collect()
+}
+
+/// A row of a table, or the named values of an entry. The cells have the same keys as in JSON: `row["records_produced"]
+/// == 67`.
+#[derive(Clone, Debug, PartialEq, serde::Deserialize)]
+#[serde(from = "LinkedHashMap<String, Cell>")]
+pub struct Cells {
+    keys: Keys,
+    cells: Vec<Cell>,
+}
+
+impl Cells {
+    /// Pairs each key with the cell at its position.
+    pub(super) fn new(keys: &Keys, cells: Vec<Cell>) -> Cells {
+        Cells {
+            keys: Arc::clone(keys),
+            cells,
+        }
+    }
+
+    /// The cell with this key, if there is one.
+    pub fn get(&self, key: &str) -> Option<&Cell> {
+        self.iter().find(|(cell_key, _)| *cell_key == key).map(|(_, cell)| cell)
+    }
+
+    /// The keys and cells, from left to right.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &Cell)> {
+        self.keys.iter().map(String::as_str).zip(&self.cells)
+    }
+
+    /// The keys and mutable cells, from left to right.
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&str, &mut Cell)> {
+        self.keys.iter().map(String::as_str).zip(&mut self.cells)
+    }
+}
+
+impl Index<&str> for Cells {
+    type Output = Cell;
+
+    /// Panics if there is no such key.
+    fn index(&self, key: &str) -> &Cell {
+        self.get(key)
+            .unwrap_or_else(|| panic!("There is no key {key}, only {}", self.keys.join(", ")))
+    }
+}
+
+impl From<LinkedHashMap<String, Cell>> for Cells {
+    fn from(object: LinkedHashMap<String, Cell>) -> Cells {
+        object.into_iter().collect()
+    }
+}
+
+impl FromIterator<(String, Cell)> for Cells {
+    fn from_iter<I: IntoIterator<Item = (String, Cell)>>(entries: I) -> Cells {
+        let (keys, mut cells): (Vec<String>, Vec<Cell>) = entries.into_iter().unzip();
+        cells.shrink_to_fit();
+        Cells {
+            keys: keys.into(),
+            cells,
+        }
+    }
+}
+
+impl Serialize for Cells {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.iter())
+    }
+}
