@@ -28,7 +28,6 @@ use crate::checks;
 use crate::checks::endpoint::unanswered::outstanding_request;
 use crate::checks::protocol::batches::BatchChecker;
 use crate::diagnosis::engine::Engine;
-use crate::diagnosis::episode::Episode;
 use crate::diagnosis::log::{ExpertItem, Site};
 use crate::diagnosis::problems::JudgedCapture;
 use crate::diagnosis::rule::Evidence;
@@ -177,9 +176,9 @@ impl Analysis {
         needed
     }
 
-    /// Judges the selected episodes as if the capture ended now.
-    pub(crate) fn judge(&self, is_selected: impl Fn(&Episode) -> bool) -> JudgedCapture<'_> {
-        JudgedCapture::new(checks::at_end(&self.engine, &self.state), &self.state, is_selected)
+    /// Judges the episodes as if the capture ended now.
+    pub(crate) fn judge(&self) -> JudgedCapture<'_> {
+        JudgedCapture::new(checks::at_end(&self.engine, &self.state), &self.state)
     }
 
     /// Writes the text of a finding.

@@ -87,7 +87,28 @@ impl<'a> Diagnosis<'a> {
                 .notes
                 .sort_by_key(|group| Reverse(group.main().episode.attempts));
         }
+        for section in diagnosis.sections_mut() {
+            for (number, group) in (1..).zip(section) {
+                group.number = Some(number);
+            }
+        }
         diagnosis
+    }
+
+    /// Keeps the entries of which a problem is wanted, even if that is only a related one. They keep their numbers.
+    pub(crate) fn retain(&mut self, is_wanted: impl Fn(&Diagnosed) -> bool) {
+        for section in self.sections_mut() {
+            section.retain(|group| group.all_members().any(&is_wanted));
+        }
+    }
+
+    fn sections_mut(&mut self) -> [&mut Vec<EntryGroup<'a>>; 4] {
+        [
+            &mut self.problems,
+            &mut self.warnings,
+            &mut self.resolved,
+            &mut self.notes,
+        ]
     }
 
     /// The sections in the order of the report.
@@ -103,12 +124,20 @@ pub(crate) struct EntryGroup<'a> {
     pub(crate) members: Vec<&'a Diagnosed>,
     /// The entries that likely follow from this one.
     pub(crate) related: Vec<EntryGroup<'a>>,
+    /// The position in its section of the whole report, from 1; `None` if it is in no section.
+    pub(crate) number: Option<u32>,
 }
 
 impl<'a> EntryGroup<'a> {
     /// The problem that provides the wording.
     pub(crate) fn main(&self) -> &'a Diagnosed {
         self.members[0]
+    }
+
+    /// The problems of this entry, and then those of the related ones.
+    pub(crate) fn all_members(&self) -> impl Iterator<Item = &'a Diagnosed> {
+        let related = self.related.iter().flat_map(|related| &related.members);
+        self.members.iter().chain(related).copied()
     }
 
     /// Whether two entries are about different brokers with the same symptom. Neither follows from the other.
@@ -152,6 +181,7 @@ pub(crate) fn group_by_cause<'a>(problems: impl Iterator<Item = &'a Diagnosed>) 
             groups.push(EntryGroup {
                 members: Vec::new(),
                 related: Vec::new(),
+                number: None,
             });
         }
         groups[index].members.push(problem);

@@ -121,18 +121,11 @@ pub(crate) struct JudgedCapture<'a> {
 }
 
 impl<'a> JudgedCapture<'a> {
-    /// Judges the selected episodes of a [copy for the end](Engine::copy_for_end).
-    pub(crate) fn new(engine: Engine, state: &'a State, is_selected: impl Fn(&Episode) -> bool) -> JudgedCapture<'a> {
-        let mut episodes: Vec<Rc<Episode>> = engine
-            .episodes()
-            .filter(|episode| is_selected(episode))
-            .cloned()
-            .collect();
+    /// Judges the episodes of a [copy for the end](Engine::copy_for_end).
+    pub(crate) fn new(engine: Engine, state: &'a State) -> JudgedCapture<'a> {
+        let mut episodes: Vec<Rc<Episode>> = engine.episodes().cloned().collect();
         episodes.sort_by_key(|episode| (episode.first.at.frame, episode.component, episode.number));
-        let standing_alone = engine
-            .open
-            .iter()
-            .filter(|episode| episode.words.is_none() && (episode.symptom.is_note() || is_selected(episode)));
+        let standing_alone = engine.open.iter().filter(|episode| episode.words.is_none());
         let holding = standing_alone.flat_map(|episode| &episode.causes).copied().collect();
 
         let mut judged = JudgedCapture {
@@ -145,12 +138,7 @@ impl<'a> JudgedCapture<'a> {
         };
         for episode in &episodes {
             judged.add_failed_connections(episode);
-            let open = judged
-                .engine
-                .open
-                .get(episode.component, episode)
-                .filter(|open| is_selected(open))
-                .cloned();
+            let open = judged.engine.open.get(episode.component, episode).cloned();
             if episode.is_open() || open.is_none() {
                 judged.add(episode, open.as_ref());
             }
@@ -360,8 +348,8 @@ impl<'a> JudgedCapture<'a> {
         }
     }
 
-    /// Counts the components by their worst status.
-    pub(crate) fn count_components(&self) -> ComponentCounts {
+    /// Counts some of the components by their worst status.
+    pub(crate) fn count_components(&self, is_counted: impl Fn(Component) -> bool) -> ComponentCounts {
         let working = self.engine.working().map(|component| (component, Status::Ok));
         let judged = self
             .problems
@@ -371,6 +359,9 @@ impl<'a> JudgedCapture<'a> {
 
         let mut statuses: HashMap<Component, Status> = HashMap::default();
         for (component, status) in working.chain(reported).chain(self.blips.iter().copied()) {
+            if !is_counted(component) {
+                continue;
+            }
             let worst = statuses
                 .entry(self.with_latest_name(component).as_counted())
                 .or_insert(status);

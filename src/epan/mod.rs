@@ -27,6 +27,7 @@ mod frames;
 mod grid;
 mod object_list;
 mod objects;
+mod option_arguments;
 mod paint;
 mod panics;
 mod plugin;

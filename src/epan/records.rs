@@ -10,36 +10,8 @@ use super::sys;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::Tape;
 use crate::export::records::export::RecordExport;
-use crate::export::records::record::RecordDirection;
 use crate::export::records::transfer::{RecordFilter, Transfer};
 use crate::report::not_read;
-
-/// Takes `,topic=NAME` and `,direction=DIRECTION` from the start of `arguments`, which follow the name of the option.
-/// Returns `None` if a direction is neither `produce` nor `fetch`.
-pub(super) fn take_record_filter(arguments: &mut &str) -> Option<RecordFilter> {
-    let mut filter = RecordFilter::default();
-    loop {
-        if let Some(topic) = take_argument(arguments, ",topic=") {
-            filter.topics.push(topic.to_owned());
-        } else if let Some(direction) = take_argument(arguments, ",direction=") {
-            filter.direction = Some(match direction {
-                "produce" => RecordDirection::Produce,
-                "fetch" => RecordDirection::Fetch,
-                _ => return None,
-            });
-        } else {
-            return Some(filter);
-        }
-    }
-}
-
-/// If `arguments` start with `prefix`, takes it and the value up to the next comma, and returns that value.
-fn take_argument<'a>(arguments: &mut &'a str, prefix: &str) -> Option<&'a str> {
-    let rest = arguments.strip_prefix(prefix)?;
-    let (value, rest) = rest.split_at(rest.find(',').unwrap_or(rest.len()));
-    *arguments = rest;
-    Some(value)
-}
 
 /// The state of the option.
 #[derive(Debug)]

@@ -6,14 +6,16 @@
 //!
 //! As in `tap.rs`, the epan functions that are called here never throw.
 
+use std::collections::BTreeMap;
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::io::{self, BufWriter, ErrorKind, Write};
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock};
 
 use super::grid::{Grid, add_message};
+use super::option_arguments::OptionArguments;
 use super::panics::catch_panic;
-use super::plugin::with_plugin;
-use super::records::{RecordPrinter, take_record_filter};
+use super::plugin::{Plugin, with_plugin};
+use super::records::RecordPrinter;
 use super::registry::INTERNAL_ERROR;
 use super::{demand, sys};
 use crate::analysis::Analysis;
@@ -22,6 +24,7 @@ use crate::decode::avro::AvroDecoder;
 use crate::report::Report;
 use crate::report::mask::NameMasker;
 use crate::report::rows::TableSection;
+use crate::report::scope::{Narrowing, Scope};
 use crate::report::selection::TappedPdu;
 use crate::report::taps::{EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap, TapId};
 use crate::report::text::Style;
@@ -29,6 +32,9 @@ use crate::state::coverage::Frontend;
 
 /// The tap of each table that the shim has, in the order of their registration.
 static TABLE_TAPS: OnceLock<Vec<TapId>> = OnceLock::new();
+
+/// The names that each printed report is narrowed to, by its tap. They outlast the resets of tshark's option `-M`.
+static NARROWINGS: Mutex<BTreeMap<u32, Narrowing>> = Mutex::new(BTreeMap::new());
 
 /// Registers the tables, and the options that print the report. Their data is never freed.
 #[unsafe(no_mangle)]
@@ -193,31 +199,47 @@ fn failure_sections(id: TapId) -> Vec<TableSection> {
     sections
 }
 
-/// Prints the report of a tap to standard output. Returns false if that has failed.
+/// Prints the report of a tap to standard output, or else says why it cannot. `name` is that of its option.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_print_report(tap: u32, is_masked: c_int) -> c_int {
-    let number = tap as usize;
+extern "C" fn kraft_print_report(name: *const c_char, tap: u32, is_masked: c_int) {
     let result = with_plugin(|plugin| {
-        // The report can use the memory of the last message.
-        plugin.tape = Tape::new();
-        let mut tap = plugin
-            .taps
-            .close(TapId::whole(number))
-            .unwrap_or_else(|| Tap::new(number));
-        let mut report = tap.report(&plugin.analysis, Some(&mut plugin.evidence));
-        drop(tap);
+        let mut report = take_report(plugin, tap)?;
         if is_masked != 0 {
             NameMasker::default().mask_report(&mut report);
         }
-        print_report(&report, number)
+        print_report(&report, tap as usize)
     });
-    let is_success = match result {
-        Some(Ok(())) => true,
+    let message = match result {
+        Some(Ok(())) => return,
         // A reader that has closed the pipe does not want more.
-        Some(Err(error)) => error.kind() == ErrorKind::BrokenPipe,
-        None => false,
+        Some(Err(error)) if error.kind() == ErrorKind::BrokenPipe => return,
+        Some(Err(error)) if error.kind() == ErrorKind::InvalidInput => error.to_string(),
+        Some(Err(error)) => format!("The report could not be printed: {error}"),
+        None => INTERNAL_ERROR.summary.to_owned(),
     };
-    is_success.into()
+    // SAFETY: the shim passes the name that was registered.
+    unsafe { warn_about_option(name, &message) };
+}
+
+/// Closes a tap, and returns its report.
+fn take_report(plugin: &mut Plugin, tap: u32) -> io::Result<Report> {
+    // The report can use the memory of the last message.
+    plugin.tape = Tape::new();
+    let narrowing = NARROWINGS.lock().ok().and_then(|all| all.get(&tap).cloned());
+    let scope = Scope::new(&narrowing.unwrap_or_default(), &plugin.analysis.state)?;
+    let index = tap as usize;
+    let mut tap = plugin
+        .taps
+        .close(TapId::whole(index))
+        .unwrap_or_else(|| Tap::new(index));
+    Ok(tap.report_on(&scope, &plugin.analysis, Some(&mut plugin.evidence)))
+}
+
+/// Prints `-z kraft,json: MESSAGE` on standard error. `name` must end with NUL.
+unsafe fn warn_about_option(name: *const c_char, message: &str) {
+    // SAFETY: as the caller promises.
+    let name = unsafe { CStr::from_ptr(name) }.to_string_lossy();
+    catch_panic(|| demand::warn_in_tshark(&format!("-z {name}: {message}")));
 }
 
 fn print_report(report: &Report, tap: usize) -> io::Result<()> {
@@ -257,20 +279,35 @@ fn show_row(position: &sys::kraft_row, cells: Vec<String>) {
     }
 }
 
-/// Starts `-z kraft,records`. tshark has opened the file, but has not read a frame. `arguments` follow the name of the
-/// option. Returns the length of those that precede the display filter, or -1 if one is invalid.
+/// Starts the option with this `name`. tshark has opened the file, but has not read a frame. `arguments` follow the name.
+/// Returns the length of those that precede the display filter, or -1 after it has said which one is invalid.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_records_start(arguments: *const c_char) -> c_int {
+extern "C" fn kraft_option_start(name: *const c_char, listener: u32, arguments: *const c_char) -> c_int {
     let length = with_plugin(|plugin| {
         // SAFETY: the shim passes the end of an argument of tshark, which ends with NUL.
-        let arguments = unsafe { CStr::from_ptr(arguments) }.to_str().ok()?;
-        let mut rest = arguments;
-        let filter = take_record_filter(&mut rest)?;
-        let schema_folder = plugin.avro.as_ref().map(AvroDecoder::folder);
-        plugin.records = Some(RecordPrinter::new(filter, schema_folder));
-        c_int::try_from(arguments.len() - rest.len()).ok()
+        let text = unsafe { CStr::from_ptr(arguments) }.to_str();
+        let text = text.map_err(|_| "The arguments are not UTF-8".to_owned())?;
+        let mut arguments = OptionArguments { rest: text };
+        start_option(listener, &mut arguments, plugin)?;
+        Ok((text.len() - arguments.rest.len()) as c_int)
     });
-    length.flatten().unwrap_or(-1)
+    length
+        .unwrap_or_else(|| Err(INTERNAL_ERROR.summary.to_owned()))
+        .unwrap_or_else(|message| {
+            // SAFETY: the shim passes the name that was registered.
+            unsafe { warn_about_option(name, &message) };
+            -1
+        })
+}
+
+fn start_option(listener: u32, arguments: &mut OptionArguments, plugin: &mut Plugin) -> Result<(), String> {
+    if listener == sys::KRAFT_RECORDS {
+        let schema_folder = plugin.avro.as_ref().map(AvroDecoder::folder);
+        plugin.records = Some(RecordPrinter::new(arguments.take_record_filter()?, schema_folder));
+    } else if let Ok(mut narrowings) = NARROWINGS.lock() {
+        narrowings.insert(listener, arguments.take_narrowing());
+    }
+    Ok(())
 }
 
 /// Exports the records in a frame that has matched the filter.

@@ -19,6 +19,7 @@ use crate::export::records::record::RecordDirection;
 use crate::export::records::transfer::RecordFilter;
 use crate::report::Report;
 use crate::report::mask::NameMasker;
+use crate::report::scope::{Narrowing, Scope};
 use crate::report::selection::TappedPdu;
 use crate::report::taps::UnfilteredTap;
 use crate::report::updates::{ProblemTracker, ProblemUpdate};
@@ -179,6 +180,16 @@ impl<'a> Reader<'a> {
         Ok(reader.report())
     }
 
+    /// Like [`report`](Reader::report), but only with the entries, rows and events of some clients, groups or topics.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`report`], and if a name matches nothing.
+    pub fn narrowed_report(self, narrowing: &Narrowing) -> io::Result<Report> {
+        let mut reader = self.start()?;
+        while reader.step() != ReadStep::End {}
+        reader.narrowed_report(narrowing)
+    }
+
     /// Iterates over the requests and responses in all captures.
     ///
     /// # Errors
@@ -283,10 +294,25 @@ impl IncrementalReader<'_> {
     /// Stops reading, and returns the report for the frames that were read.
     pub fn report(mut self) -> Report {
         self.pipeline.processor.finish();
+        self.report_on(&Scope::default())
+    }
+
+    /// Like [`report`](IncrementalReader::report), but only with the entries, rows and events of some clients, groups or
+    /// topics. It can be called again with other names.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::InvalidInput`] if a name matches nothing. The message suggests similar ones.
+    pub fn narrowed_report(&mut self, narrowing: &Narrowing) -> io::Result<Report> {
+        self.pipeline.processor.finish();
+        let scope = Scope::new(narrowing, &self.pipeline.processor.sink.analysis.state)?;
+        Ok(self.report_on(&scope))
+    }
+
+    fn report_on(&mut self, scope: &Scope) -> Report {
         let sink = &mut self.pipeline.processor.sink;
         // The report can use the memory of the last message.
         sink.tape = Tape::new();
-        let mut report = sink.observer.report(&sink.analysis);
+        let mut report = sink.observer.report_on(scope, &sink.analysis);
         for entry in self.pipeline.unread_packets() {
             report.add_not_read(entry);
         }

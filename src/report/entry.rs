@@ -30,6 +30,8 @@ pub(crate) const MAX_ENTRIES_SHOWN: usize = 50;
 /// A problem or a note in a [`Report`](super::Report).
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Entry {
+    /// The position in its list, from 1. It stays the same if the report is narrowed. `None` for a related entry.
+    pub number: Option<u32>,
     /// The name of the cause, or else of the symptom. A finding has this name in the filter `kraft.expert.NAME`.
     pub rule: RuleName,
     /// The name of the symptom. If the entry stands for several, this is the first one.
@@ -272,6 +274,7 @@ impl<'a> EntryBuilder<'a> {
         let tally = Tally::of(group);
         let (text, cause) = self.text_and_cause(group, &headlines, &tally);
         Entry {
+            number: group.number,
             rule: RuleName::of_entry(explanation.rule.name),
             symptom: RuleName::of_entry(main.episode.symptom.name),
             component: ComponentName {
@@ -320,17 +323,14 @@ impl<'a> EntryBuilder<'a> {
         headlines: &[&LoggedFinding],
         tally: &Tally,
     ) -> (RedactableText, Option<Cause>) {
-        let headline = self.describe(headlines, tally);
-        match group.main().explained_symptom() {
-            Some(symptom) => {
-                let cause = Cause {
-                    text: headline,
-                    certainty: headlines[0].certainty(),
-                };
-                (self.describe(&[symptom], tally), Some(cause))
-            }
-            None => (headline, None),
-        }
+        let Some(symptom) = group.main().explained_symptom() else {
+            return (self.describe(headlines, &self.shared_ids, tally), None);
+        };
+        let cause = Cause {
+            text: self.describe(headlines, &HashSet::default(), tally),
+            certainty: headlines[0].certainty(),
+        };
+        (self.describe(&[symptom], &self.shared_ids, tally), Some(cause))
     }
 
     /// The remedy of a problem. If that names a topic by its id or by an inferred name, the remedy says so.
@@ -358,8 +358,9 @@ impl<'a> EntryBuilder<'a> {
         remedy.compact()
     }
 
-    /// The words of the first of several problems that say the same, with the parties and partitions of all of them.
-    fn describe(&self, problems: &[&LoggedFinding], tally: &Tally) -> RedactableText {
+    /// The words of the first of several problems that say the same, with the parties and partitions of all of them. A
+    /// single client is only listed, with its address, if the words name it and its id is among `shared_ids`.
+    fn describe(&self, problems: &[&LoggedFinding], shared_ids: &HashSet<Name>, tally: &Tally) -> RedactableText {
         let names = &self.state.names;
         let main = &problems[0];
         let affected = affected_parties(problems);
@@ -368,24 +369,20 @@ impl<'a> EntryBuilder<'a> {
             write_label(main, &mut text);
         }
         tally.words_of(main).write(names, &mut text);
-        if self.are_ambiguous(&affected) {
+        let is_ambiguous = match affected[..] {
+            [] | [Component::Partition(_), ..] => false,
+            [party] => {
+                let id = party.client().and_then(|client| client.id);
+                main.text.names_party() && id.is_some_and(|id| shared_ids.contains(&id))
+            }
+            _ => true,
+        };
+        if is_ambiguous {
             say!("Affected: ").write_next(names, &mut text);
             write_abbreviated_list(&affected, &mut text, |who, out| write_who(*who, names, out));
         }
         write_other_targets(problems, names, &mut text);
         text.compact()
-    }
-
-    /// Whether the words of a problem leave open who is affected: there are several parties, or a client shares its id.
-    fn are_ambiguous(&self, parties: &[Component]) -> bool {
-        match parties {
-            [] | [Component::Partition(_), ..] => false,
-            [party] => {
-                let id = party.client().and_then(|client| client.id);
-                id.is_some_and(|id| self.shared_ids.contains(&id))
-            }
-            _ => true,
-        }
     }
 }
 

@@ -5,12 +5,14 @@ use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
 use foldhash::{HashMap, HashSet};
+use smallvec::{SmallVec, smallvec};
 
 use super::cell::{Cell, ColumnType};
 use super::changes;
 use super::entry::{with_severity_prefix, write_label};
 use super::rows::Rows;
 use super::rows::TableSection;
+use super::scope::{LabelKind, LabelSet, Labels, Scope};
 use super::selection::{Selection, TappedPdu};
 use crate::analysis::Analysis;
 use crate::diagnosis::component::Component;
@@ -45,6 +47,8 @@ pub struct Event {
     pub last_frame: u32,
     /// The description.
     pub text: RedactableText,
+    /// Whether the event is about the cluster, or about a client, a group or a topic that has an entry in the report.
+    pub involved: bool,
 }
 
 /// The events for a report.
@@ -132,9 +136,31 @@ struct PendingEvent {
 }
 
 impl PendingEvent {
-    /// Returns `None` if the event is hidden, or if the data for its text was evicted.
-    fn render(&self, analysis: &Analysis) -> Option<Event> {
+    /// The clients, groups and topics that the event is about.
+    fn labels(&self, analysis: &Analysis) -> SmallVec<[Labels; 2]> {
+        match self.source {
+            EventSource::Change {
+                change: Change::Group(group, _),
+                ..
+            } => smallvec![Labels::group(group)],
+            EventSource::Change { .. } | EventSource::Hidden => smallvec![Labels::default()],
+            EventSource::Finding(id) | EventSource::Recovered(id) => match analysis.engine.log.get(id) {
+                Some(finding) => Labels::of_finding(finding, finding.occasion.component, &analysis.state),
+                None => SmallVec::new(),
+            },
+        }
+    }
+
+    /// Returns `None` if the event is hidden or outside of `scope`, or if the data for its text was evicted.
+    fn render(&self, analysis: &Analysis, scope: &Scope, involved: &LabelSet) -> Option<Event> {
+        let labels = self.labels(analysis);
+        if !labels.iter().any(|labels| scope.contains(*labels)) {
+            return None;
+        }
         Some(Event {
+            involved: labels
+                .iter()
+                .any(|labels| involved.contains(*labels, LabelKind::Client)),
             time: self.occurrences.first.time,
             frame: self.occurrences.first.frame,
             count: self.occurrences.count,
@@ -193,8 +219,15 @@ impl EventLog {
         self.add_recoveries(pdu, log);
     }
 
-    /// Renders the events, including those of the connections that have passed the filter.
-    pub(crate) fn events(&self, analysis: &Analysis, selection: &Selection) -> EventList {
+    /// Renders the events, including those of the connections that have passed the filter. `involved` is what the entries of
+    /// the report are about.
+    pub(crate) fn events(
+        &self,
+        analysis: &Analysis,
+        selection: &Selection,
+        scope: &Scope,
+        involved: &LabelSet,
+    ) -> EventList {
         let mut connection_log = EventLog::default();
         let mut latest = LatestConnectionEvents::default();
         let items = analysis.engine.log.connection_items().iter();
@@ -205,7 +238,11 @@ impl EventLog {
         let mut pending: Vec<&PendingEvent> = self.events.in_order().chain(connection_log.events.in_order()).collect();
         pending.sort_by_key(|event| event.occurrences.first.frame);
         let mut events = Vec::with_capacity(pending.len());
-        events.extend(pending.into_iter().filter_map(|event| event.render(analysis)));
+        events.extend(
+            pending
+                .into_iter()
+                .filter_map(|event| event.render(analysis, scope, involved)),
+        );
         EventList {
             events,
             evicted: self.events.evicted() + connection_log.events.evicted(),

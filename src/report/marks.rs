@@ -47,18 +47,21 @@ impl MarkKind {
 pub(crate) struct Mark {
     /// The section of the entry.
     pub(crate) kind: MarkKind,
-    /// The number of the entry in its section, from 1.
-    pub(crate) number: u32,
     /// The entry, without those that are folded under it.
     pub(crate) entry: Entry,
 }
 
 impl Mark {
+    /// The number of the entry in its section, from 1.
+    pub(crate) fn number(&self) -> u32 {
+        self.entry.number.expect("the entry is in a section")
+    }
+
     /// Returns `Problem 1` or `Warning 2`.
     pub(crate) fn name(&self) -> String {
         match self.kind {
-            MarkKind::Problem => format!("Problem {}", self.number),
-            MarkKind::Warning => format!("Warning {}", self.number),
+            MarkKind::Problem => format!("Problem {}", self.number()),
+            MarkKind::Warning => format!("Warning {}", self.number()),
         }
     }
 }
@@ -75,7 +78,7 @@ pub(crate) struct Marks {
 impl Marks {
     /// Judges the capture as if it ended now.
     pub(crate) fn new(analysis: &Analysis, log: &mut EvidenceLog) -> Marks {
-        let judged = analysis.judge(|_| true);
+        let judged = analysis.judge();
         let diagnosis = Diagnosis::new(&judged, &analysis.state);
         let lists = super::entry_lists(&diagnosis, &analysis.state, Some(log), &mut EntryRoom::new());
 
@@ -92,9 +95,9 @@ impl Marks {
         let [problems, warnings, ..] = lists;
         let mut marks = Vec::new();
         for (kind, entries) in [(MarkKind::Problem, problems), (MarkKind::Warning, warnings)] {
-            for (number, mut entry) in (1..).zip(entries) {
+            for mut entry in entries {
                 entry.related = Vec::new();
-                marks.push(Mark { kind, number, entry });
+                marks.push(Mark { kind, entry });
             }
         }
         Marks { marks, evidence }

@@ -43,6 +43,8 @@ impl NameMasker {
             version: _,
             verdict: _,
             masked,
+            narrowed_to,
+            hidden: _,
             capture: _,
             problems,
             warnings,
@@ -57,6 +59,9 @@ impl NameMasker {
         } = report;
         *masked = true;
 
+        if let Some(names) = narrowed_to {
+            self.mask_text(names);
+        }
         // The parts of the text report come first, so that their names get the same numbers with and without the rest.
         let mut entries: Vec<&mut Entry> = problems
             .iter_mut()

@@ -15,6 +15,7 @@ mod overview;
 mod row_entries;
 pub mod rows;
 pub(crate) mod rule_name;
+pub(crate) mod scope;
 pub mod selection;
 pub mod statistics;
 pub(crate) mod tables;
@@ -28,9 +29,10 @@ use std::{fmt, io};
 
 use self::cell::Cells;
 use self::entry::{Entry, EntryBuilder, EntryRoom, MAX_ENTRIES_SHOWN};
-use self::events::{EVENTS_TABLE, Event, EventList};
+use self::events::{EVENTS_TABLE, Event, EventLog};
 use self::evidence::EvidenceLog;
 use self::rows::TableContext;
+use self::scope::{LabelSet, Scope};
 use self::selection::Selection;
 use self::tables::table::Table;
 use self::timeline::{Timeline, TimelineBuilder};
@@ -59,6 +61,10 @@ pub struct Report {
     /// Whether names are masked. See [`Reader::mask`](crate::Reader::mask).
     #[serde(default)]
     pub masked: bool,
+    /// The names that the report is [narrowed](crate::Narrowing) to: `group billing`.
+    pub narrowed_to: Option<RedactableText>,
+    /// The entries that these names or a display filter leave out. The verdict does not cover them.
+    pub hidden: HiddenEntries,
     /// The extent of the capture.
     pub capture: CaptureSummary,
     /// The components that are failing at the end of the capture, and damage that it proves. Culprits come first.
@@ -70,7 +76,7 @@ pub struct Report {
     pub resolved: Vec<Entry>,
     /// Facts that may explain a complaint, and failures that the capture is too short to judge.
     pub notes: Vec<Entry>,
-    /// For each kind of component, how many have each status. A display filter does not apply to those that work.
+    /// For each kind of component, how many have each status. A display filter does not apply to it.
     #[serde(default)]
     pub components: ComponentCounts,
     /// The parts of the capture that could not be read. They may hide a problem, or make counts too low.
@@ -102,6 +108,15 @@ pub enum Verdict {
     NoKafka,
     /// There are no problems and no warnings, and [`Report::not_read`] is empty.
     Ok,
+}
+
+/// The numbers of entries that a [`Report`] lacks because it is narrowed or filtered.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct HiddenEntries {
+    /// The number of other problems.
+    pub problems: usize,
+    /// The number of other warnings.
+    pub warnings: usize,
 }
 
 /// The time range of a capture, and counts of what it contains.
@@ -156,44 +171,47 @@ impl fmt::Display for NotRead {
     }
 }
 
+/// The data that a tap has collected for a report.
+pub(crate) struct TapData<'a> {
+    pub(crate) selection: &'a Selection,
+    pub(crate) tables: &'a mut [Box<dyn Table>],
+    pub(crate) events: &'a EventLog,
+    pub(crate) timeline: Option<&'a TimelineBuilder>,
+}
+
 impl Report {
-    /// Builds the report for the packets in `selection`, from what a tap has collected. It has no events yet.
-    pub(crate) fn new(
-        analysis: &Analysis,
-        selection: &Selection,
-        tables: &mut [Box<dyn Table>],
-        timeline: Option<&TimelineBuilder>,
-        evidence: Option<&mut EvidenceLog>,
-    ) -> Report {
-        let judged = selection.judge(analysis);
-        let components = judged.count_components();
-        let diagnosis = Diagnosis::new(&judged, &analysis.state);
+    /// Judges the whole capture, and reports what is in the selection of a tap and in `scope`.
+    pub(crate) fn new(analysis: &Analysis, tap: TapData, scope: &Scope, evidence: Option<&mut EvidenceLog>) -> Report {
+        let state = &analysis.state;
+        let judged = analysis.judge();
+        let mut diagnosis = Diagnosis::new(&judged, state);
+
+        let mut context = TableContext::new(analysis, tap.selection, &diagnosis);
+        let (mut tables, mut rows_omitted) = render_tables(tap.tables, &context);
+        let capture = CaptureSummary::new(state, tap.selection, &tables, &rows_omitted);
+        if scope.description().is_some() {
+            context.scope = Some(scope);
+            (tables, rows_omitted) = render_tables(tap.tables, &context);
+        }
+        drop(context);
+
+        let hidden = select_entries(&mut diagnosis, tap.selection, scope, analysis);
         let mut room = EntryRoom::new();
-        let [problems, warnings, resolved, notes] = entry_lists(&diagnosis, &analysis.state, evidence, &mut room);
-        let timeline = timeline.map(|builder| builder.build(&diagnosis, &analysis.state));
-        let verdict = if !problems.is_empty() {
-            Verdict::Problems
-        } else if !warnings.is_empty() {
-            Verdict::Warnings
-        } else if selection.messages == 0 {
-            Verdict::NoKafka
-        } else {
-            Verdict::Ok
-        };
-
-        let (tables, rows_omitted) = render_tables(tables, &TableContext::new(analysis, selection, &diagnosis));
-
+        let [problems, warnings, resolved, notes] = entry_lists(&diagnosis, state, evidence, &mut room);
+        let timeline = tap.timeline.map(|builder| builder.build(&diagnosis, scope, state));
         let mut report = Report {
             format: FORMAT,
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            verdict,
+            verdict: Verdict::of(&diagnosis, tap.selection),
             masked: false,
-            capture: CaptureSummary::new(&analysis.state, selection, &tables, &rows_omitted),
+            narrowed_to: scope.description().cloned(),
+            hidden,
+            capture,
             problems,
             warnings,
             resolved,
             notes,
-            components,
+            components: judged.count_components(|component| scope.has_component(component, state)),
             not_read: Vec::new(),
             events: Vec::new(),
             tables,
@@ -203,16 +221,17 @@ impl Report {
         for entry in not_read::collect(analysis, room.omitted) {
             report.add_not_read(entry);
         }
-        report
-    }
 
-    /// Adds the events. They are rendered last, so that they can reuse the memory of the diagnosis.
-    pub(crate) fn with_events(mut self, list: EventList) -> Report {
-        self.events = list.events;
+        // The events are rendered last, so that they can reuse the memory of the diagnosis.
+        let involved = LabelSet::of_entries(diagnosis.sections().into_iter().flatten(), state);
+        drop(diagnosis);
+        drop(judged);
+        let list = tap.events.events(analysis, tap.selection, scope, &involved);
+        report.events = list.events;
         if list.evicted > 0 {
-            self.rows_omitted.insert(EVENTS_TABLE.to_owned(), list.evicted);
+            report.rows_omitted.insert(EVENTS_TABLE.to_owned(), list.evicted);
         }
-        self
+        report
     }
 
     /// Adds a part that could not be read. Unless there are problems or warnings, the verdict becomes [`Verdict::Incomplete`].
@@ -247,6 +266,38 @@ impl Report {
             return Err(io::Error::new(io::ErrorKind::InvalidData, message));
         }
         Ok(serde_json::from_slice(json)?)
+    }
+}
+
+impl Verdict {
+    /// The verdict if everything was read.
+    fn of(diagnosis: &Diagnosis, selection: &Selection) -> Verdict {
+        if !diagnosis.problems.is_empty() {
+            Verdict::Problems
+        } else if !diagnosis.warnings.is_empty() {
+            Verdict::Warnings
+        } else if selection.messages == 0 {
+            Verdict::NoKafka
+        } else {
+            Verdict::Ok
+        }
+    }
+}
+
+/// Removes the entries that are outside of the selection or the scope, and counts them.
+fn select_entries(
+    diagnosis: &mut Diagnosis,
+    selection: &Selection,
+    scope: &Scope,
+    analysis: &Analysis,
+) -> HiddenEntries {
+    let all_problems = diagnosis.problems.len();
+    let all_warnings = diagnosis.warnings.len();
+    let is_selected = selection.episode_filter(analysis);
+    diagnosis.retain(|problem| is_selected(&problem.episode) && scope.has_problem(problem, &analysis.state));
+    HiddenEntries {
+        problems: all_problems - diagnosis.problems.len(),
+        warnings: all_warnings - diagnosis.warnings.len(),
     }
 }
 

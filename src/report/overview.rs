@@ -2,16 +2,28 @@
 
 use std::cmp::Reverse;
 
+use foldhash::HashSet;
+
 use super::Report;
 use super::cell::{Cell, Cells, ColumnType};
+use super::entry::Entry;
 use super::row_entries::status_of_word;
 use super::rows::{STATUS_COLUMN, json_key};
 use super::tables::Layout;
-use crate::diagnosis::component::Status;
+use crate::diagnosis::component::{ComponentKind, Status};
 use crate::summary::phrases::METADATA_TOPIC;
 
 /// The maximum number of rows that the overview shows of one section.
 pub(super) const MAX_OVERVIEW_ROWS: usize = 8;
+
+/// The maximum number of rebalances in an overview of the components involved. Each takes several lines.
+const MAX_INVOLVED_REBALANCES: usize = 2;
+
+/// The sections about brokers and controllers, which narrowing does not change.
+const CLUSTER_SECTIONS: [&str; 4] = ["brokers", "quorum", "replication", "servers"];
+
+/// The column that tells clients with the same id apart.
+const CLIENT_ADDRESS: &str = "Client address";
 
 /// A property that a row may have.
 type RowTest = fn(&Cells) -> bool;
@@ -67,16 +79,16 @@ const EXCERPTS: [Excerpt; 14] = [
     Excerpt::new("clients", "Requests", &["Client", "Status", "Address", "Software", "User", "Throttled", "Requests by API"])
         .without(is_node),
     Excerpt::new("errors", "Responses", &[
-        "Client", "Status", "API", "Error", "Resource", "Responses", "First", "Last", "Server", "Message",
+        "Client", CLIENT_ADDRESS, "Status", "API", "Error", "Resource", "Responses", "First", "Last", "Server", "Message",
     ])
     .without(is_first_epoch_error),
     Excerpt::new("producers", "Sent", &[
-        "Client", "Status", "Topic", "Sent", "Acknowledged", "Failed", "Sent again", "Acks", "Record age", "Latency", "Last",
+        "Client", CLIENT_ADDRESS, "Status", "Topic", "Sent", "Acknowledged", "Failed", "Sent again", "Acks", "Record age", "Latency", "Last",
         "Pause", "Records/request",
     ])
     .unless_zero(&["Failed", "Sent again"]),
     Excerpt::new("consumers", "Received", &[
-        "Client", "Status", "Topic", "Received", "Delivered", "Delivered again", "Skipped", "Aborted", "Unfetched", "Fetches",
+        "Client", CLIENT_ADDRESS, "Status", "Topic", "Received", "Delivered", "Delivered again", "Skipped", "Aborted", "Unfetched", "Fetches",
         "Last record", "Last fetch", "Pause", "Isolation",
     ])
     .unless_zero(&["Delivered again", "Skipped", "Aborted"])
@@ -85,10 +97,11 @@ const EXCERPTS: [Excerpt; 14] = [
         "Group", "Status", "State", "Protocol", "Assignor", "Generation", "Members", "Rebalances", "Lag",
     ]),
     Excerpt::new("members", "Last", &[
-        "Group", "Client", "Status", "State", "First", "Last", "Subscription", "Assignment", "Rebalance timeout",
+        "Group", "Client", CLIENT_ADDRESS, "Status", "State", "First", "Last", "Subscription", "Assignment", "Rebalance timeout",
     ]),
     Excerpt::new("offsets", "Lag", &[
-        "Group", "Status", "Partition", "Owner", "Committed", "Last advance", "Position", "Log end", "Lag", "Last fetch",
+        "Group", "Status", "Partition", "Owner", CLIENT_ADDRESS, "Committed", "Position", "Log end", "Lag", "Last advance",
+        "Last fetch",
     ]),
     Excerpt::new("rebalances", "Start", &["Group", "Generation", "Start", "Duration", "Trigger", "Assignment"]),
     Excerpt::new("topics", "Records produced", &[
@@ -167,27 +180,91 @@ pub(super) struct OverviewSection<'a> {
     pub(super) omitted: u64,
 }
 
+/// The overview of a report.
+#[derive(Default)]
+pub(super) struct Overview<'a> {
+    /// The sections that have rows.
+    pub(super) sections: Vec<OverviewSection<'a>>,
+    /// The number of rows that are left out because no entry is about their component.
+    pub(super) uninvolved_rows: u64,
+}
+
 impl Report {
-    /// The sections of the overview that have rows. `layouts` are those of all tables.
-    pub(super) fn overview(&self, layouts: &[Layout]) -> Vec<OverviewSection<'_>> {
-        let mut sections = Vec::new();
+    /// Whether the overview is limited to the components that have an entry. Whoever narrows a report wants all its rows,
+    /// and a problem without any row may be explained by any.
+    pub(super) fn shows_only_involved(&self) -> bool {
+        let mut rows = self.tables.values().flatten();
+        !self.problems.is_empty() && self.narrowed_to.is_none() && rows.any(|row| status_of(row) == Status::Failing)
+    }
+
+    /// Selects the rows and columns of the overview. `layouts` are those of all tables.
+    pub(super) fn overview(&self, layouts: &[Layout]) -> Overview<'_> {
+        let mut overview = Overview::default();
+        let shared_ids = self.shared_client_ids();
+        let only_involved = self.shows_only_involved();
         for excerpt in &EXCERPTS {
             let layout = layouts.iter().rfind(|layout| layout.section.name == excerpt.section);
             let (Some(layout), Some(all)) = (layout, self.tables.get(excerpt.section)) else {
                 continue;
             };
-            let rows = excerpt.select_rows(all);
+            let mut candidates: Vec<&Cells> = all.iter().collect();
+            let mut omitted = self.omitted_rows_of(excerpt.section);
+            let mut limit = MAX_OVERVIEW_ROWS;
+            if only_involved {
+                candidates = self.involved_rows(excerpt.section, all);
+                overview.uninvolved_rows += (all.len() - candidates.len()) as u64;
+                if excerpt.section == "rebalances" {
+                    limit = MAX_INVOLVED_REBALANCES;
+                }
+            } else if self.narrowed_to.is_some() && CLUSTER_SECTIONS.contains(&excerpt.section) {
+                candidates.retain(|row| has_entry(row));
+            }
+
+            let rows = excerpt.select_rows(&candidates, limit);
+            omitted += (candidates.len() - rows.len()) as u64;
             if !rows.is_empty() {
-                sections.push(OverviewSection {
+                overview.sections.push(OverviewSection {
                     title: layout.section.title,
                     table: layout.table,
-                    columns: excerpt.select_columns(layout, &rows),
-                    omitted: (all.len() - rows.len()) as u64 + self.omitted_rows_of(excerpt.section),
+                    columns: excerpt.select_columns(layout, &rows, &shared_ids),
+                    omitted,
                     rows,
                 });
             }
         }
-        sections
+        overview
+    }
+
+    /// The rows of a section that have an entry, or that are a part of a client, a group or a quorum that has one.
+    fn involved_rows<'a>(&self, section: &str, all: &'a [Cells]) -> Vec<&'a Cells> {
+        let with_entry = |table: &str| {
+            self.tables
+                .get(table)
+                .into_iter()
+                .flatten()
+                .filter(|row| has_entry(row))
+        };
+        let groups: HashSet<_> = with_entry("groups").map(|row| text_in(row, "group")).collect();
+        let clients: HashSet<_> = with_entry("clients")
+            .map(|row| (text_in(row, "client"), text_in(row, "address")))
+            .collect();
+        let mut entries = self.problems.iter().flat_map(Entry::with_related);
+        let has_quorum = entries.any(|entry| entry.component.kind == ComponentKind::Quorum);
+        let is_part = |row: &Cells| match section {
+            "members" | "rebalances" => groups.contains(&text_in(row, "group")),
+            "producers" | "consumers" => clients.contains(&(text_in(row, "client"), text_in(row, "client_address"))),
+            "quorum" => has_quorum,
+            _ => false,
+        };
+        all.iter().filter(|row| has_entry(row) || is_part(row)).collect()
+    }
+
+    /// The client ids that have several rows in the clients table.
+    fn shared_client_ids(&self) -> HashSet<&str> {
+        let mut seen = HashSet::default();
+        let rows = self.tables.get("clients").into_iter().flatten();
+        let ids = rows.filter_map(|row| text_in(row, "client"));
+        ids.filter(|id| !seen.insert(*id)).collect()
     }
 
     /// The number of rows that a section lacks because it has too many.
@@ -198,17 +275,22 @@ impl Report {
 
 impl Excerpt {
     /// The rows to show, by status. The rank decides which rows are shown, but rows with one status keep their order.
-    fn select_rows<'a>(&self, all: &'a [Cells]) -> Vec<&'a Cells> {
+    fn select_rows<'a>(&self, candidates: &[&'a Cells], limit: usize) -> Vec<&'a Cells> {
         let rank = json_key(self.rank);
-        let is_telling = |row: &Cells| status_of(row) != Status::Ok || !(self.is_routine)(row);
-        let mut rows: Vec<(usize, &Cells)> = all.iter().enumerate().filter(|(_, row)| is_telling(row)).collect();
+        let is_telling = |row: &Cells| has_entry(row) || !(self.is_routine)(row);
+        let indexed = candidates.iter().copied().enumerate();
+        let mut rows: Vec<(usize, &Cells)> = indexed.filter(|(_, row)| is_telling(row)).collect();
         rows.sort_by_cached_key(|(_, row)| (status_of(row), Reverse(number_in(row, &rank))));
-        rows.truncate(MAX_OVERVIEW_ROWS);
+        rows.truncate(limit);
         rows.sort_by_key(|(index, row)| (status_of(row), *index));
         rows.into_iter().map(|(_, row)| row).collect()
     }
 
-    fn select_columns(&self, layout: &Layout, rows: &[&Cells]) -> Vec<ShownColumn> {
+    fn select_columns(&self, layout: &Layout, rows: &[&Cells], shared_ids: &HashSet<&str>) -> Vec<ShownColumn> {
+        let mut ids = rows
+            .iter()
+            .filter_map(|row| text_in(row, "client").or(text_in(row, "owner")));
+        let needs_address = ids.any(|id| shared_ids.contains(id));
         let mut all = all_columns(layout);
         let mut columns = Vec::new();
         for name in self.columns {
@@ -219,6 +301,7 @@ impl Excerpt {
             let is_zero = rows.iter().all(|row| number_in(row, &column.key) == 0);
             let condition = self.conditions.iter().find(|(conditional, _)| conditional == name);
             let is_wanted = condition.is_none_or(|(_, test)| rows.iter().any(|row| test(row)));
+            let is_wanted = is_wanted && (*name != CLIENT_ADDRESS || needs_address);
             if is_wanted && column.has_value_in(rows) && !(is_zero && self.unless_zero.contains(name)) {
                 columns.push(column);
             }
@@ -252,6 +335,19 @@ pub(super) fn status_of(row: &Cells) -> Status {
     match row.get(&json_key(STATUS_COLUMN)) {
         Some(Cell::Text(word)) => status_of_word(word).unwrap_or(Status::Ok),
         _ => Status::Ok,
+    }
+}
+
+/// Whether the report has an entry about a row.
+fn has_entry(row: &Cells) -> bool {
+    status_of(row) != Status::Ok
+}
+
+/// The text in a cell; `None` if the row has no such text.
+fn text_in<'a>(row: &'a Cells, key: &str) -> Option<&'a str> {
+    match row.get(key)? {
+        Cell::Text(text) => Some(text),
+        _ => None,
     }
 }
 

@@ -81,15 +81,14 @@ pub(crate) struct RowEntries<'a> {
 
 impl<'a> RowEntries<'a> {
     /// Assigns the entries of a report.
-    pub(crate) fn new(diagnosis: &'a Diagnosis<'a>, state: &State) -> RowEntries<'a> {
+    pub(crate) fn new(diagnosis: &Diagnosis<'a>, state: &State) -> RowEntries<'a> {
         let mut entries = RowEntries {
             by_owner: HashMap::default(),
             has_several_clusters: state.has_several_clusters(),
         };
         for group in diagnosis.sections().into_iter().flatten() {
             let status = group.main().status;
-            let related = group.related.iter().flat_map(|related| &related.members);
-            for problem in group.members.iter().chain(related) {
+            for problem in group.all_members() {
                 for owner in owners(problem, state) {
                     entries
                         .by_owner
@@ -123,6 +122,7 @@ fn owners(problem: &Diagnosed, state: &State) -> SmallVec<[RowOwner; 8]> {
         .component
         .target()
         .or(problem.headline.occasion.involved.target)
+        .or(problem.headline.text.target())
         .map(latest_name);
     let topic = target.map(|target| target.topic);
 

@@ -11,11 +11,14 @@ use hashlink::linked_hash_map::RawEntryMut;
 
 use super::cell::{Cell, Cells, ColumnType, Keys};
 use super::row_entries::{RowEntries, RowEntry, RowOwner, status_word};
+use super::scope::{Labels, Scope};
 use super::selection::Selection;
 use crate::analysis::Analysis;
 use crate::diagnosis::component::Status;
-use crate::diagnosis::fold::Diagnosis;
+use crate::diagnosis::fold::{Diagnosis, EntryGroup};
+use crate::diagnosis::problems::{Diagnosed, FailedConnections};
 use crate::facts::client::ClientKey;
+use crate::state::State;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name, RedactableText, TextSink};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -229,6 +232,11 @@ pub(crate) trait Row: Sized + 'static {
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
         None
     }
+
+    /// The client, the group and the topic by which a narrowed report selects this row. Without any, it always stays.
+    fn labels(&self, _: &State) -> Labels {
+        Labels::default()
+    }
 }
 
 /// The rows of a table that count messages, by key, in the order in which they were added.
@@ -308,8 +316,12 @@ pub(crate) struct TableContext<'a> {
     pub(crate) analysis: &'a Analysis,
     /// The PDUs that have passed the filter.
     pub(crate) selection: &'a Selection,
-    /// The entries that a report on these PDUs has.
-    pub(crate) diagnosis: &'a Diagnosis<'a>,
+    /// The rows that are wanted; `None` for all.
+    pub(crate) scope: Option<&'a Scope>,
+    /// The problems of all entries that have passed the filter.
+    pub(crate) problems: Vec<&'a Diagnosed>,
+    /// The episodes of failed connections that have passed the filter.
+    pub(crate) failed_connections: Vec<&'a FailedConnections>,
     /// The entry of each row.
     pub(crate) entries: RowEntries<'a>,
     /// Whether the capture lacks packets, parts of them, or one direction.
@@ -319,12 +331,23 @@ pub(crate) struct TableContext<'a> {
 }
 
 impl<'a> TableContext<'a> {
-    /// Creates the context for the PDUs in `selection`, whose report has this `diagnosis`.
-    pub(crate) fn new(analysis: &'a Analysis, selection: &'a Selection, diagnosis: &'a Diagnosis<'a>) -> Self {
+    /// Creates the context for the PDUs in `selection`. `diagnosis` is that of the whole capture.
+    pub(crate) fn new(analysis: &'a Analysis, selection: &'a Selection, diagnosis: &Diagnosis<'a>) -> Self {
+        let is_selected = selection.episode_filter(analysis);
+        let problems = diagnosis
+            .sections()
+            .into_iter()
+            .flatten()
+            .flat_map(EntryGroup::all_members);
+        let failed_connections = diagnosis.failed_connections.iter();
         TableContext {
             analysis,
             selection,
-            diagnosis,
+            scope: None,
+            problems: problems.filter(|problem| is_selected(&problem.episode)).collect(),
+            failed_connections: failed_connections
+                .filter(|failed| is_selected(&failed.episode))
+                .collect(),
             entries: RowEntries::new(diagnosis, &analysis.state),
             has_gaps: analysis.state.byte_account().has_gaps(),
             shared_ids: analysis.state.clients.shared_ids(),
@@ -361,6 +384,9 @@ impl<'a> TableContext<'a> {
     ) -> TableSection {
         let entry_of = |row: &R| self.entries.of(row.owner(self.analysis)?);
         let mut rows: Vec<_> = rows.into_iter().collect();
+        if let Some(scope) = self.scope {
+            rows.retain(|row| scope.contains(row.borrow().labels(&self.analysis.state)));
+        }
         let surplus = rows.len().saturating_sub(MAX_ROWS);
         if surplus > 0 {
             rows.sort_by_cached_key(|row| entry_of(row.borrow()).map_or(Status::Ok, |entry| entry.status));

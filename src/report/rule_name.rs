@@ -2,8 +2,11 @@
 
 use std::borrow::Cow;
 use std::fmt::{self, Debug, Display};
+use std::io;
 use std::ops::Deref;
+use std::str::FromStr;
 
+use super::scope::similar_names;
 use crate::bytes::fault::FAULT_EXPERT_INFOS;
 use crate::checks::all_rules;
 
@@ -65,6 +68,26 @@ fn is_diagnostic_name(name: &str) -> bool {
     all_rules().any(|rule| rule.violation.is_some() && !rule.is_about_connection && rule.name == name)
         || FAULT_EXPERT_INFOS.iter().any(|fault| fault.name == name)
         || DECODER_CHECKS.contains(&name)
+}
+
+impl FromStr for RuleName {
+    type Err = io::Error;
+
+    /// Looks up the name of a rule or a symptom of an [`Entry`](crate::Entry). The error suggests similar ones.
+    fn from_str(name: &str) -> io::Result<RuleName> {
+        let known: Vec<&str> = all_rules().map(|rule| rule.name).collect();
+        if let Some(name) = known.iter().find(|known| **known == name) {
+            return Ok(RuleName::of_entry(name));
+        }
+        let advice = match similar_names(name, &known)[..] {
+            [] => "--json has the rule of each entry".to_owned(),
+            ref similar => format!("Similar: {}", similar.join(", ")),
+        };
+        Err(io::Error::new(
+            io::ErrorKind::InvalidInput,
+            format!("There is no such rule. {advice}"),
+        ))
+    }
 }
 
 impl PartialEq<str> for RuleName {

@@ -1,14 +1,14 @@
 //! The PDUs and frames that pass a tap's display filter.
 //!
-//! The selection determines which rows the tables have and what is counted in them, and which problems and events are
-//! reported. The final state of a broker or a problem does not depend on it.
+//! The selection determines which rows the tables have and what is counted in them, and which entries and events are
+//! shown. The diagnosis does not depend on it, and neither does the final state of anything.
 
 use foldhash::HashSet;
 
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::{StructView, Tape};
+use crate::diagnosis::episode::Episode;
 use crate::diagnosis::log::Site;
-use crate::diagnosis::problems::JudgedCapture;
 use crate::facts::client::ClientKey;
 use crate::facts::group::is_member_api;
 use crate::facts::partitions::PartitionEntry;
@@ -322,8 +322,8 @@ impl Selection {
         }
     }
 
-    /// Judges the episodes whose evidence, or that of a cause, has passed the filter.
-    pub(crate) fn judge<'a>(&self, analysis: &'a Analysis) -> JudgedCapture<'a> {
+    /// A test for the episodes whose evidence, or that of a cause, has passed the filter.
+    pub(crate) fn episode_filter(&self, analysis: &Analysis) -> impl Fn(&Episode) -> bool {
         let mut findings = HashSet::default();
         if !self.is_all {
             let occurrences = analysis.engine.log.occurrences();
@@ -333,10 +333,10 @@ impl Selection {
                     .map(|(_, finding)| finding),
             );
         }
-        analysis.judge(|episode| {
+        move |episode| {
             let has_evidence = self.contains_site(episode.first.into()) || self.contains_site(episode.last.into());
             has_evidence || episode.causes.iter().any(|cause| findings.contains(cause))
-        })
+        }
     }
 }
 

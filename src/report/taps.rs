@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use super::events::EventLog;
 use super::evidence::EvidenceLog;
 use super::rows::{TableContext, TableSection};
+use super::scope::{LabelSet, Scope};
 use super::selection::{Selection, TappedPdu};
 use super::tables::TABLES;
 use super::tables::table::Table;
 use super::timeline::TimelineBuilder;
-use super::{EVENTS_TABLE, Report};
+use super::{EVENTS_TABLE, Report, TapData};
 use crate::analysis::Analysis;
 use crate::diagnosis::fold::Diagnosis;
 use crate::state::connection::copies::OriginalsOnly;
@@ -125,25 +126,35 @@ impl Tap {
 
     /// Builds the report for the PDUs so far. Without `evidence`, its entries have no proof.
     pub fn report(&mut self, analysis: &Analysis, evidence: Option<&mut EvidenceLog>) -> Report {
+        self.report_on(&Scope::default(), analysis, evidence)
+    }
+
+    /// Like [`report`](Tap::report), but only with what is in `scope`.
+    pub(crate) fn report_on(
+        &mut self,
+        scope: &Scope,
+        analysis: &Analysis,
+        evidence: Option<&mut EvidenceLog>,
+    ) -> Report {
         self.count_suspects(analysis);
-        let report = Report::new(
-            analysis,
-            &self.selection,
-            &mut self.tables,
-            self.timeline.as_ref(),
-            evidence,
-        );
-        report.with_events(self.events.get_or_insert_default().events(analysis, &self.selection))
+        let data = TapData {
+            selection: &self.selection,
+            tables: &mut self.tables,
+            events: self.events.get_or_insert_default(),
+            timeline: self.timeline.as_ref(),
+        };
+        Report::new(analysis, data, scope, evidence)
     }
 
     /// Renders the tap for Wireshark's statistics window. Only meaningful for a table and for [`EVENTS_TAP`].
     pub fn sections(&mut self, analysis: &Analysis) -> Vec<TableSection> {
         self.count_suspects(analysis);
         let [table] = &mut self.tables[..] else {
-            let events = self.events.get_or_insert_default().events(analysis, &self.selection);
+            let log = self.events.get_or_insert_default();
+            let events = log.events(analysis, &self.selection, &Scope::default(), &LabelSet::default());
             return vec![events.into_section(analysis.state.coverage.start)];
         };
-        let judged = self.selection.judge(analysis);
+        let judged = analysis.judge();
         let diagnosis = Diagnosis::new(&judged, &analysis.state);
         table.sections(&TableContext::new(analysis, &self.selection, &diagnosis))
     }
@@ -176,7 +187,12 @@ impl UnfilteredTap {
 
     /// Builds the report for the PDUs so far.
     pub fn report(&mut self, analysis: &Analysis) -> Report {
-        self.tap.report(analysis, Some(&mut self.evidence))
+        self.report_on(&Scope::default(), analysis)
+    }
+
+    /// Like [`report`](UnfilteredTap::report), but only with what is in `scope`.
+    pub(crate) fn report_on(&mut self, scope: &Scope, analysis: &Analysis) -> Report {
+        self.tap.report_on(scope, analysis, Some(&mut self.evidence))
     }
 }
 

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use foldhash::{HashMap, HashSet};
 
 use super::entry::{Entry, EntryBuilder};
-use super::selection::Selection;
 use crate::analysis::Analysis;
 use crate::diagnosis::component::Status;
 use crate::diagnosis::fold::{EntryGroup, group_by_cause};
@@ -78,7 +77,7 @@ impl ProblemTracker {
     /// The changes since the last call, in capture order. A problem may have both started and been resolved since then.
     pub(crate) fn updates(&mut self, analysis: &Analysis) -> Vec<ProblemUpdate> {
         let state = &analysis.state;
-        let problems = Selection::all().judge(analysis).problems;
+        let problems = analysis.judge().problems;
         let builder = EntryBuilder::new(state);
         let failing_problems = || problems.iter().filter(|problem| problem.status == Status::Failing);
         let finding = |problem: &Diagnosed| problem.headline.id;

@@ -226,6 +226,17 @@ impl NameTable {
         self.with_bytes(name, |bytes| bytes.cloned().unwrap_or_default())
     }
 
+    /// All names of a kind, in the order in which they were added.
+    pub(crate) fn all(&self, kind: NameKind) -> impl Iterator<Item = Name> + use<> {
+        let count = self.interners.borrow()[kind as usize].names.len();
+        (0..count).map(move |number| Name::new(kind, number))
+    }
+
+    /// The placeholders of all topic ids that were used before their names were known.
+    pub(crate) fn topic_placeholders(&self) -> Vec<Name> {
+        self.topic_placeholders.borrow().values().copied().collect()
+    }
+
     /// Whether `name` consists of exactly these bytes.
     pub(crate) fn equals(&self, name: Name, bytes: &[u8]) -> bool {
         self.with_bytes(name, |stored| stored.is_some_and(|stored| **stored == *bytes))

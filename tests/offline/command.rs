@@ -90,8 +90,19 @@ pub(super) fn wait_for(child: Child) -> Outcome {
     }
 }
 
-fn run(arguments: &[&str]) -> Outcome {
+pub(super) fn run(arguments: &[&str]) -> Outcome {
     wait_for(start(arguments))
+}
+
+/// Runs the command with a capture on its standard input.
+pub(super) fn run_with_input(arguments: &[&str], capture: &[u8]) -> Outcome {
+    let mut child = start(arguments);
+    let mut stdin = child.stdin.take().expect("the stream should be piped");
+    thread::scope(|scope| {
+        // After wrong usage, the command exits without reading.
+        scope.spawn(move || stdin.write_all(capture));
+        wait_for(child)
+    })
 }
 
 /// Writes the capture at `path` to the command's standard input.
@@ -140,7 +151,9 @@ fn the_command_prints_the_same_report_as_the_library() {
 #[test]
 fn quiet_leaves_out_the_overview() {
     let whole = run(&[WITH_PROBLEM]).stdout;
-    let (verdict, _) = whole.split_once("\nOverview.").expect("a report has an overview");
+    let (verdict, _) = whole
+        .split_once("\nOverview of the components involved.")
+        .expect("a report has an overview");
     assert_eq!(run(&["--quiet", WITH_PROBLEM]).stdout, verdict);
 }
 

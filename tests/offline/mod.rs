@@ -21,6 +21,7 @@ mod info;
 mod latency;
 mod mask;
 mod messages;
+pub(crate) mod narrowing;
 mod numbers;
 mod old_clients;
 mod overview;

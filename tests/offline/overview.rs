@@ -52,7 +52,8 @@ fn every_overview_fits_120_columns_and_agrees_with_its_report() {
         let overview = text
             .strip_prefix(&*String::from_utf8_lossy(&verdict))
             .expect("the verdict comes first");
-        let has_overview = overview.starts_with("\nOverview.");
+        let has_overview = overview.starts_with("\nOverview.")
+            || (overview.starts_with("\nOverview of the components involved.") && !report.problems.is_empty());
         assert!(
             has_overview || report.capture.messages == 0,
             "{}: {text}",
@@ -120,6 +121,8 @@ fn unhealthy_rows_come_first_and_omitted_rows_are_counted() {
     let clients = report.tables.get_mut("clients").expect("there is a clients table");
     clients.splice(..0, vec![healthy; 100]);
     report.rows_omitted.insert("clients".to_owned(), 1000);
+    // With problems, the healthy rows would be left out.
+    report.problems.clear();
 
     let text = report.to_string();
     let lines = section(&text, "Clients");

@@ -126,3 +126,16 @@ fn incomplete_datagrams_are_still_reported_after_decryption() {
     assert!(with_tshark.capture.messages_decrypted > 0);
     assert_eq!(reasons, [NotReadReason::PacketsMissing]);
 }
+
+#[test]
+fn a_decrypted_report_can_be_narrowed() {
+    let file = tshark().readable_copy(Path::new(ENCRYPTED));
+    let json = tshark().run_command(&["--json", "--client", "raft-client-1", &file]);
+    let report = Report::from_json(json.as_bytes()).expect("the command should print a report");
+    assert_eq!(report.capture, decrypted_alone().capture);
+    assert_eq!(report.tables["clients"].len(), 1);
+
+    let misspelled = tshark().try_run_command(&["--client", "raft-cilent-1", &file]);
+    assert_eq!(misspelled.status.code(), Some(2));
+    assert!(String::from_utf8_lossy(&misspelled.stderr).contains("Similar: raft-client-1"));
+}

@@ -119,9 +119,9 @@ fn frames_without_a_kafka_message_are_marked_unless_the_protocol_is_disabled() {
 #[test]
 fn a_dns_response_that_proves_the_cause_is_marked() {
     let file = readable("captures/cases/tls-advertised-name.pcap");
-    let marked = values(&file, "dns and kraft.problem == 1", "_ws.col.Info");
-    let is_nxdomain = |info: &String| info.starts_with("[Problem 1] ") && info.contains("No such name");
-    assert!(!marked.is_empty() && marked.values().all(is_nxdomain), "{marked:?}");
+    let marked = tshark().run(&["-2nr", &file, "-Y", "dns and kraft.problem == 1", "-Ttabs"]);
+    let is_nxdomain = |line: &str| line.contains("\t[Problem 1] ") && line.contains("No such name");
+    assert!(!marked.is_empty() && marked.lines().all(is_nxdomain), "{marked}");
 }
 
 #[test]

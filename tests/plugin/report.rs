@@ -2,7 +2,7 @@
 //! agree with it.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
@@ -10,9 +10,10 @@ use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft::internals::report::Report;
 use serde_json::{Value, json};
 
+use crate::offline::narrowing::three_producers;
 use crate::support::batches::batch_with_payload;
 use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::corpus::{PerCapture, all_captures, in_parallel};
+use crate::support::corpus::{PerCapture, all_captures, in_parallel, sample};
 use crate::support::floods::with_size_prefix;
 use crate::support::tshark::tshark;
 use crate::support::tshark_output::json_of;
@@ -131,6 +132,60 @@ fn entries_have_a_subject_a_count_and_a_certainty() {
             );
         }
     });
+}
+
+/// Without the entry that it follows from, a related entry once stood alone, and called a slow consumer stuck.
+#[test]
+fn a_display_filter_only_selects_entries_of_the_whole_report() {
+    let has_related = |capture: &PathBuf| {
+        tshark_report(capture)
+            .problems
+            .iter()
+            .any(|entry| !entry.related.is_empty())
+    };
+    let captures: Vec<PathBuf> = all_captures().into_iter().filter(has_related).collect();
+    assert!(captures.len() > 10);
+    in_parallel(&sample(captures, 0), |capture| {
+        let whole = tshark_report(capture);
+        let file = tshark().readable_copy(capture);
+        let entry = whole.problems.iter().find(|entry| !entry.related.is_empty());
+        let entry = entry.expect("the capture has one");
+        let related = &entry.related[0];
+        let option = format!(
+            "kraft,json,frame.number in {{{}, {}}}",
+            related.first_frame, related.last_frame
+        );
+        let filtered = read(&["-r", &file, "-z", &option]);
+        assert!(filtered.problems.contains(entry), "{filtered}");
+        assert!(
+            filtered.problems.iter().all(|entry| whole.problems.contains(entry)),
+            "{filtered}"
+        );
+        assert_eq!(filtered.problems.len() + filtered.hidden.problems, whole.problems.len());
+    });
+}
+
+#[test]
+fn tshark_narrows_a_report_like_the_command() {
+    let file = tshark().write("three-producers.pcap", &three_producers());
+    let printed = tshark().run(&["-qr", &file, "-z", "kraft,report,client=shop@10.20.0.11,topic=orders"]);
+    assert_eq!(
+        printed,
+        tshark().run_command(&["--client", "shop@10.20.0.11", "--topic", "orders", &file])
+    );
+    assert!(printed.starts_with("Narrowed to client shop@10.20.0.11, topic orders, which hides 1 problem."));
+
+    let filtered = tshark().run(&["-qr", &file, "-z", "kraft,report,ip.addr==10.20.0.12"]);
+    assert!(
+        filtered.starts_with("No problems detected.\nThe display filter hides 2 problems.\n"),
+        "{filtered}"
+    );
+
+    let (stdout, stderr) = tshark().output(&["-qr", &file, "-z", "kraft,report,client=a%2Cb"]);
+    assert!(
+        stdout.is_empty() && stderr.contains("-z kraft,report: The capture has no client a,b."),
+        "{stderr}"
+    );
 }
 
 #[test]

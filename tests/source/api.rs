@@ -2,8 +2,8 @@
 
 const PUBLIC_NAMES: &str = "\
     CaptureSummary Cause Cell Cells Certainty ComponentKind ComponentName Decoded DecodedField DecodedKind \
-    DecodedMessage Decoder Diagnostic Entry Event EvidenceItem GroupLag \
-    IncrementalReader Interval Lane LaneSegment LaneState Message Messages NotRead NotReadReason ProblemUpdate ReadStep \
+    DecodedMessage Decoder Diagnostic Entry Event EvidenceItem GroupLag HiddenEntries \
+    IncrementalReader Interval Lane LaneSegment LaneState Message Messages Narrowing NotRead NotReadReason ProblemUpdate ReadStep \
     Reader Record RecordDirection RecordHeader RecordReader RecordStatus Records RedactableText Report RuleName \
     Severity Status Style TimeDelta Timeline Timestamp TimestampType Validity Value Verdict decode messages records \
     report report_from";

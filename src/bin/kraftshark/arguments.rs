@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::{PathBufValueParser, PossibleValuesParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueHint};
-use kraft::Report;
+use kraft::{Narrowing, Report, RuleName};
 
 const USAGE: &str = "\
 kraftshark [report] [OPTIONS] FILE...
@@ -41,6 +41,7 @@ Exit status of decode:
 const EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples:
   kraftshark kafka.pcap
+  kraftshark --group billing kafka.pcap
   kraftshark --table latency ring_*.pcapng
   kraftshark --html --mask kafka.pcap > kafka.html
   kraftshark --json kafka.pcap.gz | jq -r '.problems[].text'
@@ -50,7 +51,8 @@ Examples:
 Exit status:
   0  The report was printed. With --check: no problems were detected
   1  With --check: there is a problem. With --check=strict: or a warning
-  2  Wrong usage, a file cannot be read, or the capture cannot start
+  2  Wrong usage, a name matches nothing, a file cannot be read, or the capture
+     cannot start
   3  With --check: some traffic could not be read, or there is no Kafka traffic";
 
 /// Diagnoses Kafka from a capture of its traffic
@@ -219,7 +221,7 @@ pub struct ReportArguments {
     /// Print each problem when it begins and when it is resolved; Ctrl+C prints the report
     ///
     /// This is for a pipe from a live capture. With --json, --html or --table, these lines go to standard error.
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["client", "group", "topic"])]
     pub follow: bool,
 
     /// Decrypt TLS with this key log; needs tshark with the plugin
@@ -263,6 +265,16 @@ pub struct ReportOptions {
     #[arg(long, value_name = "LEVEL", num_args = 0..=1, require_equals = true, default_missing_value = "problems")]
     pub check: Option<CheckLevel>,
 
+    /// With --check: accept the problems and warnings of this rule; repeatable
+    ///
+    /// The name is the rule or the symptom of an entry in --json. The entries that are related to it are accepted, too.
+    /// The report still has all of them.
+    #[arg(long, value_name = "RULE", requires = "check", value_delimiter = ',')]
+    pub allow: Vec<RuleName>,
+
+    #[command(flatten)]
+    pub names: NameOptions,
+
     /// Decompress and check the records of every batch
     ///
     /// By default, the header and the checksum of every batch are checked, but the records only in the first 256 KiB
@@ -284,6 +296,36 @@ pub struct ReportOptions {
     /// broker.session.timeout.ms of the controllers, if it is not 9000
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(1..))]
     pub session_timeout: Option<u32>,
+}
+
+/// The options that select some clients, groups or topics.
+#[derive(Debug, Default, Args)]
+pub struct NameOptions {
+    /// Keep only what concerns this client; repeatable
+    ///
+    /// Give a client id, ID@ADDRESS for one of several clients with that id, or an IP address for all its clients. The
+    /// analysis still sees all traffic, so no statement changes. Different options must all match.
+    #[arg(long, value_name = "ID")]
+    pub client: Vec<String>,
+
+    /// Keep only what concerns this group and its members; repeatable
+    #[arg(long, value_name = "ID")]
+    pub group: Vec<String>,
+
+    /// Keep only what concerns this topic, its producers and its consumers; repeatable
+    #[arg(long, short, value_name = "TOPIC", value_delimiter = ',')]
+    pub topic: Vec<String>,
+}
+
+impl NameOptions {
+    /// The names as the library takes them.
+    pub fn to_narrowing(&self) -> Narrowing {
+        Narrowing {
+            clients: self.client.clone(),
+            groups: self.group.clone(),
+            topics: self.topic.clone(),
+        }
+    }
 }
 
 impl ReportOptions {

@@ -18,12 +18,13 @@ mod records;
 mod report;
 mod tshark;
 
+use std::collections::BTreeSet;
 use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Parser;
-use kraft::{Report, Style, Verdict};
+use kraft::{Report, RuleName, Style};
 
 use crate::arguments::{Action, CaptureArguments, CheckLevel, CommandLine, ReportArguments};
 use crate::files::is_pipe;
@@ -63,17 +64,37 @@ fn run(action: Action) -> io::Result<ExitCode> {
         }
     }
 
-    let Some(check) = arguments.options.check else {
-        return Ok(ExitCode::SUCCESS);
-    };
-    Ok(match report.verdict {
-        Verdict::Problems => ExitCode::from(EXIT_PROBLEMS),
-        Verdict::Warnings if check == CheckLevel::Strict => ExitCode::from(EXIT_PROBLEMS),
-        Verdict::Ok | Verdict::Warnings if report.not_read.is_empty() && report.capture.messages > 0 => {
-            ExitCode::SUCCESS
-        }
-        Verdict::Ok | Verdict::Warnings | Verdict::Incomplete | Verdict::NoKafka => ExitCode::from(EXIT_INCOMPLETE),
+    Ok(match arguments.options.check {
+        Some(level) => check(&report, level, &arguments.options.allow),
+        None => ExitCode::SUCCESS,
     })
+}
+
+/// The exit status for `--check`. Entries with an `allowed` rule or symptom do not count.
+fn check(report: &Report, level: CheckLevel, allowed: &[RuleName]) -> ExitCode {
+    let warnings = match level {
+        CheckLevel::Problems => &[],
+        CheckLevel::Strict => &report.warnings[..],
+    };
+    let mut failing_rules = BTreeSet::new();
+    for entry in report.problems.iter().chain(warnings) {
+        if !allowed.contains(&entry.rule) && !allowed.contains(&entry.symptom) {
+            failing_rules.insert(entry.rule.as_str());
+        }
+    }
+    if !failing_rules.is_empty() {
+        if !allowed.is_empty() {
+            print_message(format_args!(
+                "Not allowed: {}",
+                Vec::from_iter(failing_rules).join(", ")
+            ));
+        }
+        ExitCode::from(EXIT_PROBLEMS)
+    } else if !report.not_read.is_empty() || (report.capture.messages == 0 && report.problems.is_empty()) {
+        ExitCode::from(EXIT_INCOMPLETE)
+    } else {
+        ExitCode::SUCCESS
+    }
 }
 
 /// Captures the traffic of the user's program, and returns the arguments for the report of that capture.

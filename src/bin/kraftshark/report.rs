@@ -3,18 +3,18 @@
 use std::io;
 use std::time::Duration;
 
-use kraft::Reader;
+use kraft::{IncrementalReader, Narrowing, Reader};
 
 use crate::arguments::ReportArguments;
 use crate::files::{is_pipe, reader_of};
-use crate::messages::open;
+use crate::messages::{open, print_message};
 use crate::tshark::{self, ChosenReport};
 use crate::{pipe, progress};
 
 /// Reads the captures, and lets tshark decrypt them if there are keys.
 ///
 /// # Errors
-/// If a capture or the key log cannot be opened.
+/// If a capture or the key log cannot be opened, or a name matches nothing.
 pub fn build(arguments: &ReportArguments) -> io::Result<ChosenReport> {
     // Fail before a long capture is read.
     if let Some(keys) = &arguments.keys {
@@ -30,16 +30,48 @@ pub fn build(arguments: &ReportArguments) -> io::Result<ChosenReport> {
     let mut reader = configure_reader(arguments)?.start()?;
     progress::read_all(&mut reader, arguments);
     let has_secrets = reader.has_secrets() || arguments.keys.is_some();
-    let detected_ports = reader.detected_ports();
     let was_interrupted = pipe::has_unread_input();
-    let mut report = reader.report();
+    let narrowing = arguments.options.names.to_narrowing();
+    if has_secrets && !was_interrupted {
+        return decrypt(reader, &narrowing, arguments);
+    }
 
+    let mut report = reader.narrowed_report(&narrowing)?;
     if was_interrupted {
         report.add_not_read(pipe::describe_interruption());
-    } else if has_secrets {
-        return Ok(tshark::decrypt(report, &detected_ports, arguments));
     }
     Ok(ChosenReport::own(report))
+}
+
+/// Chooses between the whole reports of this command and of tshark, and then narrows the chosen one.
+fn decrypt(
+    mut reader: IncrementalReader,
+    narrowing: &Narrowing,
+    arguments: &ReportArguments,
+) -> io::Result<ChosenReport> {
+    let undecrypted = reader.narrowed_report(&Narrowing::default())?;
+    let mut chosen = tshark::decrypt(undecrypted, &reader.detected_ports(), arguments);
+    if narrowing.is_empty() {
+        return Ok(chosen);
+    }
+
+    let not_read = std::mem::take(&mut chosen.report.not_read);
+    let narrowed = match &chosen.tshark_options {
+        Some(options) => tshark::report_from_tshark(options, narrowing, arguments).map_err(io::Error::other),
+        None => reader.narrowed_report(narrowing),
+    };
+    // The name may be in the traffic that was not decrypted.
+    if narrowed.is_err() {
+        for entry in &not_read {
+            print_message(entry);
+        }
+    }
+    chosen.report = narrowed?;
+    chosen.report.not_read.clear();
+    for entry in not_read {
+        chosen.report.add_not_read(entry);
+    }
+    Ok(chosen)
 }
 
 fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> {

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 
-use kraft::{NotRead, NotReadReason, Report, Verdict};
+use kraft::{Narrowing, NotRead, NotReadReason, Report, Verdict};
 
 use crate::arguments::{DirectionArgument, RecordsArguments, ReportArguments};
 
@@ -94,13 +94,13 @@ fn most_complete_report(
     arguments: &ReportArguments,
 ) -> Result<(Report, Vec<OsString>), String> {
     let options = tshark_options(file, &[], arguments);
-    let first = report_from_tshark(&options, arguments)?;
+    let first = report_from_tshark(&options, &Narrowing::default(), arguments)?;
     let misses_messages = unencrypted_messages(&first) < undecrypted.capture.messages;
     if !misses_messages || first.capture.messages_decrypted == 0 || detected_ports.is_empty() {
         return Ok((first, options));
     }
     let with_decode_as = tshark_options(file, detected_ports, arguments);
-    let Ok(second) = report_from_tshark(&with_decode_as, arguments) else {
+    let Ok(second) = report_from_tshark(&with_decode_as, &Narrowing::default(), arguments) else {
         return Ok((first, options));
     };
     // More messages than expected are those of another protocol on the same port.
@@ -230,15 +230,24 @@ pub fn unused_secrets(remedy: String) -> NotRead {
     }
 }
 
-/// Runs tshark and parses its report. The error tells the user how to get one.
-fn report_from_tshark(options: &[OsString], arguments: &ReportArguments) -> Result<Report, String> {
+/// Runs tshark and parses its report.
+///
+/// # Errors
+/// If there is no report. The error tells the user how to get one.
+pub fn report_from_tshark(
+    options: &[OsString],
+    narrowing: &Narrowing,
+    arguments: &ReportArguments,
+) -> Result<Report, String> {
+    let mut statistic = "kraft,json".to_owned();
     // JSON does not mark the names in its texts, so the plugin has to mask them.
-    let statistic = if arguments.options.mask {
-        "kraft,json,mask"
-    } else {
-        "kraft,json"
-    };
-    let output = start_tshark(statistic, options).and_then(Child::wait_with_output);
+    if arguments.options.mask {
+        statistic += ",mask";
+    }
+    statistic += &arguments_of("client", &narrowing.clients);
+    statistic += &arguments_of("group", &narrowing.groups);
+    statistic += &arguments_of("topic", &narrowing.topics);
+    let output = start_tshark(&statistic, options).and_then(Child::wait_with_output);
     let output = output.map_err(|error| match error.kind() {
         ErrorKind::NotFound => NOT_INSTALLED.to_owned(),
         _ => format!("Decryption needs tshark, which cannot be started: {error}"),
@@ -247,6 +256,12 @@ fn report_from_tshark(options: &[OsString], arguments: &ReportArguments) -> Resu
     // The exit status is ignored: for a truncated file, tshark fails after it has printed the report.
     Report::from_json(&output.stdout).map_err(|error| {
         let stderr = String::from_utf8_lossy(&output.stderr);
+        if let Some(message) = stderr
+            .lines()
+            .find_map(|line| line.strip_prefix("tshark: -z kraft,json: "))
+        {
+            return message.to_owned();
+        }
         match stderr.lines().find(|line| line.starts_with("tshark:")) {
             Some(line) if line.contains("kraft") => {
                 format!("{NOT_INSTALLED}. The tshark on this machine does not load the plugin")
@@ -320,16 +335,21 @@ pub fn write_records(
 
 /// The value of tshark's option `-z` that selects the same records as the command line.
 fn records_statistic(arguments: &RecordsArguments) -> String {
-    let mut statistic = "kraft,records".to_owned();
-    for topic in &arguments.topic {
-        statistic += &format!(",topic={topic}");
-    }
+    let mut statistic = format!("kraft,records{}", arguments_of("topic", &arguments.topic));
     statistic += match arguments.direction {
         Some(DirectionArgument::Produce) => ",direction=produce",
         Some(DirectionArgument::Fetch) => ",direction=fetch",
         None => "",
     };
     statistic
+}
+
+/// Returns `,topic=a,topic=b` for an option `-z`.
+pub fn arguments_of(key: &str, values: &[String]) -> String {
+    let arguments = values
+        .iter()
+        .map(|value| format!(",{key}={}", value.replace(',', "%2C")));
+    arguments.collect()
 }
 
 /// Starts the first of [`TSHARK_PATHS`] that exists, with pipes for its output.

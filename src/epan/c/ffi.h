@@ -218,8 +218,8 @@ tap_packet_status kraft_srt_packet(void *data, packet_info *pinfo, epan_dissect_
 void kraft_tap_pdu(const kraft_pdu *pdu);
 void kraft_table_packet(guint32 table, guint32 frame);
 void kraft_report_packet(guint32 listener, guint32 frame);
-gboolean kraft_print_report(guint32 listener, gboolean is_masked);
-int kraft_records_start(const char *arguments);
+void kraft_print_report(const char *name, guint32 listener, gboolean is_masked);
+int kraft_option_start(const char *name, guint32 listener, const char *arguments);
 void kraft_records_packet(guint32 frame);
 void kraft_records_finish(void);
 void kraft_objects_pdu(const kraft_pdu *pdu);

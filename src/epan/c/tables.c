@@ -383,8 +383,7 @@ print_option(void *data)
     const printed_option *option = data;
 
     fflush(stdout);
-    if (!kraft_print_report(option->listener, option->is_masked))
-        report_failure("The report of -z %s could not be printed.", option->ui.cli_string);
+    kraft_print_report(option->ui.cli_string, option->listener, option->is_masked);
 }
 
 static tap_packet_status
@@ -429,6 +428,7 @@ start_option(printed_option *option, const char *argument)
     const gboolean is_records = option->listener == KRAFT_RECORDS;
     const char *filter;
     GString *error;
+    int length;
 
     if (option->is_given) {
         report_failure("-z %s can be given only once. Run tshark once for each filter.", name);
@@ -442,15 +442,10 @@ start_option(printed_option *option, const char *argument)
     }
     if (option->is_masked)
         rest += strlen(",mask");
-    if (is_records) {
-        const int length = kraft_records_start(rest);
-
-        if (length < 0) {
-            report_failure("-z %s takes [,topic=NAME]...[,direction=produce|fetch][,FILTER], in UTF-8.", name);
-            return FALSE;
-        }
-        rest += length;
-    }
+    length = kraft_option_start(name, option->listener, rest);
+    if (length < 0)
+        return FALSE;
+    rest += length;
     filter = *rest == ',' ? rest + 1 : NULL;
     error = register_tap_listener(KRAFT_TAP, option, filter, TL_REQUIRES_NOTHING, NULL,
         is_records ? records_packet : option_packet, is_records ? finish_records : print_option, NULL);

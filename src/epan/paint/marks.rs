@@ -59,7 +59,7 @@ unsafe fn paint_mark(packet: &sys::kraft_pdu, registry: &Registry, analysis: &An
 
     // SAFETY: as the caller promises. The texts end with NUL, and epan copies them.
     unsafe {
-        let item = sys::kraft_add_uint(packet.tree, hf.id(), packet.tvb, 0, 0, mark.number);
+        let item = sys::kraft_add_uint(packet.tree, hf.id(), packet.tvb, 0, 0, mark.number());
         sys::kraft_set_label(item, headline.as_ptr(), headline.count_bytes() as u32, 0);
         set_generated(item);
         let subtree = sys::proto_item_add_subtree(item, registry.mark_subtree);

@@ -140,6 +140,7 @@ fn verdict(report: &Report, source: Option<&str>) -> Markup {
             @if let Some((_, advice)) = text.and_then(|text| text.split_once(". ")) {
                 p { (with_full_stop(advice)) }
             }
+            @if let Some(line) = report.narrowing_line() { p { b { (PageLimits::DEFAULT.truncate(&line)) } } }
             @if let Some(line) = report.capture_line() { p { (line) } }
             @if report.verdict == Verdict::Ok { p { (report.seen_working()) } }
             p.faint {

@@ -18,10 +18,12 @@ use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, data, optional_seconds, problem, status, text,
     to_total, total, write_name,
 };
+use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
 use crate::schema;
 use crate::schema::Api;
 use crate::schema::messages::{API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
+use crate::state::State;
 use crate::state::connection::{Connection, is_regular_api};
 use crate::util::name::{Name, RedactableText};
 use crate::util::pdu::{ConnectionId, Direction, PduId};
@@ -259,6 +261,10 @@ impl Row for ClientRow {
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
         Some(RowOwner::Client(self.client))
+    }
+
+    fn labels(&self, _: &State) -> Labels {
+        Labels::client(self.client)
     }
 }
 

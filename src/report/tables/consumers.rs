@@ -17,8 +17,10 @@ use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, data, observed, optional_seconds, optional_timestamp, status,
     text, to_total, total, write_client, write_name,
 };
+use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
+use crate::state::State;
 use crate::state::partition::reader_account::ReaderAccount;
 use crate::util::name::Name;
 use crate::util::pdu::ConnectionId;
@@ -138,6 +140,10 @@ impl Row for ConsumerRow {
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
         Some(RowOwner::Consumer(self.client, self.topic))
     }
+
+    fn labels(&self, state: &State) -> Labels {
+        Labels::client(self.client).with_topic(self.topic, state)
+    }
 }
 
 /// A consumer or a share group in a partition.
@@ -171,6 +177,10 @@ impl Row for ConsumedPartitionRow {
         total("Log end", |row, _| row.position?.end_offset),
         total("Committed offset", ConsumedPartitionRow::committed_offset),
     ];
+
+    fn labels(&self, state: &State) -> Labels {
+        Labels::reader(self.reader).with_topic(self.target.topic, state)
+    }
 }
 
 impl ConsumedPartitionRow {

@@ -15,11 +15,13 @@ use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, data, status, text, timestamp, write_client,
     write_name,
 };
+use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
 use crate::schema;
 use crate::schema::error_codes::ErrorCode;
 use crate::schema::messages::ENVELOPE_REQUEST;
-use crate::util::name::{Endpoint, Name, RedactableText};
+use crate::state::State;
+use crate::util::name::{Endpoint, Name, NameKind, RedactableText};
 use crate::util::time::Timestamp;
 
 /// The maximum number of rows. One response can have an error for each of thousands of topics.
@@ -108,6 +110,15 @@ impl Row for ErrorRow {
             Some(node) => RowOwner::NodeError(node, code),
             None => RowOwner::Error(self.key.client, code),
         })
+    }
+
+    fn labels(&self, state: &State) -> Labels {
+        let client = Labels::client(self.key.client);
+        match self.key.resource {
+            Some(group) if group.kind() == NameKind::Group => Labels::group(group).with_client(self.key.client),
+            Some(topic) => client.with_topic(topic, state),
+            None => client,
+        }
     }
 }
 

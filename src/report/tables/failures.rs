@@ -56,12 +56,7 @@ impl Row for FailureRow {
 
 /// The servers that the section has.
 pub(super) fn servers(context: &TableContext) -> HashSet<Endpoint> {
-    context
-        .diagnosis
-        .failed_connections
-        .iter()
-        .map(|failed| failed.server)
-        .collect()
+    context.failed_connections.iter().map(|failed| failed.server).collect()
 }
 
 /// Builds the section. Each row shows its most severe failure, and of those the last one.
@@ -71,7 +66,7 @@ pub(crate) fn section(context: &TableContext) -> TableSection {
         server,
         episode,
         headline,
-    } in context.diagnosis.failed_connections
+    } in &context.failed_connections
     {
         let failure = FailureRow {
             server: *server,

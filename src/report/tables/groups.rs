@@ -15,7 +15,9 @@ use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, data, number, problem, status, text, total, write_filter,
     write_name,
 };
+use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
+use crate::state::State;
 use crate::state::group::{ConsumerGroup, GroupState};
 use crate::util::name::Name;
 
@@ -67,6 +69,10 @@ impl Row for GroupRow {
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
         Some(RowOwner::Group(self.group))
+    }
+
+    fn labels(&self, _: &State) -> Labels {
+        Labels::group(self.group)
     }
 }
 

@@ -13,8 +13,10 @@ use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, number, optional_seconds, seconds, text, total,
     write_client,
 };
+use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
 use crate::schema::{self, Api};
+use crate::state::State;
 use crate::state::latency::breakdown::{
     BreakdownKey, ConnectionRole, LatencyBreakdown, Phase, PhaseTimes, RequestStats,
 };
@@ -69,6 +71,10 @@ impl Row for BreakdownRow {
             analysis.state.names.write(row.key.client.host, out);
         }),
     ];
+
+    fn labels(&self, _: &State) -> Labels {
+        Labels::client(self.key.client)
+    }
 }
 
 impl BreakdownRow {
@@ -166,6 +172,10 @@ impl Row for SlowRequestRow {
             let _ = write!(out.text, "frame.number == {0} or kraft.response_in == {0}", row.frame);
         }),
     ];
+
+    fn labels(&self, _: &State) -> Labels {
+        Labels::client(self.client)
+    }
 }
 
 /// The table `-z kraft,latency`.

@@ -9,7 +9,9 @@ use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, data, optional_seconds, status, text, timestamp,
     write_client, write_name,
 };
+use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
+use crate::state::State;
 use crate::state::group::GroupMember;
 use crate::util::name::{Name, RedactableText};
 
@@ -55,6 +57,10 @@ impl Row for MemberRow {
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
         Some(RowOwner::Member(self.group, self.member.client))
+    }
+
+    fn labels(&self, _: &State) -> Labels {
+        Labels::group(self.group).with_client(self.member.client)
     }
 }
 

@@ -14,7 +14,9 @@ use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, optional_timestamp, status, text, total, write_client,
     write_filter, write_name,
 };
+use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
+use crate::state::State;
 use crate::state::group::{ConsumerGroup, GroupProgress, consumer_lag};
 use crate::util::name::Name;
 use crate::util::time::Timestamp;
@@ -65,6 +67,13 @@ impl Row for OffsetRow {
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
         Some(RowOwner::GroupPartition(self.group, self.target))
+    }
+
+    fn labels(&self, state: &State) -> Labels {
+        Labels {
+            client: self.owner,
+            ..Labels::group(self.group).with_topic(self.target.topic, state)
+        }
     }
 }
 

@@ -15,8 +15,10 @@ use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, data, observed, optional_seconds, optional_timestamp, status,
     text, to_total, total, write_client, write_name,
 };
+use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
 use crate::schema::messages::PRODUCE_REQUEST;
+use crate::state::State;
 use crate::state::partition::producer_account::ProducerAccount;
 use crate::util::name::Name;
 use crate::util::pdu::Direction;
@@ -103,6 +105,10 @@ impl Row for ProducerRow {
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
         Some(RowOwner::Producer(self.client, self.topic))
     }
+
+    fn labels(&self, state: &State) -> Labels {
+        Labels::client(self.client).with_topic(self.topic, state)
+    }
 }
 
 /// A producer in a partition.
@@ -129,6 +135,10 @@ impl Row for ProducedPartitionRow {
         observed("Failed", |row| row.outcomes.failed),
         observed("Sent again", |row| row.outcomes.sent_again),
     ];
+
+    fn labels(&self, state: &State) -> Labels {
+        Labels::client(self.client).with_topic(self.target.topic, state)
+    }
 }
 
 /// The table `-z kraft,producers`.

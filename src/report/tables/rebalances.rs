@@ -11,6 +11,7 @@ use crate::report::cell::{Cell, ColumnType, Keys, keys};
 use crate::report::rows::{
     Column, MAX_ROWS, Row, TableContext, TableSection, data, optional_seconds, text, timestamp, total, write_filter,
 };
+use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
 use crate::state::State;
 use crate::state::group::rebalance::{Assignee, MemberLabel, Rebalance, RebalanceTrigger, TriggerKind};
@@ -52,6 +53,10 @@ impl Row for RebalanceRow {
             write_filter("kraft.group_id", row.group, analysis, out);
         }),
     ];
+
+    fn labels(&self, _: &State) -> Labels {
+        Labels::group(self.group)
+    }
 }
 
 impl RebalanceRow {

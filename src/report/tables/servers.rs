@@ -97,9 +97,7 @@ impl ServerTable {
     fn blamed_without_row(&self, context: &TableContext) -> Vec<ServerRow> {
         let mut listed = failures::servers(context);
         let mut rows = Vec::new();
-        let entries = context.diagnosis.sections().into_iter().flatten();
-        let with_related = entries.flat_map(|entry| std::iter::once(entry).chain(&entry.related));
-        for problem in with_related.flat_map(|entry| &entry.members) {
+        for problem in &context.problems {
             let Component::Endpoint { server, .. } = problem.component else {
                 continue;
             };

@@ -17,7 +17,9 @@ use crate::report::rows::{
     Column, CountedRows, Row, TableContext, TableSection, count, data, observed, optional_seconds, optional_timestamp,
     problem, status, text, total, write_filter,
 };
+use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
+use crate::state::State;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Name, NameKind, RedactableText, TextSink};
 use crate::util::pdu::FrameRef;
@@ -155,6 +157,10 @@ impl Row for TopicRow {
 
     fn owner(&self, _: &Analysis) -> Option<RowOwner> {
         Some(RowOwner::Topic(self.topic))
+    }
+
+    fn labels(&self, state: &State) -> Labels {
+        Labels::default().with_topic(self.topic, state)
     }
 }
 

@@ -16,7 +16,20 @@ const COLUMN_GAP: &str = "  ";
 const MIN_LAST_WIDTH: usize = 40;
 /// The width down to which any other text is wrapped.
 const MIN_TEXT_WIDTH: usize = 16;
-/// The length up to which a word is never split, because people search for names.
+/// The width down to which a name is shortened before any column is dropped.
+const MIN_NAME_WIDTH: usize = 20;
+/// The columns whose cells are one name each. People choose these names, so they can be very long.
+const NAME_COLUMNS: [&str; 8] = [
+    "Client",
+    "Owner",
+    "User",
+    "Group",
+    "Topic",
+    "Partition",
+    "Resource",
+    "Furthest behind",
+];
+/// The length up to which a word in any other column is never shortened.
 const MAX_WORD_WIDTH: usize = 44;
 /// The maximum number of lines of one cell.
 const MAX_CELL_LINES: usize = 3;
@@ -27,6 +40,7 @@ const MIN_COLUMNS: usize = 3;
 struct FittedColumn {
     name: &'static str,
     is_text: bool,
+    is_name: bool,
     cells: Vec<String>,
     width: usize,
     /// The width of the heading or the longest word in the cells, up to [`MAX_WORD_WIDTH`].
@@ -77,13 +91,17 @@ impl FittedColumn {
             word_width: words.map(width_of).max().unwrap_or(0).min(MAX_WORD_WIDTH),
             name: column.name,
             is_text: column.column_type.is_text(),
+            is_name: NAME_COLUMNS.contains(&column.name),
             width: widest.max(column.name.len()),
             cells,
         }
     }
 
-    /// The width down to which the column may be wrapped.
+    /// The width down to which the column may be wrapped or shortened.
     fn min_width(&self, is_last: bool) -> usize {
+        if self.is_name {
+            return self.width.min(MIN_NAME_WIDTH);
+        }
         match (self.is_text, is_last) {
             (false, _) => self.width,
             (true, true) => self.width.min(MIN_LAST_WIDTH.max(self.word_width)),
@@ -106,19 +124,32 @@ fn fit(mut columns: Vec<FittedColumn>, width: usize) -> Vec<FittedColumn> {
         columns.pop();
     }
 
-    // Names should stay whole, so the columns get the spare room from left to right.
-    let mut min_widths = min_widths(&columns);
-    split_longest_words(&mut min_widths, room(columns.len()));
-    let mut spare = room(columns.len()).saturating_sub(min_widths.iter().sum());
-    for (column, min_width) in columns.iter_mut().zip(min_widths) {
-        column.width = column.width.min(min_width + spare);
-        spare -= column.width - min_width;
+    let room = room(columns.len());
+    let mut widths = min_widths(&columns);
+    narrow_widest(&mut widths, room);
+    // People search for names, so those get the spare room first, and in equal parts.
+    widen(&mut widths, &columns, room, |column| column.is_name);
+    widen(&mut widths, &columns, room, |column| !column.is_name);
+    for (column, width) in columns.iter_mut().zip(widths) {
+        column.width = width;
     }
     columns
 }
 
+/// Widens the narrowest of some columns until they have the width of their cells, or until all fill `room`.
+fn widen(widths: &mut [usize], columns: &[FittedColumn], room: usize, is_wanted: fn(&FittedColumn) -> bool) {
+    while widths.iter().sum::<usize>() < room {
+        let pairs = widths.iter_mut().zip(columns);
+        let too_narrow = pairs.filter(|(width, column)| is_wanted(column) && **width < column.width);
+        match too_narrow.map(|(width, _)| width).min() {
+            Some(narrowest) => *narrowest += 1,
+            None => return,
+        }
+    }
+}
+
 /// Narrows the widest columns until all fit into `room`, but not below [`MIN_TEXT_WIDTH`].
-fn split_longest_words(widths: &mut [usize], room: usize) {
+fn narrow_widest(widths: &mut [usize], room: usize) {
     while widths.iter().sum::<usize>() > room {
         match widths.iter_mut().max() {
             Some(widest) if *widest > MIN_TEXT_WIDTH => *widest -= 1,
@@ -132,7 +163,13 @@ fn add_row(columns: &[FittedColumn], cells: &[&str], style: TextStyle, lines: &m
     let wrapped: Vec<Vec<String>> = columns
         .iter()
         .zip(cells)
-        .map(|(column, cell)| wrap(cell, column.width))
+        .map(|(column, cell)| {
+            if column.is_name {
+                vec![shorten(cell, column.width)]
+            } else {
+                wrap(cell, column.width)
+            }
+        })
         .collect();
     for index in 0..wrapped.iter().map(Vec::len).max().unwrap_or(0) {
         let mut parts = Vec::new();
@@ -150,25 +187,21 @@ fn add_row(columns: &[FittedColumn], cells: &[&str], style: TextStyle, lines: &m
 }
 
 /// Breaks a cell into at most [`MAX_CELL_LINES`] lines, if possible between the items of a list. Three dots stand for the rest,
-/// or for the middle of a single name.
+/// and for the middle of a word that is longer than a line.
 fn wrap(cell: &str, width: usize) -> Vec<String> {
     let options = Options::new(width)
+        .break_words(false)
         .word_splitter(WordSplitter::NoHyphenation)
         .word_separator(WordSeparator::AsciiSpace);
     let mut lines: Vec<String> = Vec::new();
     for item in list_items(cell) {
         match lines.last_mut() {
             Some(line) if width_of(line) + 1 + width_of(item) <= width => *line += &format!(" {item}"),
-            _ => lines.extend(textwrap::wrap(item, &options).into_iter().map(String::from)),
+            _ => lines.extend(textwrap::wrap(item, &options).iter().map(|line| shorten(line, width))),
         }
         if lines.len() > MAX_CELL_LINES {
             lines.truncate(MAX_CELL_LINES);
-            let last_line = &mut lines[MAX_CELL_LINES - 1];
-            if cell.contains(' ') {
-                add_ellipsis(last_line, width);
-            } else {
-                *last_line = end_of_name(cell, width);
-            }
+            add_ellipsis(&mut lines[MAX_CELL_LINES - 1], width);
             break;
         }
     }
@@ -189,12 +222,21 @@ fn list_items(text: &str) -> Vec<&str> {
     items
 }
 
-/// Three dots, and as much of the end of a name as fits into `width`.
-fn end_of_name(name: &str, width: usize) -> String {
+/// Replaces the middle of a name with three dots if it exceeds `width`. The names of one application differ at the end.
+fn shorten(name: &str, width: usize) -> String {
     const ELLIPSIS: &str = "...";
-    let starts = name.char_indices().rev().map(|(start, _)| start);
-    let fitting = starts.take_while(|start| ELLIPSIS.len() + width_of(&name[*start..]) <= width);
-    format!("{ELLIPSIS}{}", &name[fitting.last().unwrap_or(name.len())..])
+    if width_of(name) <= width {
+        return name.to_owned();
+    }
+    let room = width.saturating_sub(ELLIPSIS.len());
+    let boundaries = || name.char_indices().map(|(index, _)| index);
+    let head_end = boundaries()
+        .take_while(|end| width_of(&name[..*end]) <= room / 2)
+        .last();
+    let head = &name[..head_end.unwrap_or(0)];
+    let fits = |start: &usize| width_of(head) + width_of(&name[*start..]) <= room;
+    let tail_start = boundaries().rev().take_while(fits).last();
+    format!("{head}{ELLIPSIS}{}", &name[tail_start.unwrap_or(name.len())..])
 }
 
 /// Appends three dots to a line. If it would then exceed `width`, they replace its last items, or else its last characters.
@@ -229,8 +271,10 @@ mod tests {
     }
 
     #[test]
-    fn a_long_name_keeps_its_end() {
-        let name = "x".repeat(40) + "-12";
-        assert_eq!(wrap(&name, 8), ["xxxxxxxx", "xxxxxxxx", "...xx-12"]);
+    fn a_long_name_loses_its_middle() {
+        assert_eq!(shorten("consumer-billing-12", 19), "consumer-billing-12");
+        assert_eq!(shorten("consumer-billing-12", 12), "cons...ng-12");
+        assert_eq!(shorten("注文注文注文注文", 10), "注...注文");
+        assert_eq!(wrap("a, consumer-billing-12", 12), ["a,", "cons...ng-12"]);
     }
 }

@@ -12,7 +12,7 @@ use crate::diagnosis::component::{ComponentKind, Status};
 use crate::diagnosis::sentence::Certainty;
 use crate::report::entry::{Cause, Entry, MAX_ENTRIES_SHOWN, strip_prefixes};
 use crate::report::events::Event;
-use crate::report::overview::MAX_OVERVIEW_ROWS;
+use crate::report::overview::{MAX_OVERVIEW_ROWS, Overview};
 use crate::report::tables::layouts;
 use crate::report::updates::ProblemUpdate;
 use crate::report::{CaptureSummary, EVENTS_TABLE, NotRead, NotReadReason, Report, Verdict};
@@ -52,10 +52,15 @@ pub(crate) struct EntryList<'a> {
 }
 
 impl EntryList<'_> {
+    /// The number of the entry at `index`, which a narrowed report takes from the whole one.
+    fn number_of(&self, index: usize) -> usize {
+        self.entries[index].number.map_or(index + 1, |number| number as usize)
+    }
+
     /// The heading of the entry at `index`: `Resolved problem 2`.
     pub(crate) fn name_of(&self, index: usize) -> String {
         let (initial, rest) = self.singular.split_at(1);
-        format!("{}{rest} {}", initial.to_uppercase(), index + 1)
+        format!("{}{rest} {}", initial.to_uppercase(), self.number_of(index))
     }
 }
 
@@ -163,11 +168,24 @@ impl Report {
         let counts = if capture.messages == 0 {
             pluralize(capture.frames.into(), "frame")
         } else {
-            let mut counts = participants(capture);
-            counts.push(self.record_counts());
-            counts.join(", ")
+            let participants = participants(capture);
+            let comma = if participants.is_empty() { "" } else { ", " };
+            format!("{participants}{comma}{}", self.record_counts())
         };
         Some(format!("{subject}, {start} to {end} UTC: {counts}"))
+    }
+
+    /// Says what the report is narrowed to, and what that hides: `Narrowed to group billing, which hides 2 problems.`
+    /// Returns `None` for a report on the whole capture.
+    pub(crate) fn narrowing_line(&self) -> Option<String> {
+        let hidden = [(self.hidden.problems, "problem"), (self.hidden.warnings, "warning")];
+        let hidden = join_counts(&hidden, " and ");
+        match (&self.narrowed_to, &*hidden) {
+            (Some(names), "") => Some(format!("Narrowed to {names}.")),
+            (Some(names), _) => Some(format!("Narrowed to {names}, which hides {hidden}.")),
+            (None, "") => None,
+            (None, _) => Some(format!("The display filter hides {hidden}.")),
+        }
     }
 
     /// Says what the verdict rests on: `Seen working: 2 brokers, 1 group, 3 partition writers.`
@@ -413,8 +431,8 @@ impl<'a> ReportWriter<'a> {
     /// Adds a section with the first entries of a list, and says how many more it has.
     fn add_entries(&mut self, list: EntryList) {
         let is_selected = |entry: &Entry| self.selected.is_some_and(|selected| std::ptr::eq(selected, entry));
-        let entries: Vec<(u32, &Entry)> = (1..)
-            .zip(list.entries)
+        let entries: Vec<(usize, &Entry)> = (0..list.entries.len())
+            .map(|index| (list.number_of(index), &list.entries[index]))
             .filter(|(_, entry)| !is_selected(entry))
             .collect();
         let title = if entries.len() < list.entries.len() {
@@ -462,18 +480,9 @@ impl<'a> ReportWriter<'a> {
         };
         let mut lines = Lines::new(style);
 
-        let capture = &self.report.capture;
-        let sections = self.report.overview(&layouts());
-        if !sections.is_empty() {
-            let duration = capture.end.unwrap_or_default() - capture.start.unwrap_or_default();
-            let seconds = duration.as_secs_f64();
-            lines.paragraph(
-                NORMAL,
-                "",
-                &format!("Overview. In the tables, the capture runs from 0 to {seconds:.1} s."),
-            );
-        }
-        for section in &sections {
+        let overview = self.report.overview(&layouts());
+        self.add_overview_heading(&overview, &mut lines);
+        for section in &overview.sections {
             add_section(section, width, &mut lines);
             if section.omitted > 0 {
                 let rows = pluralize(section.omitted, "more row");
@@ -489,18 +498,52 @@ impl<'a> ReportWriter<'a> {
         }
     }
 
+    /// Says what the overview has, and where the rest is.
+    fn add_overview_heading(&self, overview: &Overview, lines: &mut Lines) {
+        let capture = &self.report.capture;
+        let duration = capture.end.unwrap_or_default() - capture.start.unwrap_or_default();
+        let seconds = duration.as_secs_f64();
+        let is_partial = overview.uninvolved_rows > 0;
+        if !overview.sections.is_empty() {
+            let title = if is_partial {
+                "Overview of the components involved"
+            } else {
+                "Overview"
+            };
+            let text = format!("{title}. In the tables, the capture runs from 0 to {seconds:.1} s.");
+            lines.paragraph(NORMAL, "", &text);
+        }
+        if is_partial {
+            let rows = pluralize(overview.uninvolved_rows, "row");
+            let place = match self.frontend {
+                Frontend::CommandLine => "--table all, or narrow the report with --client, --group or --topic",
+                Frontend::Gui => "the tables in the menu Kafka",
+            };
+            lines.paragraph(FAINT, "", &format!("{rows} of other components: {place}"));
+        }
+    }
+
     /// Adds the first sentence of each of the latest events.
     fn add_events(&self, style: Style, lines: &mut Lines) {
-        let events = self.report.events_without_repeats();
-        let (earlier, latest) = events.split_at(events.len().saturating_sub(MAX_OVERVIEW_ROWS));
+        let mut events = self.report.events_without_repeats();
+        let count = events.len();
+        if self.report.shows_only_involved() {
+            events.retain(|(event, _)| event.involved);
+        }
+        let latest = &events[events.len().saturating_sub(MAX_OVERVIEW_ROWS)..];
         if latest.is_empty() {
             return;
         }
         lines.blank_line();
         lines.line(BOLD, "Timeline");
-        let omitted = earlier.len() as u64 + self.report.omitted_rows_of(EVENTS_TABLE);
+        let omitted = (count - latest.len()) as u64 + self.report.omitted_rows_of(EVENTS_TABLE);
         if omitted > 0 {
-            let events = pluralize(omitted, "earlier event");
+            let noun = if events.len() < count {
+                "more event"
+            } else {
+                "earlier event"
+            };
+            let events = pluralize(omitted, noun);
             let place = self.place_of_table(EVENTS_TABLE, "Timeline");
             lines.paragraph(FAINT, INDENT, &format!("{events}: {place}"));
         }
@@ -535,15 +578,16 @@ impl<'a> ReportWriter<'a> {
             self.add_verdict_line();
             return;
         };
-        let lists = [problems, warnings].into_iter().filter(|list| !list.entries.is_empty());
-        let counts: Vec<String> = lists
-            .map(|list| pluralize(list.entries.len() as u64, list.singular))
-            .collect();
-        let text = format!("{}, see above: {}", counts.join(" and "), first.statements()[0]);
+        let counts = [problems, warnings].map(|list| (list.entries.len(), list.singular));
+        let text = format!(
+            "{}, see above: {}",
+            join_counts(&counts, " and "),
+            first.statements()[0]
+        );
         self.lines.paragraph(worst.color.bold(), "", &text);
     }
 
-    /// Adds the verdict, unless the list of problems takes its place.
+    /// Adds the verdict, unless the list of problems takes its place, and says if it only covers a part of the capture.
     fn add_verdict_line(&mut self) {
         let verdict = self.report.verdict;
         let text = match (verdict, self.frontend) {
@@ -554,6 +598,9 @@ impl<'a> ReportWriter<'a> {
             let color = if verdict == Verdict::Ok { Green } else { Yellow };
             self.lines
                 .paragraph(color.on_default().bold(), "", &with_full_stop(text));
+        }
+        if let Some(line) = self.report.narrowing_line() {
+            self.lines.paragraph(BOLD, "", &line);
         }
     }
 }
@@ -616,18 +663,21 @@ pub(crate) const fn verdict_text(verdict: Verdict) -> Option<&'static str> {
 
 /// The counts of the participants: `3 controllers`, `2 brokers`. A count of 0 is left out, because a capture at a
 /// client does not show how many brokers there are.
-fn participants(capture: &CaptureSummary) -> Vec<String> {
+fn participants(capture: &CaptureSummary) -> String {
     let counts = [
         (capture.controllers, "controller"),
         (capture.brokers, "broker"),
         (capture.clients, "client"),
         (capture.groups, "group"),
     ];
-    counts
-        .into_iter()
-        .filter(|(count, _)| *count > 0)
-        .map(|(count, singular)| pluralize(count as u64, singular))
-        .collect()
+    join_counts(&counts, ", ")
+}
+
+/// Joins the counts that are not 0, each with its noun.
+fn join_counts(counts: &[(usize, &str)], separator: &str) -> String {
+    let positive = counts.iter().filter(|(count, _)| *count > 0);
+    let texts: Vec<String> = positive.map(|(count, noun)| pluralize(*count as u64, noun)).collect();
+    texts.join(separator)
 }
 
 /// Appends a full stop, unless the text already ends a sentence.

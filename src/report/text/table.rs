@@ -41,13 +41,23 @@ impl Report {
                     continue;
                 }
                 printed.push(section.name);
-                add_title(section.title, rows.is_empty(), &mut lines);
+                self.add_title(section.title, rows.is_empty(), &mut lines);
                 add_rows(columns(section, rows), style.width, &mut lines);
                 add_omitted(self.omitted_rows_of(section.name), &mut lines);
             }
         }
         add_not_read(self, &mut lines);
         lines.write(out)
+    }
+
+    fn add_title(&self, title: &str, is_empty: bool, lines: &mut Lines) {
+        let line = match (is_empty, &self.narrowed_to) {
+            (false, _) => title.to_owned(),
+            (true, None) => format!("{title}: none in this capture"),
+            (true, Some(names)) => format!("{title}: none for {names}"),
+        };
+        lines.blank_line();
+        lines.line(BOLD, &line);
     }
 
     /// Adds all events. There may be thousands, so the lines before each one are written before it is rendered.
@@ -59,7 +69,7 @@ impl Report {
         out: &mut impl io::Write,
     ) -> io::Result<()> {
         if is_named || !self.events.is_empty() {
-            add_title("Timeline", self.events.is_empty(), lines);
+            self.add_title("Timeline", self.events.is_empty(), lines);
         }
         for event in &self.events {
             lines.write(out)?;
@@ -95,12 +105,6 @@ fn add_omitted(rows: u64, lines: &mut Lines) {
     if rows > 0 {
         lines.paragraph(NORMAL, "", &omitted_rows_text(rows));
     }
-}
-
-fn add_title(title: &str, is_empty: bool, lines: &mut Lines) {
-    let suffix = if is_empty { ": none in this capture" } else { "" };
-    lines.blank_line();
-    lines.line(BOLD, &format!("{title}{suffix}"));
 }
 
 /// A column, as it is printed.

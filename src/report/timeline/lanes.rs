@@ -12,6 +12,7 @@ use crate::diagnosis::fold::Diagnosis;
 use crate::diagnosis::fold::EntryGroup;
 use crate::report::entry::MAX_ENTRIES_SHOWN;
 use crate::report::rows::Rows;
+use crate::report::scope::{Labels, Scope};
 use crate::report::selection::TappedPdu;
 use crate::state::State;
 use crate::state::changes::{BrokerChange, Change};
@@ -169,13 +170,22 @@ impl LaneBuilder {
     }
 
     /// Returns the lanes, and the number of further lanes that exceed the limits.
-    pub(super) fn build(&self, grid: TimeGrid, diagnosis: &Diagnosis, state: &State) -> (Vec<Lane>, u64) {
+    pub(super) fn build(
+        &self,
+        grid: TimeGrid,
+        diagnosis: &Diagnosis,
+        scope: &Scope,
+        state: &State,
+    ) -> (Vec<Lane>, u64) {
         let problem_parties = parties_of_each(&diagnosis.problems, state);
         let warning_parties = parties_of_each(&diagnosis.warnings, state);
         let resolved_parties = parties_of_each(&diagnosis.resolved, state);
 
         let mut lanes = Vec::new();
         for (owner, tracks) in self.tracks_by_owner(state) {
+            if matches!(owner, LaneOwner::Group(group) if !scope.contains(Labels::group(group))) {
+                continue;
+            }
             let lane = Lane {
                 name: owner.name(state),
                 phases: to_segments(&lane_states(owner, &tracks, grid, state), grid),

@@ -6,6 +6,7 @@ mod owner;
 
 use self::lanes::LaneBuilder;
 use self::metrics::MetricsBuilder;
+use super::scope::{Labels, Scope};
 use super::selection::{Selection, TappedPdu};
 use crate::diagnosis::fold::Diagnosis;
 use crate::state::State;
@@ -146,8 +147,8 @@ impl TimelineBuilder {
         self.metrics.add_pdu(pdu, selection);
     }
 
-    /// Builds the timeline for the PDUs so far.
-    pub(crate) fn build(&self, diagnosis: &Diagnosis, state: &State) -> Timeline {
+    /// Builds the timeline for the PDUs so far. Of the groups, it has only those in `scope`.
+    pub(crate) fn build(&self, diagnosis: &Diagnosis, scope: &Scope, state: &State) -> Timeline {
         if state.coverage.frames == 0 {
             return Timeline::default();
         }
@@ -159,11 +160,15 @@ impl TimelineBuilder {
         }
 
         let lane_grid = TimeGrid::covering(start, end, MIN_STEP, MAX_INTERVALS);
-        let (lanes, lanes_omitted) = self.lanes.build(lane_grid, diagnosis, state);
+        let (lanes, lanes_omitted) = self.lanes.build(lane_grid, diagnosis, scope, state);
 
         // Metrics for shorter intervals would mostly show noise.
         let grid = TimeGrid::covering(start, end, TimeDelta::from_secs(1), MAX_INTERVALS / 2);
-        let lags = metrics::largest_lags(self.lanes.groups(), grid, state);
+        let groups = self
+            .lanes
+            .groups()
+            .filter(|group| scope.contains(Labels::group(*group)));
+        let lags = metrics::largest_lags(groups, grid, state);
         Timeline {
             lanes,
             lanes_omitted,

@@ -1,6 +1,6 @@
 # Print an optspec for argparse to handle cmd's options that are independent of any subcommand.
 function __fish_kraftshark_global_optspecs
-    string join \n json html mask table= q/quiet check= verify port= controller-port= session-timeout= follow keys= h/help V/version
+    string join \n json html mask table= q/quiet check= allow= client= group= t/topic= verify port= controller-port= session-timeout= follow keys= h/help V/version
 end
 
 function __fish_kraftshark_needs_command
@@ -42,6 +42,10 @@ events\t''
 all\t''"
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
 strict\t'Warnings fail it, too'"
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l allow -d 'With --check: accept the problems and warnings of this rule; repeatable' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l client -d 'Keep only what concerns this client; repeatable' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
@@ -77,6 +81,10 @@ events\t''
 all\t''"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
 strict\t'Warnings fail it, too'"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l allow -d 'With --check: accept the problems and warnings of this rule; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l client -d 'Keep only what concerns this client; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
@@ -115,6 +123,10 @@ events\t''
 all\t''"
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
 strict\t'Warnings fail it, too'"
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l allow -d 'With --check: accept the problems and warnings of this rule; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l client -d 'Keep only what concerns this client; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l port -d 'A broker port, in addition to 9092' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l controller-port -d 'A controller port, in addition to 9093' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r

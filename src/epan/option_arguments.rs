@@ -1,0 +1,58 @@
+//! Parses the arguments of `-z kraft,NAME` that precede the display filter, such as `,topic=orders`.
+
+use crate::export::records::record::RecordDirection;
+use crate::export::records::transfer::RecordFilter;
+use crate::report::scope::Narrowing;
+
+/// The text after the name of an option, of which arguments are taken from the start.
+pub(super) struct OptionArguments<'a> {
+    /// The text that was not taken.
+    pub(super) rest: &'a str,
+}
+
+impl OptionArguments<'_> {
+    /// Takes `,topic=NAME` and `,direction=DIRECTION`.
+    ///
+    /// # Errors
+    /// If a direction is neither `produce` nor `fetch`.
+    pub(super) fn take_record_filter(&mut self) -> Result<RecordFilter, String> {
+        let mut filter = RecordFilter::default();
+        loop {
+            if let Some(topic) = self.take(",topic=") {
+                filter.topics.push(topic);
+            } else if let Some(direction) = self.take(",direction=") {
+                filter.direction = Some(match &*direction {
+                    "produce" => RecordDirection::Produce,
+                    "fetch" => RecordDirection::Fetch,
+                    _ => return Err("Use [,topic=NAME]...[,direction=produce|fetch][,FILTER]".to_owned()),
+                });
+            } else {
+                return Ok(filter);
+            }
+        }
+    }
+
+    /// Takes `,client=ID`, `,group=ID` and `,topic=NAME`.
+    pub(super) fn take_narrowing(&mut self) -> Narrowing {
+        let mut narrowing = Narrowing::default();
+        loop {
+            if let Some(client) = self.take(",client=") {
+                narrowing.clients.push(client);
+            } else if let Some(group) = self.take(",group=") {
+                narrowing.groups.push(group);
+            } else if let Some(topic) = self.take(",topic=") {
+                narrowing.topics.push(topic);
+            } else {
+                return narrowing;
+            }
+        }
+    }
+
+    /// If the rest starts with `prefix`, takes it and the value up to the next comma. `%2C` in a value is a comma.
+    fn take(&mut self, prefix: &str) -> Option<String> {
+        let rest = self.rest.strip_prefix(prefix)?;
+        let (value, rest) = rest.split_at(rest.find(',').unwrap_or(rest.len()));
+        self.rest = rest;
+        Some(value.replace("%2C", ","))
+    }
+}

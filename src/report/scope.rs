@@ -1,0 +1,463 @@
+//! Narrows a report to some clients, groups or topics. This only selects entries, rows and events of the whole report, so
+//! it cannot change what they say.
+
+use std::io;
+
+use foldhash::HashSet;
+use smallvec::{SmallVec, smallvec};
+
+use crate::diagnosis::component::{Component, ComponentKind, ReaderId};
+use crate::diagnosis::finding::LoggedFinding;
+use crate::diagnosis::fold::EntryGroup;
+use crate::diagnosis::problems::Diagnosed;
+use crate::diagnosis::sentence::Argument;
+use crate::facts::client::ClientKey;
+use crate::facts::errors::TopicPartition;
+use crate::state::State;
+use crate::util::name::{Name, NameKind, RedactableText, TextSink};
+use crate::util::text::write_text;
+
+/// The maximum number of names that an error suggests.
+const MAX_SUGGESTIONS: usize = 5;
+
+/// The clients, groups and topics that a report is narrowed to.
+///
+/// An entry, a row or an event has to match one name of each list that is not empty. A client also matches its groups and
+/// its topics, and the reverse. What is about brokers and controllers always stays, because all clients depend on them.
+///
+/// ```
+/// let mut narrowing = kraft::Narrowing::default();
+/// narrowing.topics.push("orders".into());
+/// let report = kraft::Reader::new().file("captures/records/shop.pcap").narrowed_report(&narrowing)?;
+/// assert_eq!(report.tables["topics"].len(), 1);
+/// # Ok::<(), std::io::Error>(())
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Narrowing {
+    /// Each is a client id, `ID@ADDRESS` for one of several clients with that id, or an IP address for all its clients.
+    pub clients: Vec<String>,
+    /// Group ids.
+    pub groups: Vec<String>,
+    /// Names of topics, or topic ids in Kafka's form.
+    pub topics: Vec<String>,
+}
+
+impl Narrowing {
+    /// Whether nothing is named, so that the whole report stays.
+    pub fn is_empty(&self) -> bool {
+        self.clients.is_empty() && self.groups.is_empty() && self.topics.is_empty()
+    }
+}
+
+/// The client, the group and the topic that something is about. Without any, it is about the cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Labels {
+    /// The client. One without an id stands for its host.
+    pub(crate) client: Option<ClientKey>,
+    /// The group.
+    pub(crate) group: Option<Name>,
+    /// The topic, under its latest name.
+    pub(crate) topic: Option<Name>,
+}
+
+impl Labels {
+    /// The labels of a client.
+    pub(crate) fn client(client: ClientKey) -> Labels {
+        Labels {
+            client: Some(client),
+            ..Labels::default()
+        }
+    }
+
+    /// The labels of a group.
+    pub(crate) fn group(group: Name) -> Labels {
+        Labels {
+            group: Some(group),
+            ..Labels::default()
+        }
+    }
+
+    /// The labels of a consumer or a share group. A replica has none.
+    pub(crate) fn reader(reader: ReaderId) -> Labels {
+        match reader {
+            ReaderId::Consumer(client) => Labels::client(client),
+            ReaderId::ShareGroup(group) => Labels::group(group),
+            ReaderId::Replica(_) => Labels::default(),
+        }
+    }
+
+    /// Adds a client.
+    pub(crate) const fn with_client(mut self, client: ClientKey) -> Labels {
+        self.client = Some(client);
+        self
+    }
+
+    /// Adds a topic, which may be the placeholder of an id.
+    pub(crate) fn with_topic(mut self, topic: Name, state: &State) -> Labels {
+        self.topic = Some(latest_name(topic, state));
+        self
+    }
+
+    /// The labels of a component.
+    pub(crate) fn of_component(component: Component, state: &State) -> Labels {
+        let labels = match component {
+            _ if is_of_cluster(component) => return Labels::default(),
+            Component::Group(group) | Component::GroupPartition(group, _) => Labels::group(group),
+            Component::Reader(reader, _) => Labels::reader(reader),
+            _ => component.client().map(Labels::client).unwrap_or_default(),
+        };
+        match component.target() {
+            Some(target) => labels.with_topic(target.topic, state),
+            None => labels,
+        }
+    }
+
+    /// The labels of a finding about a component: those of the component, and those of each client that it affects.
+    pub(crate) fn of_finding(finding: &LoggedFinding, component: Component, state: &State) -> SmallVec<[Labels; 2]> {
+        let mut own = Labels::of_component(component, state);
+        if is_of_cluster(component) {
+            return smallvec![own];
+        }
+        let target = finding.occasion.involved.target.or(finding.text.target());
+        if let (None, Some(target)) = (own.topic, target) {
+            own = own.with_topic(target.topic, state);
+        }
+        for (_, argument) in finding.text.values() {
+            match *argument {
+                Argument::Name(name) if name.kind() == NameKind::Group => own.group = own.group.or(Some(name)),
+                _ => {}
+            }
+        }
+        let affected = finding.affected().filter_map(Component::client);
+        affected.map(|client| own.with_client(client)).chain([own]).collect()
+    }
+
+    /// The labels of a problem.
+    pub(crate) fn of_problem(problem: &Diagnosed, state: &State) -> SmallVec<[Labels; 2]> {
+        Labels::of_finding(&problem.headline, problem.component, state)
+    }
+}
+
+/// Whether a component is a broker, a controller, or their quorum.
+fn is_of_cluster(component: Component) -> bool {
+    component.node_id().is_some() || component.kind() == ComponentKind::Quorum
+}
+
+fn latest_name(topic: Name, state: &State) -> Name {
+    let target = TopicPartition::topic(topic);
+    state.inferred_topics.latest_name(target, &state.names).topic
+}
+
+/// A set of clients, groups and topics.
+#[derive(Debug, Default)]
+pub(crate) struct LabelSet {
+    clients: HashSet<ClientKey>,
+    /// The hosts of the clients.
+    hosts: HashSet<Name>,
+    groups: HashSet<Name>,
+    topics: HashSet<Name>,
+}
+
+impl LabelSet {
+    /// Everything that the entries are about, including the related ones.
+    pub(crate) fn of_entries<'a>(entries: impl Iterator<Item = &'a EntryGroup<'a>>, state: &State) -> LabelSet {
+        let mut set = LabelSet::default();
+        for problem in entries.flat_map(EntryGroup::all_members) {
+            for labels in Labels::of_problem(problem, state) {
+                set.insert(labels);
+            }
+        }
+        set
+    }
+
+    fn insert(&mut self, labels: Labels) {
+        self.clients.extend(labels.client);
+        self.hosts.extend(labels.client.map(|client| client.host));
+        self.groups.extend(labels.group);
+        self.topics.extend(labels.topic);
+    }
+
+    /// Whether the set has the label of this kind; `None` if there is no such label.
+    fn has(&self, kind: LabelKind, labels: Labels) -> Option<bool> {
+        Some(match kind {
+            LabelKind::Client => match labels.client? {
+                ClientKey { host, id: None } => self.hosts.contains(&host),
+                client => self.clients.contains(&client),
+            },
+            LabelKind::Group => self.groups.contains(&labels.group?),
+            LabelKind::Topic => self.topics.contains(&labels.topic?),
+        })
+    }
+
+    /// Whether something belongs to the set. Its label of the kind `first` decides, or else its most specific one.
+    pub(crate) fn contains(&self, labels: Labels, first: LabelKind) -> bool {
+        let kinds = [first, LabelKind::Group, LabelKind::Client, LabelKind::Topic];
+        let decision = kinds.into_iter().find_map(|kind| self.has(kind, labels));
+        decision.unwrap_or(true)
+    }
+}
+
+/// One of the three [`Labels`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LabelKind {
+    Client,
+    Group,
+    Topic,
+}
+
+impl LabelKind {
+    const fn noun(self) -> &'static str {
+        match self {
+            LabelKind::Client => "client",
+            LabelKind::Group => "group",
+            LabelKind::Topic => "topic",
+        }
+    }
+
+    /// Each way to name something of this kind in the capture.
+    fn spellings(self, state: &State) -> Vec<Spelling> {
+        let names = &state.names;
+        let spell = |name: Name, labels| Spelling {
+            name,
+            host: None,
+            labels,
+        };
+        let mut spellings = Vec::new();
+        match self {
+            LabelKind::Client => {
+                for (client, _) in state.clients.all.iter() {
+                    let labels = Labels::client(client);
+                    let host = Some(client.host);
+                    spellings.extend(client.id.map(|id| spell(id, labels)));
+                    spellings.extend(client.id.map(|id| Spelling {
+                        host,
+                        ..spell(id, labels)
+                    }));
+                    spellings.push(spell(client.host, labels));
+                }
+            }
+            LabelKind::Group => {
+                let groups = names.all(NameKind::Group);
+                spellings.extend(groups.map(|group| spell(group, Labels::group(group))));
+            }
+            LabelKind::Topic => {
+                let topics = names.all(NameKind::Topic).chain(names.topic_placeholders());
+                spellings.extend(topics.map(|topic| spell(topic, Labels::default().with_topic(topic, state))));
+            }
+        }
+        spellings
+    }
+}
+
+/// A name that the user may give, and what it stands for.
+struct Spelling {
+    name: Name,
+    /// The host after an `@`.
+    host: Option<Name>,
+    labels: Labels,
+}
+
+impl Spelling {
+    fn text(&self, state: &State) -> String {
+        let mut bytes = state.names.bytes(self.name).to_vec();
+        if let Some(host) = self.host {
+            bytes.push(b'@');
+            bytes.extend_from_slice(&state.names.bytes(host));
+        }
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    fn write(&self, state: &State, out: &mut RedactableText) {
+        state.names.write(self.name, out);
+        if let Some(host) = self.host {
+            out.text().push('@');
+            state.names.write(host, out);
+        }
+    }
+}
+
+/// The part of a capture that a [`Narrowing`] names. The default is the whole capture.
+#[derive(Debug, Default)]
+pub(crate) struct Scope {
+    /// For each kind of names: the named things, with all that they use or that uses them.
+    parts: Vec<(LabelKind, LabelSet)>,
+    /// The names in words: `client a or b, topic orders`.
+    description: RedactableText,
+}
+
+impl Scope {
+    /// Looks up the names in the state at the end of the capture.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::InvalidInput`] if a name matches nothing. The message suggests similar ones.
+    pub(crate) fn new(narrowing: &Narrowing, state: &State) -> io::Result<Scope> {
+        let mut scope = Scope::default();
+        let lists = [
+            (LabelKind::Client, &narrowing.clients),
+            (LabelKind::Group, &narrowing.groups),
+            (LabelKind::Topic, &narrowing.topics),
+        ];
+        for (kind, wanted) in lists {
+            if !wanted.is_empty() {
+                let named = scope.look_up(kind, wanted, state)?;
+                scope.parts.push((kind, with_uses(kind, named, state)));
+            }
+        }
+        Ok(scope)
+    }
+
+    /// Finds the things with these names, and adds the names to the description.
+    fn look_up(&mut self, kind: LabelKind, wanted: &[String], state: &State) -> io::Result<LabelSet> {
+        let spellings = kind.spellings(state);
+        let comma = if self.parts.is_empty() { "" } else { ", " };
+        self.description.text += &format!("{comma}{} ", kind.noun());
+
+        let mut named = LabelSet::default();
+        for (index, name) in wanted.iter().enumerate() {
+            let matches: Vec<&Spelling> = spellings.iter().filter(|known| known.text(state) == *name).collect();
+            let Some(first) = matches.first() else {
+                return Err(unknown_name(kind, name, &spellings, state));
+            };
+            if index > 0 {
+                self.description.text += " or ";
+            }
+            first.write(state, &mut self.description);
+            for spelling in matches {
+                named.insert(spelling.labels);
+            }
+        }
+        Ok(named)
+    }
+
+    /// The names in words; `None` for the whole capture.
+    pub(crate) fn description(&self) -> Option<&RedactableText> {
+        if self.parts.is_empty() {
+            None
+        } else {
+            Some(&self.description)
+        }
+    }
+
+    /// Whether something with these labels is in the scope.
+    pub(crate) fn contains(&self, labels: Labels) -> bool {
+        self.parts.iter().all(|(kind, set)| set.contains(labels, *kind))
+    }
+
+    /// Whether a component counts for the scope. That a follower reads a partition says nothing about its clients.
+    pub(crate) fn has_component(&self, component: Component, state: &State) -> bool {
+        let is_follower = matches!(component, Component::Reader(ReaderId::Replica(_), _));
+        self.parts.is_empty() || (!is_follower && self.contains(Labels::of_component(component, state)))
+    }
+
+    /// Whether a problem is in the scope.
+    pub(crate) fn has_problem(&self, problem: &Diagnosed, state: &State) -> bool {
+        let is_contained = |labels: &Labels| self.contains(*labels);
+        self.parts.is_empty() || Labels::of_problem(problem, state).iter().any(is_contained)
+    }
+}
+
+/// Adds everything that occurs together with one of the `named` things of this kind.
+fn with_uses(kind: LabelKind, mut named: LabelSet, state: &State) -> LabelSet {
+    let mut uses = topic_uses(state);
+    uses.extend(group_uses(state));
+    // A client without an id would stand for all clients of its host.
+    let is_named = |labels: &Labels| match kind {
+        LabelKind::Client => labels.client.is_some_and(|client| named.clients.contains(&client)),
+        _ => named.has(kind, *labels) == Some(true),
+    };
+    uses.retain(is_named);
+    for labels in uses {
+        named.insert(labels);
+    }
+    named
+}
+
+/// The topics that each client or share group has produced to, has consumed, or has last looked up.
+fn topic_uses(state: &State) -> Vec<Labels> {
+    let produced = state.produced.iter().map(|(key, _)| key);
+    let attempted = state.producer_accounts.iter().map(|(key, _)| key);
+    let consumed = state.consumed.iter().map(|(key, _)| key);
+    let mut uses = Vec::new();
+    for (client, target) in produced.chain(attempted).chain(consumed) {
+        uses.push(Labels::client(client).with_topic(target.topic, state));
+    }
+    for ((reader, target), _) in state.reader_accounts.iter() {
+        uses.push(Labels::reader(reader).with_topic(target.topic, state));
+    }
+    for (key, client) in state.clients.all.iter() {
+        uses.extend(client.topic.map(|topic| Labels::client(key).with_topic(topic, state)));
+    }
+    uses
+}
+
+/// The present and past members of each group, and its topics.
+fn group_uses(state: &State) -> Vec<Labels> {
+    let mut uses = Vec::new();
+    for (name, group) in state.groups.iter() {
+        for member in group.members.all().values() {
+            let labels = Labels::group(name).with_client(member.client);
+            let topics = member.subscription.iter().flat_map(|topics| topics.iter());
+            uses.push(labels);
+            uses.extend(topics.map(|topic| labels.with_topic(*topic, state)));
+        }
+        for (target, _) in group.partitions.all().iter() {
+            uses.push(Labels::group(name).with_topic(target.topic, state));
+        }
+    }
+    for (key, client) in state.clients.all.iter() {
+        // Monitoring tools look up groups, too. So a lookup only counts if no member has got any further.
+        let sought = client
+            .coordinator_group
+            .filter(|group| state.groups.get(group).is_none());
+        uses.extend(
+            client
+                .group()
+                .or(sought)
+                .map(|group| Labels::group(group).with_client(key)),
+        );
+    }
+    uses
+}
+
+/// The error for a name that matches nothing.
+fn unknown_name(kind: LabelKind, wanted: &str, spellings: &[Spelling], state: &State) -> io::Error {
+    let noun = kind.noun();
+    let comparable = spellings
+        .iter()
+        .filter(|known| known.host.is_some() == wanted.contains('@'));
+    let known: Vec<String> = comparable.map(|known| known.text(state)).collect();
+    let advice = match similar_names(wanted, &known)[..] {
+        [] if spellings.is_empty() => format!("No {noun} could be read at all"),
+        [] => format!("The table {noun}s lists them"),
+        ref similar => format!("Similar: {}", similar.join(", ")),
+    };
+    let mut message = String::new();
+    write_text(
+        format!("The capture has no {noun} {wanted}. {advice}").as_bytes(),
+        &mut message,
+    );
+    io::Error::new(io::ErrorKind::InvalidInput, message)
+}
+
+/// The names that contain `wanted` or that a few typos turn into it, the most similar first.
+pub(crate) fn similar_names<'a>(wanted: &str, known: &'a [impl AsRef<str>]) -> Vec<&'a str> {
+    /// The share of the characters that have to be right.
+    const MIN_SIMILARITY: f64 = 0.6;
+
+    let wanted = wanted.to_lowercase();
+    let mut candidates = Vec::new();
+    for name in known.iter().map(AsRef::as_ref) {
+        let lower_case = name.to_lowercase();
+        let similarity = strsim::normalized_damerau_levenshtein(&wanted, &lower_case);
+        if similarity >= MIN_SIMILARITY || lower_case.contains(&wanted) {
+            candidates.push((similarity, name));
+        }
+    }
+    candidates.sort_by(|one, other| other.0.total_cmp(&one.0).then(one.1.cmp(other.1)));
+    candidates.dedup();
+    candidates
+        .into_iter()
+        .take(MAX_SUGGESTIONS)
+        .map(|(_, name)| name)
+        .collect()
+}
