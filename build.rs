@@ -57,7 +57,7 @@ or run ./install.sh. (kraftshark alone does not need it: cargo build --no-defaul
         |proto_get_(first|next)_protocol_field|col_(append_str|set_str)|init_srt_table(_row)?|add_srt_table_data|kraft_.*";
     const VARIABLES: &str = "WIRESHARK_VERSION_(MAJOR|MINOR)|ITEM_LABEL_LENGTH|BASE_SHOW_UTF_8_PRINTABLE|COL_(PROTOCOL|INFO)\
         |PI_(MALFORMED|PROTOCOL|UNDECODED|REQUEST_CODE|RESPONSE_CODE|SEQUENCE|CHAT|NOTE|WARN|ERROR)|proto_kraft\
-        |MN_(INCREASE|SET|SET_FLAGS)|TAP_PACKET_(DONT_REDRAW|REDRAW)|KRAFT_(KAFKA|TLS|OTHER|RECORDS)";
+        |MN_(INCREASE|SET|SET_FLAGS)|TAP_PACKET_(DONT_REDRAW|REDRAW)|KRAFT_(KAFKA|TLS|OTHER|RECORDS|MESSAGES|BASELINE)";
     const TYPES: &str = "hf_register_info|ei_register_info|value_string|e_guid_t|nstime_t|ft_framenum_type_t|ftenum|field_display_e\
         |srt_data_t|kraft_.*";
 

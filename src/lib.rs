@@ -42,6 +42,8 @@
 //! }
 //! ```
 //!
+//! [`baseline()`] says how the programs behave, in lines that a test can compare with a committed file.
+//!
 //! A test cannot pass by mistake: a misspelled name of a field, an API, an error or a rule panics, and so do the iterators
 //! over messages and records if they could not read everything.
 //!
@@ -143,15 +145,18 @@ pub use bytes::expert::Severity;
 pub use diagnosis::component::ComponentKind;
 pub use diagnosis::component::Status;
 pub use diagnosis::sentence::Certainty;
+pub use export::baseline::Baseline;
 pub use export::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic, Validity};
 pub use export::message::Message;
 pub use export::object_tree::DecodedField;
 pub use export::records::record::{Record, RecordDirection, RecordHeader, RecordStatus, TimestampType};
 pub use export::value::Value;
 pub use offline::decoder::{Decoder, decode};
+pub use offline::exports::WrittenMessages;
+pub use offline::extract::{Extract, ExtractTarget};
 pub use offline::messages::Messages;
-pub use offline::pipeline::ReadStep;
-pub use offline::reader::{IncrementalReader, Reader, messages, records, report, report_from};
+pub use offline::pipeline::{ReadStep, ReaderProgress};
+pub use offline::reader::{IncrementalReader, Reader, baseline, messages, records, report, report_from};
 pub use offline::records::{RecordReader, Records};
 pub use report::cell::{Cell, Cells};
 pub use report::entry::{Cause, ComponentName, Entry, EvidenceItem};

@@ -12,7 +12,7 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             $element = $commandElements[$i]
             if ($element -isnot [StringConstantExpressionAst] -or
                 $element.StringConstantType -ne [StringConstantType]::BareWord -or
-                $element.Value -notin @('report', 'records', 'capture', 'decode', 'help') -or
+                $element.Value -notin @('report', 'records', 'messages', 'baseline', 'extract', 'capture', 'decode', 'help') -or
                 $element.Value -eq $wordToComplete) {
                 break
         }
@@ -45,6 +45,9 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('--version', '--version', [CompletionResultType]::ParameterName, 'Print version')
             [CompletionResult]::new('report', 'report', [CompletionResultType]::ParameterValue, 'Print the report of capture files (the default)')
             [CompletionResult]::new('records', 'records', [CompletionResultType]::ParameterValue, 'Print each record that a client has produced or consumed, as a line of JSON')
+            [CompletionResult]::new('messages', 'messages', [CompletionResultType]::ParameterValue, 'Print each request and response as a line of JSON')
+            [CompletionResult]::new('baseline', 'baseline', [CompletionResultType]::ParameterValue, 'Print how the programs behave, as lines that stay the same from run to run')
+            [CompletionResult]::new('extract', 'extract', [CompletionResultType]::ParameterValue, 'Write a small capture with the connections of one problem, client, group or topic')
             [CompletionResult]::new('capture', 'capture', [CompletionResultType]::ParameterValue, 'Capture the traffic and TLS keys of a program, then print the report (Linux only)')
             [CompletionResult]::new('decode', 'decode', [CompletionResultType]::ParameterValue, 'Decode and check messages from hex or raw bytes, without a capture')
             [CompletionResult]::new('help', 'help', [CompletionResultType]::ParameterValue, 'Print this message or the help of the given subcommand(s)')
@@ -80,6 +83,37 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             [CompletionResult]::new('--schemas', '--schemas', [CompletionResultType]::ParameterName, 'Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder')
             [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092, if its traffic is not recognized')
             [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; needs tshark with the plugin')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'kraftshark;messages' {
+            [CompletionResult]::new('--api', '--api', [CompletionResultType]::ParameterName, 'Print only the messages of this API, given by name or by key; repeatable')
+            [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092, if its traffic is not recognized')
+            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; needs tshark with the plugin')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'kraftshark;baseline' {
+            [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092, if its traffic is not recognized')
+            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'Decrypt TLS with this key log; needs tshark with the plugin')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'kraftshark;extract' {
+            [CompletionResult]::new('-w', '-w', [CompletionResultType]::ParameterName, 'The pcapng file to create. It must not exist')
+            [CompletionResult]::new('--write', '--write', [CompletionResultType]::ParameterName, 'The pcapng file to create. It must not exist')
+            [CompletionResult]::new('--problem', '--problem', [CompletionResultType]::ParameterName, 'Keep the problem with this number in the report of the same files and options')
+            [CompletionResult]::new('--client', '--client', [CompletionResultType]::ParameterName, 'Keep only what concerns this client; repeatable')
+            [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Keep only what concerns this group and its members; repeatable')
+            [CompletionResult]::new('-t', '-t', [CompletionResultType]::ParameterName, 'Keep only what concerns this topic, its producers and its consumers; repeatable')
+            [CompletionResult]::new('--topic', '--topic', [CompletionResultType]::ParameterName, 'Keep only what concerns this topic, its producers and its consumers; repeatable')
+            [CompletionResult]::new('--port', '--port', [CompletionResultType]::ParameterName, 'A broker port, in addition to 9092')
+            [CompletionResult]::new('--controller-port', '--controller-port', [CompletionResultType]::ParameterName, 'A controller port, in addition to 9093')
+            [CompletionResult]::new('--session-timeout', '--session-timeout', [CompletionResultType]::ParameterName, 'broker.session.timeout.ms of the controllers, if it is not 9000')
+            [CompletionResult]::new('--verify', '--verify', [CompletionResultType]::ParameterName, 'Decompress and check the records of every batch')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             break
@@ -121,6 +155,9 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
         'kraftshark;help' {
             [CompletionResult]::new('report', 'report', [CompletionResultType]::ParameterValue, 'Print the report of capture files (the default)')
             [CompletionResult]::new('records', 'records', [CompletionResultType]::ParameterValue, 'Print each record that a client has produced or consumed, as a line of JSON')
+            [CompletionResult]::new('messages', 'messages', [CompletionResultType]::ParameterValue, 'Print each request and response as a line of JSON')
+            [CompletionResult]::new('baseline', 'baseline', [CompletionResultType]::ParameterValue, 'Print how the programs behave, as lines that stay the same from run to run')
+            [CompletionResult]::new('extract', 'extract', [CompletionResultType]::ParameterValue, 'Write a small capture with the connections of one problem, client, group or topic')
             [CompletionResult]::new('capture', 'capture', [CompletionResultType]::ParameterValue, 'Capture the traffic and TLS keys of a program, then print the report (Linux only)')
             [CompletionResult]::new('decode', 'decode', [CompletionResultType]::ParameterValue, 'Decode and check messages from hex or raw bytes, without a capture')
             [CompletionResult]::new('help', 'help', [CompletionResultType]::ParameterValue, 'Print this message or the help of the given subcommand(s)')
@@ -130,6 +167,15 @@ Register-ArgumentCompleter -Native -CommandName 'kraftshark' -ScriptBlock {
             break
         }
         'kraftshark;help;records' {
+            break
+        }
+        'kraftshark;help;messages' {
+            break
+        }
+        'kraftshark;help;baseline' {
+            break
+        }
+        'kraftshark;help;extract' {
             break
         }
         'kraftshark;help;capture' {

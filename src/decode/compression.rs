@@ -16,7 +16,7 @@ use zstd::zstd_safe::{self, DCtx, DParameter, InBuffer, OutBuffer};
 use crate::bytes::budget::WorkBudget;
 
 /// A compression codec. The attributes of a batch contain its number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Codec {
     /// Codec 1.
     Gzip,

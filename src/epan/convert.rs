@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use etherparse::TcpSlice;
 
 use super::aliases::referenced_aliases;
+use super::exports;
 use super::frames::FrameNumbers;
 use super::panics::panic_for_test;
 use super::registry::{Registry, registry};
@@ -77,7 +78,11 @@ impl sys::kraft_pdu {
             }
         }
 
-        if self.is_visible != 0 || self.needs_payloads != 0 || self.needs_all_faults != 0 {
+        if self.is_visible != 0
+            || self.needs_payloads != 0
+            || self.needs_all_faults != 0
+            || exports::needs_all_records()
+        {
             return || RecordsWanted::All;
         }
         if self.needs_builtin_fields != 0 && referenced_aliases(self).iter().any(|alias| alias.needs_records()) {

@@ -1,8 +1,10 @@
 //! Parses the arguments of `-z kraft,NAME` that precede the display filter, such as `,topic=orders`.
 
+use crate::export::message_json::find_api;
 use crate::export::records::record::RecordDirection;
 use crate::export::records::transfer::RecordFilter;
 use crate::report::scope::Narrowing;
+use crate::schema::Api;
 
 /// The text after the name of an option, of which arguments are taken from the start.
 pub(super) struct OptionArguments<'a> {
@@ -46,6 +48,18 @@ impl OptionArguments<'_> {
                 return narrowing;
             }
         }
+    }
+
+    /// Takes `,api=NAME`.
+    ///
+    /// # Errors
+    /// If an API is unknown.
+    pub(super) fn take_apis(&mut self) -> Result<Vec<&'static Api>, String> {
+        let mut apis = Vec::new();
+        while let Some(name) = self.take(",api=") {
+            apis.push(find_api(&name).map_err(|error| error.to_string())?);
+        }
+        Ok(apis)
     }
 
     /// If the rest starts with `prefix`, takes it and the value up to the next comma. `%2C` in a value is a comma.

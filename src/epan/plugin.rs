@@ -3,10 +3,10 @@
 use std::cell::RefCell;
 
 use super::diagnosis::DiagnosisWindow;
+use super::exports::Exports;
 use super::frames::{Fingerprints, FrameNumbers};
 use super::object_list::ObjectList;
 use super::panics::catch_panic;
-use super::records::RecordPrinter;
 use super::stats_tree::StatsTrees;
 use crate::analysis::{Analysis, Summary};
 use crate::bytes::tape::Tape;
@@ -40,8 +40,8 @@ pub(super) struct Plugin {
     pub(super) evidence: EvidenceLog,
     /// The frames that are evidence. Empty until the first pass has ended.
     pub(super) marks: Marks,
-    /// The state of `-z kraft,records`, if that is given.
-    pub(super) records: Option<RecordPrinter>,
+    /// The state of `-z kraft,records` and the like.
+    pub(super) exports: Exports,
     /// The state of *Export Objects*.
     pub(super) objects: ObjectList,
     /// The content of the Diagnosis window.
@@ -73,7 +73,7 @@ impl Plugin {
             taps: Taps::default(),
             evidence: EvidenceLog::default(),
             marks: Marks::default(),
-            records: None,
+            exports: Exports::default(),
             objects: ObjectList::default(),
             window: DiagnosisWindow::default(),
         })

@@ -1,4 +1,4 @@
-//! The tables `-z kraft,NAME`, the report as text, JSON and HTML, and the records. Their content comes from
+//! The tables `-z kraft,NAME`, the report as text, JSON and HTML, and the exports. Their content comes from
 //! [`report`](mod@crate::report).
 //!
 //! While a packet is dissected, each PDU is stored if a tap is open. After the packet, epan calls the tap listeners
@@ -15,7 +15,6 @@ use super::grid::{Grid, add_message};
 use super::option_arguments::OptionArguments;
 use super::panics::catch_panic;
 use super::plugin::{Plugin, with_plugin};
-use super::records::RecordPrinter;
 use super::registry::INTERNAL_ERROR;
 use super::{demand, sys};
 use crate::analysis::Analysis;
@@ -59,6 +58,8 @@ fn register() {
         (c"kraft,html", HTML_TAP),
         (c"kraft,events", EVENTS_TAP),
         (c"kraft,records", sys::KRAFT_RECORDS as usize),
+        (c"kraft,messages", sys::KRAFT_MESSAGES as usize),
+        (c"kraft,baseline", sys::KRAFT_BASELINE as usize),
     ];
     for (name, tap) in options {
         // SAFETY: the name is static.
@@ -137,11 +138,12 @@ extern "C" fn kraft_tap_pdu(packet: *const sys::kraft_pdu) {
         let packet = unsafe { &*packet };
         // SAFETY: the bytes are epan's for this packet.
         let pdu = unsafe { packet.as_pdu() };
-        if let Some(printer) = &mut plugin.records {
-            printer.on_pdu(summary, &pdu, &plugin.tape, &plugin.analysis);
-        }
+        let is_first_pass = packet.first_pass != 0;
+        plugin
+            .exports
+            .on_pdu(summary, &pdu, is_first_pass, &plugin.tape, &plugin.analysis);
         if let Some(tapped) = TappedPdu::new(summary, &pdu, &plugin.tape, &plugin.analysis.state) {
-            if packet.first_pass != 0 && !plugin.analysis.engine.skips_report {
+            if is_first_pass && !plugin.analysis.engine.skips_report {
                 plugin.evidence.add_pdu(&tapped, &plugin.analysis);
             }
             plugin.taps.add_pdu(tapped, &plugin.analysis);
@@ -301,9 +303,9 @@ extern "C" fn kraft_option_start(name: *const c_char, listener: u32, arguments: 
 }
 
 fn start_option(listener: u32, arguments: &mut OptionArguments, plugin: &mut Plugin) -> Result<(), String> {
-    if listener == sys::KRAFT_RECORDS {
+    if listener >= sys::KRAFT_RECORDS {
         let schema_folder = plugin.avro.as_ref().map(AvroDecoder::folder);
-        plugin.records = Some(RecordPrinter::new(arguments.take_record_filter()?, schema_folder));
+        plugin.exports.start(listener, arguments, schema_folder)?;
     } else if let Ok(mut narrowings) = NARROWINGS.lock() {
         narrowings.insert(listener, arguments.take_narrowing());
     }
@@ -314,21 +316,18 @@ fn start_option(listener: u32, arguments: &mut OptionArguments, plugin: &mut Plu
 #[unsafe(no_mangle)]
 extern "C" fn kraft_records_packet(frame: u32) {
     with_plugin(|plugin| {
-        if let Some(printer) = &mut plugin.records {
+        if let Some(printer) = &mut plugin.exports.records {
             printer.on_filter_match(frame, &plugin.analysis);
         }
     });
 }
 
-/// Prints the remaining records, and reports what could not be read.
+/// Prints the rest of the export with this `name`, and reports what could not be read.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_records_finish() {
-    let messages = with_plugin(|plugin| match plugin.records.take() {
-        Some(printer) => printer.finish(&plugin.analysis),
-        // tshark has closed the session and opened another one.
-        None => vec!["The records after the first reset of -M are missing. Use kraftshark records".to_owned()],
-    });
+extern "C" fn kraft_export_finish(name: *const c_char, listener: u32) {
+    let messages = with_plugin(|plugin| plugin.exports.finish(listener, &plugin.analysis));
     for message in messages.unwrap_or_else(|| vec![INTERNAL_ERROR.summary.to_owned()]) {
-        demand::warn_in_tshark(&format!("-z kraft,records: {message}"));
+        // SAFETY: the shim passes the name that was registered.
+        unsafe { warn_about_option(name, &message) };
     }
 }

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::fmt::{self, Debug, Display};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::ops::Index;
 use std::sync::Arc;
 
@@ -20,7 +20,6 @@ use crate::facts::partitions::HIGH_WATERMARK;
 use crate::schema::subject::{self, ErrorCodeSet, FieldSubject, subject_of};
 use crate::schema::values::ValueNames;
 use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, generated, header};
-use crate::util::name::Endpoint;
 use crate::util::pdu::FrameRef;
 use crate::util::text;
 use crate::util::time::Timestamp;
@@ -117,8 +116,11 @@ impl Message {
         let mut info = String::new();
         summary.write_line(pdu.captured, tape, analysis, &mut info);
         let endpoints = analysis.state.connection(pdu.connection).endpoints;
-        let source = address(endpoints[pdu.sender as usize], analysis);
-        let destination = address(endpoints[pdu.sender.other() as usize], analysis);
+        let source = analysis.state.names.socket_address(endpoints[pdu.sender as usize]);
+        let destination = analysis
+            .state
+            .names
+            .socket_address(endpoints[pdu.sender.other() as usize]);
         let Summary { direction, api, .. } = *summary;
         let mut tree = ObjectTreeBuilder::new(summary, tape, 0, TREE_BUDGET);
         let body = tree.build_body(pdu.captured);
@@ -434,12 +436,6 @@ fn assert_is_filter_name(name: &str) {
     panic!("{name:?} is no filter name of a message. docs/fields.md and docs/findings.md list all names");
 }
 
-/// Converts an endpoint to a socket address. A host that is not tracked becomes `0.0.0.0`.
-pub fn address(Endpoint { host, port }: Endpoint, analysis: &Analysis) -> SocketAddr {
-    let ip = String::from_utf8_lossy(&analysis.state.names.bytes(host)).parse();
-    SocketAddr::new(ip.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), port)
-}
-
 /// Collects the fields of a message.
 struct FieldCollector<'a> {
     summary: &'a Summary,
@@ -652,6 +648,7 @@ fn lossy_text(bytes: &[u8]) -> Value {
     Value::Text(String::from_utf8_lossy(bytes).into_owned())
 }
 
-fn to_uuid(bytes: &[u8]) -> [u8; 16] {
+/// Converts the bytes of a UUID on a tape.
+pub(super) fn to_uuid(bytes: &[u8]) -> [u8; 16] {
     bytes.try_into().expect("a UUID on a tape has 16 bytes")
 }

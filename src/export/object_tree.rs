@@ -5,6 +5,7 @@
 //! |   +-- size int32 = 20 [0x0000, 4B]
 //! ```
 
+use std::borrow::Cow;
 use std::fmt::{self, Write};
 use std::ops::Index;
 
@@ -203,10 +204,10 @@ pub(super) fn write_fields(fields: &[DecodedField], indent: &mut String, out: &m
 }
 
 /// The name of a field in the tree. Kafka's protocol guide writes those around the body in lower case.
-pub(super) fn field_name(id: FieldId, field: &FieldSpec) -> String {
+pub(super) fn field_name(id: FieldId, field: &FieldSpec) -> Cow<'static, str> {
     let is_around_body = header::is_framing(id.message) && !header::is_record_structure(id.message);
     if !is_around_body || id.is_root() {
-        return field.name.to_owned();
+        return field.name.into();
     }
     let mut name = String::new();
     for character in field.name.chars() {
@@ -215,7 +216,7 @@ pub(super) fn field_name(id: FieldId, field: &FieldSpec) -> String {
         }
         name.push(character.to_ascii_lowercase());
     }
-    name
+    name.into()
 }
 
 /// Whether any message can have a field with this name in its tree.
@@ -343,7 +344,7 @@ impl<'a> ObjectTreeBuilder<'a> {
         let offset = range.at.saturating_sub(shift);
         DecodedField {
             id,
-            name: id.map_or_else(|| "length".to_owned(), |id| field_name(id, spec_of(id))),
+            name: id.map_or_else(|| "length".to_owned(), |id| field_name(id, spec_of(id)).into_owned()),
             type_name: type_name.to_owned(),
             offset,
             size: (range.at + range.len).saturating_sub(shift) - offset,
@@ -464,7 +465,8 @@ impl<'a> ObjectTreeBuilder<'a> {
     }
 }
 
-fn spec_of(id: FieldId) -> &'static FieldSpec {
+/// The definition of a field on a tape.
+pub(super) fn spec_of(id: FieldId) -> &'static FieldSpec {
     schema::field(id).expect("the schema has all fields of a tape")
 }
 

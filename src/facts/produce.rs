@@ -114,7 +114,7 @@ impl ProducerSettings {
     pub(crate) fn read(view: &StructView, partitions: &[PartitionEntry]) -> Option<ProducerSettings> {
         let first_batch = partitions.first().and_then(PartitionEntry::first_batch);
         Some(ProducerSettings {
-            acks: view.int(ACKS)?.try_into().ok()?,
+            acks: acks(view)?,
             is_transactional: has_transactional_id(view),
             first_batch: first_batch.and_then(SampledBatch::read),
         })
@@ -129,6 +129,11 @@ impl SampledBatch {
             compressed: header.to_compressed(),
         })
     }
+}
+
+/// The `acks` of a Produce request: 0, 1, or -1 for all in-sync replicas; `None` if it was not captured.
+pub(crate) fn acks(request: &StructView) -> Option<i16> {
+    request.int(ACKS)?.try_into().ok()
 }
 
 /// Whether a Produce request has a `transactional.id`.

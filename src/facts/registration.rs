@@ -85,6 +85,15 @@ pub(crate) fn unknown_security_protocols<'a>(
     protocols.filter(|(id, _)| ValueNames::Enumeration(SECURITY_PROTOCOLS).name_of(*id).is_none())
 }
 
+/// The name and the security protocol of each listener in a registration.
+pub(crate) fn listener_protocols<'a>(view: &StructView<'a>) -> impl Iterator<Item = (&'a [u8], i64)> + use<'a> {
+    const LISTENERS: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners");
+    const NAME: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.Name");
+    const PROTOCOL: u16 = BROKER_REGISTRATION_REQUEST.ord("Listeners.Listener.SecurityProtocol");
+    view.structs(LISTENERS)
+        .filter_map(|listener| listener.text(NAME).zip(listener.int(PROTOCOL)))
+}
+
 /// A BrokerRegistration request.
 #[derive(Clone, Debug)]
 pub(crate) struct Registration {

@@ -10,10 +10,11 @@ use crate::decode::message::RecordsWanted;
 use crate::decode::sasl;
 use crate::diagnosis::engine::Engine;
 use crate::export::decoded::{Decoded, DecodedKind, DecodedMessage, Diagnostic};
+use crate::export::message_json::find_api;
 use crate::export::object_tree::TREE_BUDGET;
 use crate::net::framing::MAX_SIZE;
 use crate::net::recognize::Side;
-use crate::schema::{self, APIS, header};
+use crate::schema::{self, header};
 use crate::util::name::{Endpoint, NameKind};
 use crate::util::pdu::{ConnectionId, FrameRef};
 use crate::util::text::is_plausible_name;
@@ -83,16 +84,7 @@ impl Decoder {
     /// [`ErrorKind::InvalidInput`] if the API or its version is unknown. The error says what is known.
     pub fn response_to(mut self, api: &str, version: i16) -> io::Result<Decoder> {
         let invalid = |text: String| io::Error::new(ErrorKind::InvalidInput, text);
-        let name = api.to_ascii_lowercase().replace(['_', '-'], "");
-        let name = name.strip_suffix("response").unwrap_or(&name);
-        let by_name = APIS.iter().find(|known| known.name.eq_ignore_ascii_case(name));
-        let Some(known) = by_name.or_else(|| schema::api(api.parse().ok()?)) else {
-            let names: Vec<&str> = APIS.iter().map(|known| known.name).collect();
-            return Err(invalid(format!(
-                "There is no API {api:?}. Use one of {}",
-                names.join(", ")
-            )));
-        };
+        let known = find_api(api)?;
         let versions = known.versions();
         if !versions.contains(version) {
             return Err(invalid(format!(

@@ -1,6 +1,8 @@
 //! Passes the payload of one connection to the analysis. In Wireshark, `ports.c`, `tls.c` and `tcp_dissect_pdus` do
 //! this.
 
+use std::net::{IpAddr, SocketAddr};
+
 use super::reassembly::{PartialPdu, Reassembler};
 use super::reorder::{ReorderBuffer, StreamChunk};
 use crate::analysis::{Analysis, IncomingSegment, Pass, Pdu, SegmentProtocol, Summary, TlsSegment};
@@ -21,6 +23,35 @@ pub trait PduObserver {
 
     /// Processes a PDU, whose fields are on `tape`.
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis);
+
+    /// The records that have to be decoded, if they depend on the settings of the observer.
+    fn wanted_records(&self) -> fn() -> RecordsWanted {
+        || Self::RECORDS
+    }
+
+    /// Learns what a frame contains, before any of its PDUs. This is not called for frames of other protocols.
+    fn on_frame(&mut self, _: u32, _: FrameContent) {}
+}
+
+/// The content of a frame.
+#[derive(Clone, Copy, Debug)]
+pub enum FrameContent {
+    /// A TCP segment.
+    Tcp {
+        /// The index of its connection. Connections are numbered in the order of their first frames.
+        stream: u32,
+        /// The host of the client. If the SYN was not captured, the end with the lower port is taken for the server.
+        client: IpAddr,
+        /// The server.
+        server: SocketAddr,
+    },
+    /// A DNS message.
+    Dns,
+    /// A fragment of an IP datagram.
+    Fragment {
+        /// The later frame that completes the datagram, and has its content.
+        completed_by: u32,
+    },
 }
 
 /// The destination for the PDUs of all connections.
@@ -280,7 +311,7 @@ impl<O: PduObserver> PduSplitter<'_, O> {
             sender,
             server,
             is_stray,
-            wanted_records: || O::RECORDS,
+            wanted_records: self.sink.observer.wanted_records(),
         };
 
         let PduSink {

@@ -73,6 +73,8 @@ struct FragmentSet {
     cut_at: usize,
     first_frame: u32,
     last_frame: u32,
+    /// The frames of the fragments, until the datagram is complete.
+    frames: Vec<u32>,
 }
 
 impl FragmentSet {
@@ -82,6 +84,7 @@ impl FragmentSet {
             cut_at: usize::MAX,
             first_frame: frame,
             last_frame: frame,
+            frames: Vec::new(),
         }
     }
 
@@ -142,6 +145,8 @@ pub(super) struct FragmentTable {
     datagrams: LinkedHashMap<DatagramKey, FragmentSet>,
     /// The datagrams that were given up although they were incomplete. The caller removes them.
     pub(super) incomplete: Vec<Datagram>,
+    /// The earlier frames of the datagrams that were completed. The caller removes them.
+    pub(super) joined_frames: Vec<u32>,
 }
 
 impl FragmentTable {
@@ -177,8 +182,10 @@ impl FragmentTable {
         // An invalid fragment leaves its datagram incomplete.
         fragments.add(fragment, frame).ok()?;
         if !fragments.buffer.is_complete() {
+            fragments.frames.push(frame);
             return None;
         }
+        self.joined_frames.extend(std::mem::take(&mut fragments.frames));
         Some(fragments.to_datagram(key))
     }
 

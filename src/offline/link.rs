@@ -64,7 +64,7 @@ pub(crate) struct SkippedPackets {
 /// Parses the link, network and transport layers of the packets of a capture.
 #[derive(Debug, Default)]
 pub(crate) struct PacketParser {
-    fragments: FragmentTable,
+    pub(super) fragments: FragmentTable,
     /// The datagram that was reassembled last.
     reassembled: Option<Datagram>,
     /// Whether a reassembled UDP datagram has contained TCP.

@@ -30,6 +30,25 @@ impl CaptureSource<'_> {
         }
     }
 
+    /// Returns this source for another pass.
+    ///
+    /// # Errors
+    /// Fails if the source is a stream or a pipe.
+    pub(super) fn again(&self) -> io::Result<CaptureSource<'static>> {
+        match self {
+            CaptureSource::Path(path) if self.size().is_some() || !path.exists() || path.is_dir() => {
+                Ok(CaptureSource::Path(path.clone()))
+            }
+            _ => Err(io::Error::new(
+                ErrorKind::InvalidInput,
+                format!(
+                    "{} can be read only once, but an extract takes two passes. Save it to a file first",
+                    self.name()
+                ),
+            )),
+        }
+    }
+
     /// The size in bytes. Returns `None` unless the source is a regular file.
     fn size(&self) -> Option<u64> {
         let CaptureSource::Path(path) = self else {

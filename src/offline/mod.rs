@@ -11,10 +11,13 @@
 //! ```
 //!
 //! The public API starts in `reader.rs`, and its iterators are in `messages.rs` and `records.rs`. `pipeline.rs` runs the
-//! steps above for all of them. `decoder.rs` is the API for bytes without a capture.
+//! steps above for all of them. `extract.rs` reads them twice. `decoder.rs` is the API for bytes without a capture.
 
+mod connection_map;
 pub(crate) mod decoder;
 pub mod dissect;
+pub(crate) mod exports;
+pub(crate) mod extract;
 mod file;
 mod fragments;
 mod guess;

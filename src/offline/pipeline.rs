@@ -1,6 +1,7 @@
 //! Reads the packets of all captures into the analysis, and describes the files and packets that could not be read.
 
 use std::io;
+use std::ops::ControlFlow;
 use std::task::Poll;
 
 use super::dissect::PduObserver;
@@ -8,7 +9,9 @@ use super::link::SkippedPackets;
 use super::merge::{DamagedFile, MergedCaptures, MergedPacket};
 use super::processor::FrameProcessor;
 use super::ring::RingGap;
-use crate::report::{NotRead, NotReadReason, not_read};
+use crate::analysis::Analysis;
+use crate::bytes::tape::Tape;
+use crate::report::{NotRead, NotReadReason, Report, not_read};
 use crate::util::name::{NameKind, RedactableText, TextSink};
 use crate::util::time::Timestamp;
 
@@ -22,6 +25,43 @@ pub enum ReadStep {
     /// All captures were read to their end.
     End,
 }
+
+/// How far a [`Reader`](crate::Reader) has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReaderProgress {
+    /// The number of bytes that were read.
+    pub position: u64,
+    /// The number of bytes that will be read in all; `None` if a capture is a stream.
+    pub size: Option<u64>,
+    /// Whether a stream has no data at the moment.
+    pub is_waiting: bool,
+    /// Whether a capture has contained TLS keys so far. Only Wireshark can use them.
+    pub has_secrets: bool,
+}
+
+impl ReaderProgress {
+    pub(super) fn of(captures: &MergedCaptures, is_waiting: bool) -> ReaderProgress {
+        ReaderProgress {
+            position: captures.position(),
+            size: captures.size,
+            is_waiting,
+            has_secrets: captures.has_secrets,
+        }
+    }
+
+    /// Converts the progress in one of two passes, which count from 0, into that of both.
+    pub(super) fn as_pass(self, pass: u64) -> ReaderProgress {
+        ReaderProgress {
+            position: self.position + pass * self.size.unwrap_or(0),
+            size: self.size.map(|size| 2 * size),
+            ..self
+        }
+    }
+}
+
+/// A function that is called after each frame, and can stop the reading.
+pub(super) type ProgressHandler<'a> = dyn FnMut(ReaderProgress) -> ControlFlow<()> + 'a;
 
 /// Connects the merged captures to the analysis.
 pub struct Pipeline<'a, O> {
@@ -52,13 +92,43 @@ impl<O: PduObserver> Pipeline<'_, O> {
         }
     }
 
+    /// Reads all frames, or those until `on_progress` breaks. That function also sees the observer.
+    pub(super) fn run(
+        &mut self,
+        mut on_progress: impl FnMut(ReaderProgress, &O) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        loop {
+            let step = self.step();
+            if step == ReadStep::End {
+                return ControlFlow::Continue(());
+            }
+            let progress = ReaderProgress::of(&self.captures, step == ReadStep::WouldBlock);
+            if on_progress(progress, &self.processor.sink.observer).is_break() {
+                self.processor.finish();
+                return ControlFlow::Break(());
+            }
+        }
+    }
+
+    /// Lets the observer make its report after the last frame, and adds what only the reader of the files knows.
+    pub(super) fn report(&mut self, make: impl FnOnce(&mut O, &Analysis) -> Report) -> Report {
+        let sink = &mut self.processor.sink;
+        // The report can use the memory of the last message.
+        sink.tape = Tape::new();
+        let mut report = make(&mut sink.observer, &sink.analysis);
+        for entry in self.unread_packets() {
+            report.add_not_read(entry);
+        }
+        report
+    }
+
     /// The number of bytes that were read, and the total size in bytes. The total is `None` if a capture is a stream.
     pub(super) fn progress(&self) -> (u64, Option<u64>) {
         (self.captures.position(), self.captures.size)
     }
 
     /// Describes the damaged and the missing files, and the packets that were skipped.
-    pub(super) fn unread_packets(&self) -> Vec<NotRead> {
+    fn unread_packets(&self) -> Vec<NotRead> {
         let mut entries: Vec<NotRead> = self.captures.damaged_files.iter().map(describe_damaged_file).collect();
         if let [first, ..] = self.captures.gaps() {
             entries.push(describe_gaps(first, self.captures.gaps().len()));

@@ -1,6 +1,6 @@
 //! Numbers the frames of a capture, dispatches them by protocol, and evicts old state at intervals.
 
-use super::dissect::{PduObserver, PduSink};
+use super::dissect::{FrameContent, PduObserver, PduSink};
 use super::link::{PacketParser, PacketPayload, Transport};
 use super::lookahead::Lookahead;
 use super::packet::Packet;
@@ -79,6 +79,11 @@ impl<O: PduObserver> FrameProcessor<O> {
             dispatch(payload, frame, &mut self.streams, &mut self.sink);
             self.sink.analysis.on_frame(frame, first_time);
         }
+        for fragment in self.parser.fragments.joined_frames.drain(..) {
+            self.sink
+                .observer
+                .on_frame(fragment, FrameContent::Fragment { completed_by: number });
+        }
         self.bytes_since_eviction += packet.captured.len() as u64 + self.estimated_memory() - memory_before;
 
         let interval = EVICTION_INTERVAL_BYTES + EXTRA_INTERVAL_PER_CONNECTION * self.streams.len() as u64;
@@ -146,7 +151,10 @@ impl<O: PduObserver> FrameProcessor<O> {
 fn dispatch(payload: PacketPayload, frame: FrameRef, streams: &mut StreamTable, sink: &mut PduSink<impl PduObserver>) {
     match payload.transport {
         Transport::Tcp(header) => streams.on_segment(&header, payload.captured, frame, sink),
-        Transport::Dns(hosts) => sink.analysis.on_dns_message(payload.captured, Some(hosts), frame),
+        Transport::Dns(hosts) => {
+            sink.observer.on_frame(frame.frame, FrameContent::Dns);
+            sink.analysis.on_dns_message(payload.captured, Some(hosts), frame);
+        }
         Transport::Other => {}
     }
 }

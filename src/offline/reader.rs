@@ -1,19 +1,24 @@
 //! The public entry points for reading capture files.
 
 use std::collections::BTreeSet;
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::dissect::PduObserver;
+use super::exports::WrittenMessages;
+use super::extract::{self, Extract, ExtractPlanner, ExtractTarget};
 use super::merge::{CaptureSource, MergedCaptures};
 use super::messages::{MessageQueue, Messages};
-use super::pipeline::{Pipeline, ReadStep};
+use super::pipeline::{Pipeline, ProgressHandler, ReadStep, ReaderProgress, require_complete};
 use super::processor::FrameProcessor;
 use super::records::{RecordReader, Records};
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::tape::Tape;
 use crate::decode::message::RecordsWanted;
+use crate::export::baseline::{Baseline, BaselineBuilder};
+use crate::export::message_json::{MessageExport, find_api};
 use crate::export::records::export::RecordExport;
 use crate::export::records::record::RecordDirection;
 use crate::export::records::transfer::RecordFilter;
@@ -61,6 +66,14 @@ pub fn records(path: impl AsRef<Path>) -> io::Result<Records<'static>> {
     Reader::new().file(path).records()
 }
 
+/// Describes how the programs in a capture file behave. These are the lines of `kraftshark baseline`.
+///
+/// # Errors
+/// Fails in the same cases as [`report`], and if any part of the capture could not be read.
+pub fn baseline(path: impl AsRef<Path>) -> io::Result<Baseline> {
+    Reader::new().file(path).baseline()
+}
+
 /// A builder for reading several captures as one, or for reading with other than the default settings.
 ///
 /// ```
@@ -77,6 +90,7 @@ pub struct Reader<'a> {
     record_filter: RecordFilter,
     schema_folder: Option<PathBuf>,
     allows_incomplete: bool,
+    on_progress: Option<Box<ProgressHandler<'a>>>,
 }
 
 impl<'a> Reader<'a> {
@@ -134,7 +148,7 @@ impl<'a> Reader<'a> {
         self
     }
 
-    /// Lets [`messages`](Reader::messages) and [`records`](Reader::records) skip what they cannot read, such as
+    /// Lets [`messages`](Reader::messages), [`records`](Reader::records) and [`baseline`](Reader::baseline) skip what they cannot read, such as
     /// encrypted connections and missing packets. A test can then no longer tell that something was never sent.
     pub fn allow_incomplete(mut self) -> Self {
         self.allows_incomplete = true;
@@ -170,6 +184,19 @@ impl<'a> Reader<'a> {
         self
     }
 
+    /// Sets a function that [`baseline`](Reader::baseline), [`write_messages`](Reader::write_messages) and
+    /// [`extract`](Reader::extract) call after each frame, for a progress bar. If it breaks, the first two act as if the
+    /// captures ended there, and the last one fails.
+    pub fn on_progress(mut self, handler: impl FnMut(ReaderProgress) -> ControlFlow<()> + 'a) -> Self {
+        self.on_progress = Some(Box::new(handler));
+        self
+    }
+
+    fn take_progress_handler(&mut self) -> Box<ProgressHandler<'a>> {
+        let handler = self.on_progress.take();
+        handler.unwrap_or_else(|| Box::new(|_| ControlFlow::Continue(())))
+    }
+
     /// Reads all captures to their end, and returns the diagnosis.
     ///
     /// # Errors
@@ -197,6 +224,72 @@ impl<'a> Reader<'a> {
     pub fn messages(self) -> io::Result<Messages<'a>> {
         let allows_incomplete = self.allows_incomplete;
         Messages::new(self.observe(MessageQueue::default())?, allows_incomplete)
+    }
+
+    /// Writes each request and response as a line of JSON, like `kraftshark messages`, and in bounded memory. `apis` are
+    /// names such as `Produce`, or API keys; without any, all messages are written.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`report`], if an API is unknown, and if `out` fails.
+    pub fn write_messages(mut self, apis: &[impl AsRef<str>], out: impl Write) -> io::Result<WrittenMessages> {
+        let apis = apis
+            .iter()
+            .map(|api| find_api(api.as_ref()))
+            .collect::<io::Result<_>>()?;
+        self.analysis.engine.skips_report = true;
+        let mut on_progress = self.take_progress_handler();
+        let mut pipeline = self.observe(MessageExport::new(apis, out))?;
+        let _ = pipeline.run(|progress, export| {
+            if export.has_failed() {
+                ControlFlow::Break(())
+            } else {
+                on_progress(progress)
+            }
+        });
+
+        let of_capture = pipeline.not_read();
+        let sink = &mut pipeline.processor.sink;
+        sink.observer.finish(&sink.analysis.state)?;
+        Ok(WrittenMessages {
+            count: sink.observer.count,
+            not_read: sink.observer.not_read(of_capture),
+        })
+    }
+
+    /// Describes how the programs in all captures behave.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`baseline`].
+    pub fn baseline(mut self) -> io::Result<Baseline> {
+        let allows_incomplete = self.allows_incomplete;
+        self.analysis.engine.skips_report = true;
+        let mut on_progress = self.take_progress_handler();
+        let mut pipeline = self.observe(BaselineBuilder::default())?;
+        let _ = pipeline.run(|progress, _| on_progress(progress));
+
+        let sink = &pipeline.processor.sink;
+        let baseline = sink.observer.finish(pipeline.not_read(), &sink.analysis.state);
+        if !allows_incomplete {
+            require_complete(&baseline.not_read)?;
+        }
+        Ok(baseline)
+    }
+
+    /// Writes a pcapng file with the whole connections of a problem, or of some clients, groups or topics, and with those
+    /// that name their topic ids. The captures are read twice. Nothing in the file is masked.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`report`], if a capture is a stream or needs its TLS keys, if the target matches
+    /// nothing, and if `out` fails.
+    pub fn extract(mut self, target: &ExtractTarget, out: impl Write) -> io::Result<Extract> {
+        let again = self
+            .sources
+            .iter()
+            .map(CaptureSource::again)
+            .collect::<io::Result<_>>()?;
+        let mut on_progress = self.take_progress_handler();
+        let pipeline = self.observe(ExtractPlanner::default())?;
+        extract::run(pipeline, again, target, &mut on_progress, out)
     }
 
     /// Iterates over the records in all captures.
@@ -309,13 +402,7 @@ impl IncrementalReader<'_> {
     }
 
     fn report_on(&mut self, scope: &Scope) -> Report {
-        let sink = &mut self.pipeline.processor.sink;
-        // The report can use the memory of the last message.
-        sink.tape = Tape::new();
-        let mut report = sink.observer.report_on(scope, &sink.analysis);
-        for entry in self.pipeline.unread_packets() {
-            report.add_not_read(entry);
-        }
+        let mut report = self.pipeline.report(|tap, analysis| tap.report_on(scope, analysis));
         if let Some(mask) = &mut self.mask {
             mask.mask_report(&mut report);
         }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use foldhash::{HashMap, HashSet};
 
-use super::dissect::{DissectAs, PduObserver, PduSink, StreamDissector};
+use super::dissect::{DissectAs, FrameContent, PduObserver, PduSink, StreamDissector};
 use super::reorder::{OwnedChunk, StreamChunk};
 use crate::analysis::Analysis;
 use crate::net::recognize::Side;
@@ -88,13 +88,16 @@ impl StreamTable {
         let Some(tcp_stream) = sink.analysis.state.streams.get(tracked.stream) else {
             return;
         };
+        let route = tcp_stream.route(tracked.sender);
+        sink.observer
+            .on_frame(frame.frame, describe_segment(header, tracked.stream, route));
         if tracked.duplicate.is_some() {
             return;
         }
 
         let sides = [Side::A, Side::B];
         let position = StreamPosition {
-            route: tcp_stream.route(tracked.sender),
+            route,
             first_bytes: sides.map(|side| tcp_stream.tcp.first_byte(side)),
             acks: sides.map(|side| tcp_stream.tcp.ack_for(side)),
         };
@@ -363,6 +366,20 @@ impl StreamPayload {
         } else {
             EvictionClass::Inactive
         }
+    }
+}
+
+fn describe_segment(header: &TcpHeader, stream: u32, route: Route) -> FrameContent {
+    let server_port = route.server_port.unwrap_or(route.ports[0].min(route.ports[1]));
+    let (client, server) = if header.destination.port() == server_port {
+        (header.source, header.destination)
+    } else {
+        (header.destination, header.source)
+    };
+    FrameContent::Tcp {
+        stream,
+        client: client.ip(),
+        server,
     }
 }
 

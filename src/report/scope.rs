@@ -354,6 +354,21 @@ impl Scope {
         let is_contained = |labels: &Labels| self.contains(*labels);
         self.parts.is_empty() || Labels::of_problem(problem, state).iter().any(is_contained)
     }
+
+    /// The scope of one group, or else of one topic; `None` if the labels have neither.
+    pub(crate) fn around(labels: Labels, state: &State) -> Option<Scope> {
+        let kind = match labels {
+            Labels { group: Some(_), .. } => LabelKind::Group,
+            Labels { topic: Some(_), .. } => LabelKind::Topic,
+            _ => return None,
+        };
+        let mut named = LabelSet::default();
+        named.insert(labels);
+        Some(Scope {
+            parts: vec![(kind, with_uses(kind, named, state))],
+            description: RedactableText::default(),
+        })
+    }
 }
 
 /// Adds everything that occurs together with one of the `named` things of this kind.

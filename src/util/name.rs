@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 use std::fmt::{self, Display, Write};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::num::NonZeroU32;
 use std::ops::{Deref, Range};
 use std::rc::Rc;
@@ -219,6 +219,12 @@ impl NameTable {
             host: self.host(address.ip()),
             port: address.port(),
         }
+    }
+
+    /// Converts the end of a connection back to its socket address. A host that did not fit into the table is `0.0.0.0`.
+    pub fn socket_address(&self, endpoint: Endpoint) -> SocketAddr {
+        let ip = String::from_utf8_lossy(&self.bytes(endpoint.host)).parse();
+        SocketAddr::new(ip.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), endpoint.port)
     }
 
     /// Returns the bytes of a name. They are empty if the name is not [known](Name::is_known).

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use std::io::Write;
 
 use crate::support::batches;
+use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::encoder::{encode_message, varint};
 use crate::support::expert_items::pdu_expert_items;
 use crate::support::standalone;
-use data_encoding::HEXLOWER;
+use data_encoding::{BASE64, HEXLOWER};
 use kraft::DecodedMessage;
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::tape::{FieldValue, StructView, Tape, TapeEvent, contains_hidden, node_events};
@@ -417,6 +418,24 @@ pub fn all_cases() -> Vec<SecretCase> {
     out
 }
 
+/// Builds a capture with each case on its own connection.
+pub fn capture() -> Vec<u8> {
+    let mut writer = CaptureWriter::new();
+    for (port, case) in (1024..).zip(all_cases()) {
+        let mut connection = writer.open(port, 9093);
+        if let Some(request) = &case.request {
+            writer.send(&mut connection, End::Client, request);
+        }
+        let sender = if case.sender == Side::A {
+            End::Client
+        } else {
+            End::Server
+        };
+        writer.send(&mut connection, sender, &case.bytes);
+    }
+    writer.finish()
+}
+
 /// The first connection of a capture.
 const CONNECTION: ConnectionId = ConnectionId(0);
 
@@ -493,11 +512,14 @@ fn write_items(tape: &Tape, pdu: &[u8], analysis: &Analysis, out: &mut String) {
     }
 }
 
-/// The first line of `text` that contains the secret, as text or in hex.
+/// The first line of `text` that contains the secret, as text, in hex or in base64.
 pub fn find_leak(text: &str) -> Option<&str> {
     let hex = HEXLOWER.encode(SECRET.as_bytes());
-    text.lines()
-        .find(|line| line.contains(SECRET) || line.replace(':', "").contains(&hex))
+    // Base64 encodes groups of three bytes, and the secret may begin anywhere in one.
+    let base64 = [0, 1, 2].map(|start| BASE64.encode(&SECRET.as_bytes()[start..start + 6]));
+    text.lines().find(|line| {
+        line.contains(SECRET) || line.replace(':', "").contains(&hex) || base64.iter().any(|part| line.contains(part))
+    })
 }
 
 #[test]

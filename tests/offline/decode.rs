@@ -73,6 +73,14 @@ fn all_forms_of_input_give_the_same_tree() {
             ""
         ),
         format!("000000 {row}\n000010 66 65\n000012\n"),
+        // As Python, Java, Go and Node print bytes.
+        r"b'\x00\x00\x00\x0e\x00\x12\x00\x00\x00\x00\x00\x07\x00\x04cafe'".to_owned(),
+        "bytearray(b'\\x00\\x00\\x00\\x0e\\x00\\x12\\x00\\x00'\n b'\\x00\\x00\\x00\\x07\\x00\\x04cafe')".to_owned(),
+        "[0, 0, 0, 14, 0, 18, 0, 0, 0, 0, 0, 7, 0, 4, 99, 97, 102, 101]".to_owned(),
+        "[0 0 0 14 0 18 0 0 0 0 0 7 0 4 99 97 102 101]\n".to_owned(),
+        format!("[]byte{{0x0, 0x{}, 0x66, 0x65}}", row[3..].replace(' ', ", 0x")),
+        format!("<Buffer {row} 66 65>"),
+        "Uint8Array(18) [\n  0, 0, 0, 14, 0, 18, 0, 0, 0,\n  0, 0, 7, 0, 4, 99, 97, 102, 101\n]".to_owned(),
     ];
     for form in forms {
         assert_eq!(run(&[], &form), expected, "{form}");
@@ -88,6 +96,17 @@ fn all_forms_of_input_give_the_same_tree() {
     let headers = "000000000000 000000000000 0800 4500003a 00004000 40060000 7f000001 7f000001 \
                    b9ea2384 00000001 00000001 50180040 00000000";
     assert_eq!(run(&[], format!("{headers} {SMALL}")).stdout, expected.stdout);
+}
+
+#[test]
+fn signed_bytes_of_java_and_escapes_of_python_have_their_values() {
+    let expected = run(&["0000000e 0012 0000 000000f3 0004 0d27 5c09"], "");
+    for form in [
+        "[0, 0, 0, 14, 0, 18, 0, 0, 0, 0, 0, -13, 0, 4, 13, 39, 92, 9]",
+        r#"b"\x00\x00\x00\x0e\x00\x12\x00\x00\x00\x00\x00\xf3\x00\x04\r'\\\t""#,
+    ] {
+        assert_eq!(run(&[form], ""), expected, "{form}");
+    }
 }
 
 #[test]
@@ -135,7 +154,10 @@ fn a_password_of_kafka_connect_is_hidden_wherever_the_input_begins() {
 
 #[test]
 fn input_that_cannot_be_decoded_is_an_error_with_a_remedy() {
-    let cases: [(&[&str], &str, &str); 9] = [
+    let cases: [(&[&str], &str, &str); 12] = [
+        (&[], "<Buffer 00 00 ... 12 more bytes>", "Node has left out the end"),
+        (&[], "[0, 0, 256]", "number 3 of the list is no byte"),
+        (&[], r"b'\x00\x00", "is cut"),
         (&[], "00\nhello", "is not hex: line 2 has the character 'h'. Give pairs"),
         (&["000"], "", "odd number of digits"),
         (&["missing.bin"], "", "missing.bin is neither a file nor hex"),

@@ -1,6 +1,7 @@
 //! Tests the library and the `kraftshark` command through their public interfaces.
 
 mod avro;
+mod baseline;
 mod brokers;
 #[cfg(target_os = "linux")]
 mod capture;
@@ -12,6 +13,7 @@ mod decode;
 mod encapsulation;
 mod encrypted;
 mod example;
+mod extract;
 mod extreme_values;
 mod field;
 mod files;
@@ -20,6 +22,7 @@ mod html;
 mod info;
 mod latency;
 mod mask;
+mod message_json;
 mod messages;
 pub(crate) mod narrowing;
 mod numbers;
@@ -29,6 +32,7 @@ pub(crate) mod protocol;
 mod readme;
 mod rebalances;
 mod records;
+mod regression_example;
 mod report;
 mod tcp;
 mod testing_page;

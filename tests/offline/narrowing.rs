@@ -109,7 +109,7 @@ fn a_narrowed_report_keeps_the_numbers_of_its_problems_and_says_what_it_hides() 
     assert_eq!(whole.problems.len(), 2, "{whole}");
     for (client, problem) in ["web", "shop"].into_iter().zip(&whole.problems) {
         let narrowed = of_client(&capture, client).expect("the client exists");
-        assert_eq!(narrowed.problems, [problem.clone()]);
+        assert_eq!(narrowed.problems, std::slice::from_ref(problem));
         let text = narrowed.to_string();
         let number = problem.number.expect("a problem has a number");
         assert!(text.starts_with(&format!("Narrowed to client {client}, which hides 1 problem.\n")));

@@ -14,7 +14,7 @@ use kraft::{NotRead, Reader, Record, RecordDirection, RecordStatus, TimestampTyp
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
-use super::command::{read_line, start, wait_for};
+use super::command::{read_line, run_with_input, start, wait_for};
 use crate::support::batches::{METADATA_TOPIC, batch, batch_with_payload, fetch_response, keyed_record, record};
 use crate::support::bombs::{self, zstd_zeros};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
@@ -163,7 +163,7 @@ fn batch_of(base_offset: i64, values: &str) -> Vec<u8> {
     batch(base_offset, 0, &records)
 }
 
-fn parse_lines(text: &str) -> Vec<Json> {
+pub(super) fn parse_lines(text: &str) -> Vec<Json> {
     text.lines()
         .map(|line| serde_json::from_str(line).expect("each line should be JSON"))
         .collect()
@@ -210,7 +210,8 @@ fn the_lines_are_those_that_the_clients_have_logged() {
     let mut printed = parse_lines(&outcome.stdout);
     for mut expected in parse_lines(&truth) {
         let unchecked = expected.as_object_mut().and_then(|object| object.remove("unchecked"));
-        let mut ignored = vec!["frame"];
+        // The clients have not logged these.
+        let mut ignored = vec!["frame", "client_address", "transactional_id"];
         match unchecked.as_ref().and_then(|keys| keys[0].as_str()) {
             Some("headers") => ignored.extend(["headers", "headers_base64"]),
             key => ignored.extend(key),
@@ -225,6 +226,42 @@ fn the_lines_are_those_that_the_clients_have_logged() {
         printed.remove(index.unwrap_or_else(|| panic!("missing: {expected}")));
     }
     assert_eq!(printed, [] as [Json; 0]);
+}
+
+#[test]
+fn a_record_has_the_address_of_its_client_and_the_id_of_its_transaction() {
+    let lines = parse_lines(&wait_for(start(&["records", SHOP])).stdout);
+    let first = lines
+        .iter()
+        .find(|line| line["frame"] == 74)
+        .expect("it is a Produce request");
+    assert_eq!(first["client_address"], "10.73.0.100:44550");
+    for line in &lines {
+        let is_transactional = line["topic"] == "ledger" && line["direction"] == "produce";
+        assert_eq!(line["transactional_id"].is_string(), is_transactional, "{line}");
+        assert!(
+            line["client_address"]
+                .as_str()
+                .is_some_and(|address| address.starts_with("10.73.0.100:"))
+        );
+    }
+}
+
+#[test]
+fn json_behind_a_schema_id_is_decoded_without_a_schema() {
+    let values: [&[u8]; 4] = [
+        b"\0\0\0\0\x08{\"id\": 42}",
+        b"\0\0\0\0\x08{\"id\":",
+        b"{\"id\":42}",
+        b"\0\0\0\0\x0842",
+    ];
+    let records: Vec<_> = (0..).zip(values).map(|(delta, value)| record(delta, value)).collect();
+    let mut session = Session::new();
+    session.produce(batch(0, 0, &records));
+    let outcome = run_with_input(&["records", "-"], &session.capture.finish());
+    let lines = parse_lines(&outcome.stdout);
+    let decoded: Vec<_> = lines.iter().map(|line| line.get("payload_decoded")).collect();
+    assert_eq!(decoded, [Some(&json!({"id": 42})), None, None, None]);
 }
 
 #[test]

@@ -222,7 +222,7 @@ fn commands(block: &[&str], out: &mut String) {
 fn printed(command: &str) -> String {
     let folder = tshark().folder("pages");
     for path in command
-        .split([' ', '\'', ':'])
+        .split([' ', '\'', ':', ';'])
         .filter(|word| word.starts_with("captures/"))
     {
         copy_for_commands(path);

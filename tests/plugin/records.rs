@@ -1,4 +1,4 @@
-//! Tests `tshark -z kraft,records`.
+//! Tests `tshark -z kraft,records`, and its relatives `kraft,messages` and `kraft,baseline`.
 
 use std::fs;
 use std::path::Path;
@@ -35,6 +35,37 @@ fn tshark_prints_the_lines_of_the_command_in_one_pass_and_in_two() {
 }
 
 #[test]
+fn tshark_prints_the_messages_and_the_baseline_of_the_command() {
+    let file = readable("records/shop.pcap");
+    for (arguments, option) in [
+        (&["messages"][..], "kraft,messages"),
+        (&["messages", "--api", "Fetch"], "kraft,messages,api=Fetch"),
+        (&["baseline"], "kraft,baseline"),
+    ] {
+        let expected = tshark().run_command(&[arguments, &[&file]].concat());
+        for passes in [&[][..], &["-2"]] {
+            let printed = tshark().run(&[&["-q", "-r", &file, "-z", option], passes].concat());
+            assert!(printed == expected, "{option} {passes:?}");
+        }
+    }
+}
+
+#[test]
+fn the_command_decrypts_for_messages_and_for_the_baseline() {
+    let file = readable(WITH_SECRETS);
+    let messages = tshark().run_command(&["messages", "--api", "Produce", &file]);
+    assert!(
+        messages.contains(r#""topic_name":"tj""#) && !messages.contains(r#""api":"Fetch""#),
+        "{messages}"
+    );
+    let baseline = tshark().run_command(&["baseline", &file]);
+    assert!(
+        baseline.contains(": authentication TLS, SASL/PLAIN\n") && baseline.contains(": produces tj\n"),
+        "{baseline}"
+    );
+}
+
+#[test]
 fn a_filter_selects_requests_whose_responses_still_count() {
     let file = readable("records/shop.pcap");
     let option = "kraft,records,kraft.record.key contains \"java-none-1\" and tcp.dstport == 9092";
@@ -42,7 +73,7 @@ fn a_filter_selects_requests_whose_responses_still_count() {
     assert!(printed.contains(r#""key":"java-none-1""#), "{printed}");
     for line in printed.lines() {
         assert!(
-            line.ends_with(r#""client_id":"shop-java-none","status":"ok"}"#),
+            line.ends_with(r#""client_id":"shop-java-none","client_address":"10.73.0.100:44550","status":"ok"}"#),
             "{line}"
         );
     }

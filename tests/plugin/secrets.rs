@@ -1,8 +1,6 @@
 //! Tests that tshark shows and exports no secret, in any form of output.
 
-use kraft::internals::net::recognize::Side;
-
-use crate::decoder::secret_places::{all_cases, find_leak};
+use crate::decoder::secret_places::{capture, find_leak};
 use crate::decoder::secrets::{PASSWORD, SIZE, alter_configs, create_topics, with_unknown_version};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::tshark::{statistics, tshark};
@@ -121,24 +119,6 @@ fn wireshark_shows_no_password_that_a_server_repeats() {
         let text = tshark().run(&[&["-r", &file], output].concat());
         assert!(text.contains(SIZE) && !text.contains(PASSWORD), "{output:?}: {text}");
     }
-}
-
-/// Builds a capture with each case on its own connection.
-fn capture() -> Vec<u8> {
-    let mut writer = CaptureWriter::new();
-    for (port, case) in (1024..).zip(all_cases()) {
-        let mut connection = writer.open(port, 9093);
-        if let Some(request) = &case.request {
-            writer.send(&mut connection, End::Client, request);
-        }
-        let sender = if case.sender == Side::A {
-            End::Client
-        } else {
-            End::Server
-        };
-        writer.send(&mut connection, sender, &case.bytes);
-    }
-    writer.finish()
 }
 
 /// Returns the plugin's PDML items without the `value` attribute, in which Wireshark itself writes the raw bytes.

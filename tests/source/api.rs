@@ -1,11 +1,12 @@
 //! Tests that the public API does not change by accident.
 
 const PUBLIC_NAMES: &str = "\
-    CaptureSummary Cause Cell Cells Certainty ComponentKind ComponentName Decoded DecodedField DecodedKind \
-    DecodedMessage Decoder Diagnostic Entry Event EvidenceItem GroupLag HiddenEntries \
+    Baseline CaptureSummary Cause Cell Cells Certainty ComponentKind ComponentName Decoded DecodedField DecodedKind \
+    DecodedMessage Decoder Diagnostic Entry Event EvidenceItem Extract ExtractTarget GroupLag HiddenEntries \
     IncrementalReader Interval Lane LaneSegment LaneState Message Messages Narrowing NotRead NotReadReason ProblemUpdate ReadStep \
-    Reader Record RecordDirection RecordHeader RecordReader RecordStatus Records RedactableText Report RuleName \
-    Severity Status Style TimeDelta Timeline Timestamp TimestampType Validity Value Verdict decode messages records \
+    Reader ReaderProgress Record RecordDirection RecordHeader RecordReader RecordStatus Records RedactableText Report RuleName \
+    Severity Status Style TimeDelta Timeline Timestamp TimestampType Validity Value Verdict WrittenMessages baseline \
+    decode messages records \
     report report_from";
 
 #[test]

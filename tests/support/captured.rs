@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use kraft::internals::analysis::{Analysis, Pdu, Summary};
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::decode::message::RecordsWanted;
-use kraft::internals::export::message::address;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::offline::dissect::PduObserver;
 use kraft::internals::util::pdu::{ConnectionId, FrameRef, PduId};
@@ -42,7 +41,7 @@ impl PduObserver for Collector {
             return;
         }
         let connection = analysis.state.connection(pdu.connection);
-        let address_of = |side: Side| address(connection.endpoints[side as usize], analysis);
+        let address_of = |side: Side| analysis.state.names.socket_address(connection.endpoints[side as usize]);
         let captured = CapturedPdu {
             frame: pdu.frame.frame,
             time: pdu.frame.time,

@@ -4,12 +4,15 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::builder::{PathBufValueParser, PossibleValuesParser, TypedValueParser};
-use clap::{Args, Parser, Subcommand, ValueHint};
+use clap::{ArgGroup, Args, Parser, Subcommand, ValueHint};
 use kraft::{Narrowing, Report, RuleName};
 
 const USAGE: &str = "\
 kraftshark [report] [OPTIONS] FILE...
        kraftshark records [OPTIONS] FILE...
+       kraftshark messages [OPTIONS] FILE...
+       kraftshark baseline [OPTIONS] FILE...
+       kraftshark extract [OPTIONS] FILE... -w OUT
        kraftshark capture [OPTIONS] FILE -- PROGRAM...
        kraftshark decode [OPTIONS] [INPUT]...";
 
@@ -25,6 +28,38 @@ Exit status of records:
   2  Wrong usage, a file cannot be read, or the output cannot be written
   3  Some traffic could not be read, so records may be missing, or some Avro
      could not be decoded. Standard error says why";
+
+const MESSAGES_EXAMPLES_AND_EXIT_STATUS: &str = "\
+Examples of messages:
+  kraftshark messages --api Produce kafka.pcap | jq -c '[.client_id, .body.Acks]'
+  kraftshark messages kafka.pcap | jq -c 'select(.errors != [])'
+
+Exit status of messages:
+  0  All messages were printed, or the reader of the output has closed it
+  2  Wrong usage, a file cannot be read, or the output cannot be written
+  3  Some traffic could not be read, so messages or fields may be missing.
+     Standard error says why";
+
+const BASELINE_EXAMPLES_AND_EXIT_STATUS: &str = "\
+Examples of baseline:
+  kraftshark baseline test.pcap > kafka.baseline
+  kraftshark baseline test.pcap > now.baseline && diff kafka.baseline now.baseline
+
+Exit status of baseline:
+  0  The baseline was printed
+  2  Wrong usage, a file cannot be read, or the output cannot be written
+  3  Some traffic could not be read, so lines may be missing. Standard error
+     says why";
+
+const EXTRACT_EXAMPLES_AND_EXIT_STATUS: &str = "\
+Examples of extract:
+  kraftshark extract --problem 2 broker.pcap -w problem.pcapng
+  kraftshark extract --group billing ring_*.pcapng -w billing.pcapng
+
+Exit status of extract:
+  0  The file was written
+  2  Wrong usage, nothing matches, a file cannot be read, or OUT exists or
+     cannot be written. No file is left";
 
 const DECODE_EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples of decode:
@@ -92,11 +127,33 @@ pub enum Action {
 
     /// Print each record that a client has produced or consumed, as a line of JSON
     ///
-    /// The keys are those of kcat -J, and also direction, frame, client_id and status. A produced record is printed
+    /// The keys are those of kcat -J, and also direction, frame, client_id, client_address and status. A produced record is printed
     /// when its response comes, with the offset that the broker has assigned, and each attempt is a line. Replication
     /// is left out.
     #[command(after_help = RECORDS_EXAMPLES_AND_EXIT_STATUS)]
     Records(RecordsArguments),
+
+    /// Print each request and response as a line of JSON
+    ///
+    /// A line has the frame, the time, the endpoints, the API, the header, and the body with the names of Kafka's
+    /// message definitions. Passwords and tokens are not shown.
+    #[command(after_help = MESSAGES_EXAMPLES_AND_EXIT_STATUS)]
+    Messages(MessagesArguments),
+
+    /// Print how the programs behave, as lines that stay the same from run to run
+    ///
+    /// For each client: its APIs and versions, authentication, acks, idempotence, codec, isolation level, topics, groups
+    /// and the names of its record headers. For each broker: what it registers. Commit the lines, and compare them in a
+    /// regression test.
+    #[command(after_help = BASELINE_EXAMPLES_AND_EXIT_STATUS)]
+    Baseline(ExportInput),
+
+    /// Write a small capture with the connections of one problem, client, group or topic
+    ///
+    /// The file has the whole connections of the component, those of its proof, and those that name its topic ids. It is
+    /// pcapng, and is not masked. The input is read twice, so it cannot be a pipe.
+    #[command(after_help = EXTRACT_EXAMPLES_AND_EXIT_STATUS)]
+    Extract(ExtractArguments),
 
     /// Capture the traffic and TLS keys of a program, then print the report (Linux only)
     ///
@@ -115,24 +172,12 @@ pub enum Action {
     Decode(DecodeArguments),
 }
 
-/// The arguments of `kraftshark records`.
+/// The input of the subcommands that print lines.
 #[derive(Debug, Args)]
-pub struct RecordsArguments {
+pub struct ExportInput {
     /// Captures: pcap or pcapng, with or without gzip, or - for standard input. Several files are merged by time
     #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
-
-    /// Print only the records of this topic, given by name or by id; repeatable
-    #[arg(long, short, value_name = "TOPIC", value_delimiter = ',')]
-    pub topic: Vec<String>,
-
-    /// Print only the records that are produced, or only those that are fetched
-    #[arg(long)]
-    pub direction: Option<DirectionArgument>,
-
-    /// Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder
-    #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
-    pub schemas: Option<PathBuf>,
 
     /// A broker port, in addition to 9092, if its traffic is not recognized
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
@@ -146,19 +191,75 @@ pub struct RecordsArguments {
     pub keys: Option<PathBuf>,
 }
 
-impl RecordsArguments {
+impl ExportInput {
     /// The arguments for a report that reads the same traffic.
     pub fn for_report(&self) -> ReportArguments {
         ReportArguments {
             files: self.files.clone(),
             options: ReportOptions {
-                port: self.port.clone(),
+                analysis: AnalysisOptions {
+                    port: self.port.clone(),
+                    ..AnalysisOptions::default()
+                },
                 ..ReportOptions::default()
             },
             follow: false,
             keys: self.keys.clone(),
         }
     }
+}
+
+/// The arguments of `kraftshark messages`.
+#[derive(Debug, Args)]
+pub struct MessagesArguments {
+    /// Print only the messages of this API, given by name or by key; repeatable
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    pub api: Vec<String>,
+
+    #[command(flatten)]
+    pub input: ExportInput,
+}
+
+/// The arguments of `kraftshark extract`.
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("target").args(["problem", "client", "group", "topic"]).required(true).multiple(true)))]
+pub struct ExtractArguments {
+    /// Captures: pcap or pcapng, with or without gzip. Several files are merged by time
+    #[arg(value_name = "FILE", required = true)]
+    pub files: Vec<PathBuf>,
+
+    /// The pcapng file to create. It must not exist
+    #[arg(long, short, value_name = "OUT", value_parser = PathBufValueParser::new().try_map(reject_stdout))]
+    pub write: PathBuf,
+
+    /// Keep the problem with this number in the report of the same files and options
+    #[arg(long, value_name = "N", conflicts_with_all = ["client", "group", "topic"])]
+    pub problem: Option<u32>,
+
+    #[command(flatten)]
+    pub names: NameOptions,
+
+    #[command(flatten)]
+    pub analysis: AnalysisOptions,
+}
+
+/// The arguments of `kraftshark records`.
+#[derive(Debug, Args)]
+pub struct RecordsArguments {
+    /// Print only the records of this topic, given by name or by id; repeatable
+    #[arg(long, short, value_name = "TOPIC", value_delimiter = ',')]
+    pub topic: Vec<String>,
+
+    /// Print only the records that are produced, or only those that are fetched
+    #[arg(long)]
+    pub direction: Option<DirectionArgument>,
+
+    /// Decode Avro behind the prefix of a Schema Registry, with the files ID.avsc in this folder
+    #[arg(long, value_name = "FOLDER", value_hint = ValueHint::DirPath)]
+    pub schemas: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub input: ExportInput,
 }
 
 /// The values of `--direction`.
@@ -176,7 +277,8 @@ pub enum DirectionArgument {
 pub struct DecodeArguments {
     /// Hex, a file with hex or raw bytes, or - for standard input (the default)
     ///
-    /// Hex may be plain, or as xxd, hexdump -C, tcpdump -X or Wireshark print it. Several inputs are joined.
+    /// Hex may be plain, or as xxd, hexdump -C, tcpdump -X or Wireshark print it. Bytes may also be as Python, Java, Go
+    /// or Node print them. Several inputs are joined.
     #[arg(value_name = "INPUT")]
     pub inputs: Vec<PathBuf>,
 
@@ -275,6 +377,13 @@ pub struct ReportOptions {
     #[command(flatten)]
     pub names: NameOptions,
 
+    #[command(flatten)]
+    pub analysis: AnalysisOptions,
+}
+
+/// The options that the diagnosis depends on.
+#[derive(Debug, Default, Args)]
+pub struct AnalysisOptions {
     /// Decompress and check the records of every batch
     ///
     /// By default, the header and the checksum of every batch are checked, but the records only in the first 256 KiB
@@ -400,6 +509,12 @@ mod tests {
 .br
 \fBkraftshark records\fR [\fIOPTIONS\fR] \fIFILE\fR...
 .br
+\fBkraftshark messages\fR [\fIOPTIONS\fR] \fIFILE\fR...
+.br
+\fBkraftshark baseline\fR [\fIOPTIONS\fR] \fIFILE\fR...
+.br
+\fBkraftshark extract\fR [\fIOPTIONS\fR] \fIFILE\fR... \-w \fIOUT\fR
+.br
 \fBkraftshark capture\fR [\fIOPTIONS\fR] \fIFILE\fR \-\- \fIPROGRAM\fR...
 .br
 \fBkraftshark decode\fR [\fIOPTIONS\fR] [\fIINPUT\fR]...
@@ -427,7 +542,7 @@ mod tests {
         })
     }
 
-    /// The description and the options of a subcommand that shares none with `report`.
+    /// The description and the options of a subcommand.
     fn subcommand_section(name: &str) -> String {
         let command = CommandLine::command().find_subcommand(name).cloned();
         let manual = Man::new(command.expect("it is defined above").disable_help_flag(true));
@@ -464,9 +579,15 @@ mod tests {
             ".PP\nThe options above apply, except \\-\\-follow and \\-\\-keys.\n".to_owned(),
             section(&capture, Man::render_options_section).replace(".SH OPTIONS\n", ""),
             subcommand_section("records"),
+            subcommand_section("messages"),
+            subcommand_section("baseline"),
+            subcommand_section("extract"),
             subcommand_section("decode"),
             literal_sections(EXAMPLES_AND_EXIT_STATUS),
             literal_sections(RECORDS_EXAMPLES_AND_EXIT_STATUS),
+            literal_sections(MESSAGES_EXAMPLES_AND_EXIT_STATUS),
+            literal_sections(BASELINE_EXAMPLES_AND_EXIT_STATUS),
+            literal_sections(EXTRACT_EXAMPLES_AND_EXIT_STATUS),
             literal_sections(DECODE_EXAMPLES_AND_EXIT_STATUS),
             SEE_ALSO.to_owned(),
         ];

@@ -12,7 +12,7 @@ use crate::pipe::Pipe;
 ///
 /// # Errors
 /// If the list has a mistake, or a named pipe cannot be opened.
-pub fn reader_of(files: &[PathBuf]) -> io::Result<Reader<'static>> {
+pub fn reader_of<'a>(files: &[PathBuf]) -> io::Result<Reader<'a>> {
     check_files(files)?;
     let mut reader = Reader::new();
     for file in files {
@@ -51,7 +51,9 @@ fn check_files(files: &[PathBuf]) -> io::Result<()> {
     }
 
     // After an option, clap takes the name of a subcommand for that of a file.
-    for command in ["report", "records", "capture", "decode"] {
+    for command in [
+        "report", "records", "messages", "baseline", "extract", "capture", "decode",
+    ] {
         let path = Path::new(command);
         if files.first().is_some_and(|file| file == path) && !path.exists() {
             return Err(io::Error::other(format!(

@@ -2,13 +2,15 @@
 //!
 //! An error gives the line, but does not quote it: it may contain a password.
 
+use crate::printed;
+
 /// The maximum size of an input in bytes. The dump of Kafka's largest request by `xxd` fits.
 pub const MAX_INPUT_BYTES: usize = 512 << 20;
 
 /// The maximum number of bytes that the lines `*` of a dump may stand for. Three lines can ask for any amount.
 const MAX_REPEATED_BYTES: usize = 4 << 20;
 
-const FORMATS: &str = "Give pairs of hex digits, or the output of xxd, hexdump -C or Wireshark";
+const FORMATS: &str = "Give pairs of hex digits, the output of xxd, hexdump -C or Wireshark, or bytes as Python, Java, Go or Node print them";
 /// The beginnings of the lines that `tshark -z follow` prints around the data, and `xxd -i` after it.
 const TITLES: [&str; 5] = ["=====", "Follow: ", "Filter: ", "Node ", "unsigned int "];
 
@@ -17,7 +19,11 @@ const TITLES: [&str; 5] = ["=====", "Follow: ", "Filter: ", "Node ", "unsigned i
 /// # Errors
 /// If the text is not hex, or lines of a dump are missing. The error has the line and the remedy.
 pub fn parse(text: &str) -> Result<Vec<Vec<u8>>, String> {
-    let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines());
+    let text = text.trim_start_matches('\u{feff}');
+    if let Some(bytes) = printed::parse(text) {
+        return Ok(vec![bytes?]);
+    }
+    let lines = (1..).zip(text.lines());
     let mut first_lines = lines.clone().map(|(_, line)| line).filter(|line| has_data(line));
     let is_dump = first_lines
         .next()

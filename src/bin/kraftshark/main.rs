@@ -1,4 +1,4 @@
-//! The command `kraftshark`, which prints the report or the records of captures, and decodes single messages. It uses
+//! The command `kraftshark`, which prints the report or an export of captures, cuts them, and decodes single messages. It uses
 //! only the public API of the library.
 
 #![forbid(unsafe_code)]
@@ -9,10 +9,13 @@ mod capture;
 #[cfg(test)]
 mod completions;
 mod decode;
+mod export;
+mod extract;
 mod files;
 mod hex;
 mod messages;
 mod pipe;
+mod printed;
 mod progress;
 mod records;
 mod report;
@@ -35,7 +38,7 @@ const EXIT_PROBLEMS: u8 = 1;
 /// The exit status if a file cannot be read or written. clap uses the same one for wrong usage.
 const EXIT_FAILURE: u8 = 2;
 /// The exit status with `--check` if some traffic could not be read, or there is no Kafka traffic. Also that
-/// of `records` in these cases, and of `decode` if some bytes could not be checked.
+/// of the exports in these cases, and of `decode` if some bytes could not be checked.
 const EXIT_INCOMPLETE: u8 = 3;
 
 fn main() -> ExitCode {
@@ -52,6 +55,9 @@ fn run(action: Action) -> io::Result<ExitCode> {
     let arguments = match action {
         Action::Report(arguments) => arguments,
         Action::Records(arguments) => return records::run(&arguments),
+        Action::Messages(arguments) => return export::run_messages(&arguments),
+        Action::Baseline(input) => return export::run_baseline(&input),
+        Action::Extract(arguments) => return extract::run(&arguments),
         Action::Capture(arguments) => run_capture(arguments)?,
         Action::Decode(arguments) => return decode::run(&arguments),
     };

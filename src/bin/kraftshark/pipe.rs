@@ -40,6 +40,11 @@ pub fn catch_interrupts() -> io::Result<()> {
     ctrlc::set_handler(handler).map_err(io::Error::other)
 }
 
+/// Whether the user has pressed Ctrl+C.
+pub fn was_interrupted() -> bool {
+    INTERRUPTED_AT.get().is_some()
+}
+
 /// Whether the user has pressed Ctrl+C and the grace period is over. `is_idle` means that the last read timed out.
 pub fn should_stop(is_idle: bool) -> bool {
     let delay = if is_idle { READ_TIMEOUT } else { GRACE_PERIOD };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use kraft::{IncrementalReader, Narrowing, Reader};
 
-use crate::arguments::ReportArguments;
+use crate::arguments::{AnalysisOptions, ReportArguments};
 use crate::files::{is_pipe, reader_of};
 use crate::messages::{open, print_message};
 use crate::tshark::{self, ChosenReport};
@@ -84,6 +84,11 @@ fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> 
     if options.mask {
         reader = reader.mask();
     }
+    Ok(with_options(reader, &options.analysis))
+}
+
+/// Applies the options that the diagnosis depends on.
+pub fn with_options<'a>(mut reader: Reader<'a>, options: &AnalysisOptions) -> Reader<'a> {
     if options.verify {
         reader = reader.verify();
     }
@@ -96,5 +101,5 @@ fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> 
     if let Some(millis) = options.session_timeout {
         reader = reader.session_timeout(Duration::from_millis(millis.into()));
     }
-    Ok(reader)
+    reader
 }

@@ -1,7 +1,7 @@
-//! Gets the report or the records of an encrypted capture from tshark, because this command cannot decrypt TLS itself.
+//! Gets the report or an export of an encrypted capture from tshark, because this command cannot decrypt TLS itself.
 //!
-//! Two reports cannot be merged, so one of them is printed. That of tshark is only taken if it loses nothing. The records
-//! come from the same source as the report.
+//! Two reports cannot be merged, so one of them is printed. That of tshark is only taken if it loses nothing. An export
+//! comes from the same source as the report.
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind, Read, Write};
@@ -11,7 +11,7 @@ use std::thread;
 
 use kraft::{Narrowing, NotRead, NotReadReason, Report, Verdict};
 
-use crate::arguments::{DirectionArgument, RecordsArguments, ReportArguments};
+use crate::arguments::ReportArguments;
 
 /// The paths to try for tshark. The installers for Windows and macOS do not add it to `PATH`.
 const TSHARK_PATHS: &[&str] = &[
@@ -278,70 +278,61 @@ pub fn report_from_tshark(
     })
 }
 
-/// The result of an export of records.
+/// The result of an export.
 pub struct ExportSummary {
-    /// Whether any record was written.
-    pub has_records: bool,
+    /// Whether any line was written.
+    pub has_lines: bool,
     /// A sentence for each part of the capture that was not read.
     pub not_read: Vec<String>,
 }
 
-/// Lets tshark export the records to `out`. `options` are those with which it has made the [`ChosenReport`].
+/// The way to ask tshark for an export.
+pub struct TsharkExport {
+    /// The name of the subcommand, which is also that of the option `-z kraft,NAME`.
+    pub name: &'static str,
+    /// The text after the name of the option: `,topic=orders`.
+    pub arguments: String,
+    /// Further options.
+    pub options: Vec<OsString>,
+}
+
+/// Lets tshark write an export to `out`. `options` are those with which it has made the [`ChosenReport`].
 ///
 /// # Errors
 /// If `out` cannot be written, or tshark cannot be started.
-pub fn write_records(
-    mut options: Vec<OsString>,
-    arguments: &RecordsArguments,
-    out: &mut impl Write,
-) -> io::Result<ExportSummary> {
-    // The user's preferences may name another folder.
-    let mut schemas = OsString::from("kraft.schemas:");
-    schemas.push(arguments.schemas.as_deref().unwrap_or(Path::new("")));
-    options.extend(["-o".into(), schemas]);
-
-    let mut tshark = start_tshark(&records_statistic(arguments), &options)?;
-    let mut records = tshark.stdout.take().expect("the output is a pipe");
+pub fn write_export(export: &TsharkExport, options: &[OsString], out: &mut impl Write) -> io::Result<ExportSummary> {
+    let statistic = format!("kraft,{}{}", export.name, export.arguments);
+    let mut tshark = start_tshark(&statistic, &[options, &export.options].concat())?;
+    let mut lines = tshark.stdout.take().expect("the output is a pipe");
     let mut messages = tshark.stderr.take().expect("standard error is a pipe");
     // tshark would stop at a full pipe.
     let listener = thread::spawn(move || {
         let mut bytes = Vec::new();
         messages.read_to_end(&mut bytes).map(|_| bytes)
     });
-    let written = io::copy(&mut records, out);
+    let written = io::copy(&mut lines, out);
     if written.is_err() {
         let _ = tshark.kill();
     }
     let status = tshark.wait()?;
-    let has_records = written? > 0;
+    let has_lines = written? > 0;
 
     let stderr = listener.join().expect("reading does not panic")?;
     let stderr = String::from_utf8_lossy(&stderr);
     let mut not_read = Vec::new();
     let mut failure = "";
     for line in stderr.lines().filter(|line| line.starts_with("tshark:")) {
-        match line.strip_prefix("tshark: -z kraft,records: ") {
+        match line.strip_prefix(&format!("tshark: -z kraft,{}: ", export.name)) {
             Some(message) => not_read.push(message.to_owned()),
             None => failure = line,
         }
     }
     if !status.success() {
         not_read.push(format!(
-            "Records may be missing, because tshark has failed ({status}). {failure}"
+            "Lines may be missing, because tshark has failed ({status}). {failure}"
         ));
     }
-    Ok(ExportSummary { has_records, not_read })
-}
-
-/// The value of tshark's option `-z` that selects the same records as the command line.
-fn records_statistic(arguments: &RecordsArguments) -> String {
-    let mut statistic = format!("kraft,records{}", arguments_of("topic", &arguments.topic));
-    statistic += match arguments.direction {
-        Some(DirectionArgument::Produce) => ",direction=produce",
-        Some(DirectionArgument::Fetch) => ",direction=fetch",
-        None => "",
-    };
-    statistic
+    Ok(ExportSummary { has_lines, not_read })
 }
 
 /// Returns `,topic=a,topic=b` for an option `-z`.
@@ -372,7 +363,7 @@ fn start_tshark(statistic: &str, options: &[OsString]) -> io::Result<Child> {
 
 /// Translates the user's options into those of tshark. `more_ports` are decoded as Kafka, like those of `--port`.
 fn tshark_options(file: &Path, more_ports: &[u16], arguments: &ReportArguments) -> Vec<OsString> {
-    let options = &arguments.options;
+    let options = &arguments.options.analysis;
     let mut words = Vec::new();
     let mut add = |option: &str, value: OsString| words.extend([option.into(), value]);
 

@@ -29,7 +29,7 @@ pub(crate) struct BatchHeader<'a> {
     /// All bytes of the batch; `None` unless the magic is 2.
     bytes: Option<&'a [u8]>,
     /// The captured bytes of the batch, in any format.
-    pub(super) captured: &'a [u8],
+    pub(crate) captured: &'a [u8],
 }
 
 /// Iterates over the headers of the complete batches at the start of `bytes`.
@@ -70,6 +70,14 @@ impl<'a> BatchHeader<'a> {
     /// The compression codec; `None` if the batch is uncompressed, the codec is unknown, or the magic is not 2.
     pub(crate) fn codec(&self) -> Option<Codec> {
         Codec::from_attributes(self.attributes)
+    }
+
+    /// Like [`codec`](Self::codec), but also for a message of magic 0 or 1, whose attributes follow its magic.
+    pub(crate) fn codec_of_any_format(&self) -> Option<Codec> {
+        match self.bytes {
+            Some(_) => self.codec(),
+            None => Codec::from_attributes((*self.captured.get(MAGIC_AT + 1)?).into()),
+        }
     }
 
     /// A copy of the batch, if it is compressed.

@@ -221,7 +221,7 @@ void kraft_report_packet(guint32 listener, guint32 frame);
 void kraft_print_report(const char *name, guint32 listener, gboolean is_masked);
 int kraft_option_start(const char *name, guint32 listener, const char *arguments);
 void kraft_records_packet(guint32 frame);
-void kraft_records_finish(void);
+void kraft_export_finish(const char *name, guint32 listener);
 void kraft_objects_pdu(const kraft_pdu *pdu);
 void kraft_objects_packet(void *list, guint32 frame);
 void kraft_objects_finish(void *list);
@@ -248,7 +248,10 @@ dissector_handle_t kraft_find_subdissector(const kraft_pdu *pdu, const char *top
 void kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start,
     guint32 length, proto_tree *tree);
 void kraft_register_tables(const kraft_table *tables, guint32 count);
-#define KRAFT_RECORDS 1000 /* the listener of -z kraft,records, which is no report */
+/* The listeners of the exports, which are no reports. */
+#define KRAFT_RECORDS 1000
+#define KRAFT_MESSAGES 1001
+#define KRAFT_BASELINE 1002
 void kraft_register_option(const char *name, guint32 listener);
 void kraft_add_object(void *list, guint32 frame, const char *topic, const char *content_type, const char *name,
     const guint8 *bytes, size_t length);

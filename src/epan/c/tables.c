@@ -365,7 +365,7 @@ register_table(table_state *state, const kraft_table *table)
 /* An option -z NAME[,mask][,FILTER] whose output the plugin prints itself. */
 typedef struct {
     stat_tap_ui ui;
-    guint32 listener; /* KRAFT_RECORDS, or the index of a report */
+    guint32 listener; /* an export such as KRAFT_RECORDS, or the index of a report */
     gboolean is_given;
     gboolean is_masked;
 } printed_option;
@@ -387,17 +387,19 @@ print_option(void *data)
 }
 
 static tap_packet_status
-records_packet(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_,
-    tap_flags_t flags _U_)
+export_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_, tap_flags_t flags _U_)
 {
-    kraft_records_packet(kraft_frame_of(pinfo));
+    if (((const printed_option *)data)->listener == KRAFT_RECORDS)
+        kraft_records_packet(kraft_frame_of(pinfo));
     return TAP_PACKET_REDRAW;
 }
 
 static void
-finish_records(void *data _U_)
+finish_export(void *data)
 {
-    kraft_records_finish();
+    const printed_option *option = data;
+
+    kraft_export_finish(option->ui.cli_string, option->listener);
 }
 
 /* Writes what tshark has printed so far, so that a line from Rust does not land in the middle of one of its lines. */
@@ -425,7 +427,7 @@ start_option(printed_option *option, const char *argument)
 {
     const char *name = option->ui.cli_string;
     const char *rest = argument + strlen(name);
-    const gboolean is_records = option->listener == KRAFT_RECORDS;
+    const gboolean is_export = option->listener >= KRAFT_RECORDS;
     const char *filter;
     GString *error;
     int length;
@@ -436,8 +438,8 @@ start_option(printed_option *option, const char *argument)
     }
     option->is_given = TRUE;
     option->is_masked = strcmp(rest, ",mask") == 0 || g_str_has_prefix(rest, ",mask,");
-    if (option->is_masked && is_records) {
-        report_failure("-z %s: records cannot be masked.", name);
+    if (option->is_masked && is_export) {
+        report_failure("-z %s: %s cannot be masked.", name, name + strlen("kraft,"));
         return FALSE;
     }
     if (option->is_masked)
@@ -448,13 +450,13 @@ start_option(printed_option *option, const char *argument)
     rest += length;
     filter = *rest == ',' ? rest + 1 : NULL;
     error = register_tap_listener(KRAFT_TAP, option, filter, TL_REQUIRES_NOTHING, NULL,
-        is_records ? records_packet : option_packet, is_records ? finish_records : print_option, NULL);
+        is_export ? export_packet : option_packet, is_export ? finish_export : print_option, NULL);
     if (error) {
         report_failure("-z %s: %s", name, error->str);
         g_string_free(error, TRUE);
         return FALSE;
     }
-    if (!is_records)
+    if (!is_export)
         expect_printed_option();
     /* The report says how long the capture is, also if there is no Kafka in it. */
     kraft_enable_postdissector();

@@ -6,7 +6,7 @@ use std::path::Path;
 use hashlink::LinkedHashMap;
 use serde::ser::{SerializeMap, Serializer};
 
-use super::record::{KEY, PAYLOAD, Record};
+use super::record::{KEY, PAYLOAD, Record, prefixed_json};
 use crate::decode::avro::{AvroDatum, AvroDecoder, AvroProblem};
 use crate::decode::schema_registry::is_internal_topic;
 use crate::export::escape::json_serializer;
@@ -46,7 +46,8 @@ impl AvroExport {
         }
     }
 
-    /// Writes the line that a record would have after [`add_decoded`](Self::add_decoded), without building its trees.
+    /// Writes the line that a record would have after [`add_decoded`](Self::add_decoded) and [`Record::decode_json`], without
+    /// building the trees of Avro.
     pub(super) fn write_json(&mut self, record: &Record, out: &mut impl io::Write) -> io::Result<()> {
         if !may_be_avro(record) {
             return record.write_json(out);
@@ -57,6 +58,8 @@ impl AvroExport {
         for (keys, value) in [(KEY, &record.key), (PAYLOAD, &record.payload)] {
             if let Some(datum) = self.decode(value, record.frame) {
                 object.serialize_entry(keys.decoded, &datum)?;
+            } else if let Some(json) = prefixed_json(value) {
+                object.serialize_entry(keys.decoded, &json)?;
             }
         }
         record.serialize_origin(&mut object)?;

@@ -113,6 +113,7 @@ impl RecordExport {
         if let Some(avro) = &mut self.avro {
             avro.add_decoded(&mut record);
         }
+        record.decode_json();
         Some(record)
     }
 
@@ -122,10 +123,13 @@ impl RecordExport {
     /// If `out` cannot be written.
     pub(crate) fn write_records(&mut self, out: &mut impl io::Write) -> io::Result<u64> {
         let mut count = 0;
-        while let Some(record) = self.queue.pop(&mut self.unread) {
+        while let Some(mut record) = self.queue.pop(&mut self.unread) {
             match &mut self.avro {
                 Some(avro) => avro.write_json(&record, out)?,
-                None => record.write_json(out)?,
+                None => {
+                    record.decode_json();
+                    record.write_json(out)?;
+                }
             }
             count += 1;
         }

@@ -186,6 +186,8 @@ impl QueuePosition {
             direction: transfer.direction,
             frame: transfer.frame,
             client_id: client_id.map(String::from),
+            client_address: transfer.client_address,
+            transactional_id: transfer.transactional_id.clone(),
             status: outcome.status,
         };
         add_content(raw, partition, &mut record)?;

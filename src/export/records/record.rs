@@ -2,10 +2,12 @@
 
 use std::fmt::{self, Debug, Display};
 use std::io;
+use std::net::SocketAddr;
 
 use data_encoding::BASE64;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
+use crate::decode::schema_registry;
 use crate::export::escape::json_serializer;
 use crate::export::value::Value;
 use crate::schema::error_codes::{ERROR_CODES, ErrorCode};
@@ -55,6 +57,10 @@ pub struct Record {
     pub frame: u32,
     /// The `client.id`; `None` if it is null.
     pub client_id: Option<String>,
+    /// The address and port of the client's connection. The IP address is `0.0.0.0` if the capture has too many hosts.
+    pub client_address: SocketAddr,
+    /// The `transactional.id`, if the record is produced in a transaction. That may still be aborted.
+    pub transactional_id: Option<String>,
     /// The outcome of producing or fetching.
     pub status: RecordStatus,
 }
@@ -93,7 +99,7 @@ pub enum RecordDirection {
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RecordStatus {
-    /// `ok`: the broker has acknowledged the record, or the consumer has received it.
+    /// `ok`: the broker has acknowledged the record, or the consumer has received it. A transaction may still abort it.
     #[default]
     Ok,
     /// The broker has answered with this error code. The text is Kafka's name for it.
@@ -174,6 +180,12 @@ impl Record {
         out.write_all(b"\n")
     }
 
+    /// Fills in `key_decoded` and `payload_decoded`, as far as they are empty and the bytes are JSON behind a schema id.
+    pub(super) fn decode_json(&mut self) {
+        self.key_decoded = self.key_decoded.take().or_else(|| prefixed_json(&self.key));
+        self.payload_decoded = self.payload_decoded.take().or_else(|| prefixed_json(&self.payload));
+    }
+
     /// Adds the keys of `kcat -J`, in its order.
     pub(super) fn serialize_kcat_keys<M: SerializeMap>(&self, object: &mut M) -> Result<(), M::Error> {
         object.serialize_entry("topic", &self.topic)?;
@@ -205,6 +217,10 @@ impl Record {
         object.serialize_entry("direction", direction)?;
         object.serialize_entry("frame", &self.frame)?;
         object.serialize_entry("client_id", &self.client_id)?;
+        object.serialize_entry("client_address", &self.client_address)?;
+        if let Some(id) = &self.transactional_id {
+            object.serialize_entry("transactional_id", id)?;
+        }
         object.serialize_entry("status", &format_args!("{}", self.status))
     }
 
@@ -224,6 +240,20 @@ impl Record {
         }
         object.serialize_entry(if is_binary { "headers_base64" } else { "headers" }, &flat)
     }
+}
+
+/// Parses JSON behind the prefix of a Schema Registry. Returns `None` for other bytes, and for a document that is too
+/// large: its tree takes many times as much memory.
+pub(super) fn prefixed_json(value: &Value) -> Option<serde_json::Value> {
+    /// Twice Kafka's default for `message.max.bytes`.
+    const MAX_SIZE: usize = 2 << 20;
+
+    let bytes = value.as_bytes()?;
+    let json = schema_registry::json_payload(bytes);
+    if json.len() == bytes.len() || json.len() > MAX_SIZE {
+        return None;
+    }
+    serde_json::from_slice(json).ok()
 }
 
 /// The keys under which a record's key or value may appear in JSON.

@@ -1,6 +1,7 @@
 //! Copies the batches of a Produce request, or of a response to a consumer, with all that is needed to export them.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -10,7 +11,7 @@ use crate::bytes::budget::WorkBudget;
 use crate::bytes::tape::StructView;
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::facts::partitions::{PartitionEntry, PartitionKey, read_partitions};
-use crate::facts::produce::{Acknowledgment, expects_response};
+use crate::facts::produce::{Acknowledgment, TRANSACTIONAL_ID, expects_response};
 use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_RESPONSE};
 use crate::state::State;
 use crate::util::name::{Name, NameKind};
@@ -51,6 +52,9 @@ pub(crate) struct Transfer {
     pub(super) time: Timestamp,
     pub(super) direction: RecordDirection,
     pub(super) client_id: Option<Rc<[u8]>>,
+    pub(super) client_address: SocketAddr,
+    /// The transactional id in a Produce request.
+    pub(super) transactional_id: Option<String>,
     pub(super) broker: Option<i32>,
     /// Whether this is a Produce request that has not asked for `acks=0`.
     pub(super) expects_response: bool,
@@ -136,7 +140,8 @@ impl RecordMessage<'_> {
     pub(super) fn to_transfer(&self, filter: &RecordFilter, state: &State) -> Transfer {
         let connection = state.connection(self.pdu.connection);
         let client_id = connection.client_id(self.summary.request.unwrap_or(self.id));
-        let server = connection.endpoints[self.summary.client_side(self.pdu.sender).other() as usize];
+        let client_side = self.summary.client_side(self.pdu.sender);
+        let server = connection.endpoints[client_side.other() as usize];
         let advertised = state.advertised.find(server, &state.names);
         let mut transfer = Transfer {
             pdu: self.id,
@@ -145,6 +150,8 @@ impl RecordMessage<'_> {
             time: self.pdu.frame.time,
             direction: self.direction,
             client_id: client_id.filter(|id| id.is_known()).map(|id| state.names.bytes(id)),
+            client_address: state.names.socket_address(connection.endpoints[client_side as usize]),
+            transactional_id: self.transactional_id(),
             broker: advertised.and_then(|advertised| advertised.broker),
             expects_response: self.direction == RecordDirection::Produce && expects_response(&self.body),
             response_frame: self.summary.counterpart.map(|response| response.frame),
@@ -158,6 +165,14 @@ impl RecordMessage<'_> {
             self.add_topic(of_topic, filter, state, &mut transfer);
         }
         transfer
+    }
+
+    fn transactional_id(&self) -> Option<String> {
+        if self.direction != RecordDirection::Produce {
+            return None;
+        }
+        let id = self.body.text(TRANSACTIONAL_ID).filter(|id| !id.is_empty())?;
+        Some(String::from_utf8_lossy(id).into_owned())
     }
 
     /// Adds the partitions of one topic, if it passes the filter.
@@ -229,6 +244,7 @@ impl Transfer {
             bytes += size_of::<ExportedTopic>() + of_topic[0].topic.name.len();
             bytes += of_topic.iter().map(|batches| batches.bytes.len()).sum::<usize>();
         }
+        bytes += self.transactional_id.as_ref().map_or(0, String::len);
         // A node of a B-tree may be half empty.
         bytes + 2 * size_of::<Transfer>()
     }

@@ -24,7 +24,7 @@ function __fish_kraftshark_using_subcommand
     contains -- $cmd[1] $argv
 end
 
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l table -d 'Print a table with all its rows and columns instead of the report; repeatable, or all' -r -f -a "clients\t''
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l table -d 'Print a table with all its rows and columns instead of the report; repeatable, or all' -r -f -a "clients\t''
 errors\t''
 producers\t''
 consumers\t''
@@ -40,29 +40,32 @@ servers\t''
 latency\t''
 events\t''
 all\t''"
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l check -d 'Exit with 1 if there are problems, and with 3 if the analysis is incomplete' -r -f -a "problems\t'Only problems fail the check'
 strict\t'Warnings fail it, too'"
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l allow -d 'With --check: accept the problems and warnings of this rule; repeatable' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l client -d 'Keep only what concerns this client; repeatable' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l port -d 'A broker port, in addition to 9092' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l controller-port -d 'A controller port, in addition to 9093' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l json -d 'Print the whole report as one JSON object'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l html -d 'Print the report as one HTML page with charts'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -s q -l quiet -d 'Print only the verdict and its entries, without the overview'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l verify -d 'Decompress and check the records of every batch'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -l follow -d 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -s V -l version -d 'Print version'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -a "report" -d 'Print the report of capture files (the default)'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
-complete -c kraftshark -n "not __fish_seen_subcommand_from report records capture decode help" -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l allow -d 'With --check: accept the problems and warnings of this rule; repeatable' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l client -d 'Keep only what concerns this client; repeatable' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l port -d 'A broker port, in addition to 9092' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l controller-port -d 'A controller port, in addition to 9093' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l json -d 'Print the whole report as one JSON object'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l html -d 'Print the report as one HTML page with charts'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l mask -d 'Mask ids and the names of hosts, users, clients, groups and topics'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s q -l quiet -d 'Print only the verdict and its entries, without the overview'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l verify -d 'Decompress and check the records of every batch'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -l follow -d 'Print each problem when it begins and when it is resolved; Ctrl+C prints the report'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -s V -l version -d 'Print version'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "report" -d 'Print the report of capture files (the default)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "messages" -d 'Print each request and response as a line of JSON'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "baseline" -d 'Print how the programs behave, as lines that stay the same from run to run'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "extract" -d 'Write a small capture with the connections of one problem, client, group or topic'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
+complete -c kraftshark -n "not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand report" -l table -d 'Print a table with all its rows and columns instead of the report; repeatable, or all' -r -f -a "clients\t''
 errors\t''
 producers\t''
@@ -103,6 +106,23 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l schema
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand records" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l api -d 'Print only the messages of this API, given by name or by key; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand messages" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l port -d 'A broker port, in addition to 9092, if its traffic is not recognized' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -l keys -d 'Decrypt TLS with this key log; needs tshark with the plugin' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand baseline" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s w -l write -d 'The pcapng file to create. It must not exist' -r -F
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l problem -d 'Keep the problem with this number in the report of the same files and options' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l client -d 'Keep only what concerns this client; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l group -d 'Keep only what concerns this group and its members; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s t -l topic -d 'Keep only what concerns this topic, its producers and its consumers; repeatable' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l port -d 'A broker port, in addition to 9092' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l controller-port -d 'A controller port, in addition to 9093' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l session-timeout -d 'broker.session.timeout.ms of the controllers, if it is not 9000' -r
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -l verify -d 'Decompress and check the records of every batch'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand extract" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l java-agent -d 'The agent that logs the TLS keys of a Java program' -r -F
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l capture-filter -d 'The packets to capture, in the syntax of tcpdump' -r
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand capture" -l table -d 'Print a table with all its rows and columns instead of the report; repeatable, or all' -r -f -a "clients\t''
@@ -143,8 +163,11 @@ complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l size-pr
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l no-size-prefix -d 'The messages start with their headers'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -l json -d 'Print one JSON object instead of text'
 complete -c kraftshark -n "__fish_kraftshark_using_subcommand decode" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records capture decode help" -f -a "report" -d 'Print the report of capture files (the default)'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records capture decode help" -f -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records capture decode help" -f -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records capture decode help" -f -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
-complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records capture decode help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "report" -d 'Print the report of capture files (the default)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "records" -d 'Print each record that a client has produced or consumed, as a line of JSON'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "messages" -d 'Print each request and response as a line of JSON'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "baseline" -d 'Print how the programs behave, as lines that stay the same from run to run'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "extract" -d 'Write a small capture with the connections of one problem, client, group or topic'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "capture" -d 'Capture the traffic and TLS keys of a program, then print the report (Linux only)'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "decode" -d 'Decode and check messages from hex or raw bytes, without a capture'
+complete -c kraftshark -n "__fish_kraftshark_using_subcommand help; and not __fish_seen_subcommand_from report records messages baseline extract capture decode help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'

@@ -1,0 +1,85 @@
+//! The subcommand `extract`, which writes a small capture.
+
+use std::io::{self, BufWriter, ErrorKind};
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::process::ExitCode;
+
+use indicatif::DecimalBytes;
+use kraft::{ExtractTarget, Reader};
+use tempfile::NamedTempFile;
+
+use crate::arguments::ExtractArguments;
+use crate::files::reader_of;
+use crate::messages::print_message;
+use crate::pipe;
+use crate::progress::DelayedBar;
+use crate::report::with_options;
+
+const NOT_MASKED: &str = "The file is not masked: it has names, addresses and records, and may have passwords.";
+
+/// Writes the extract, and says what it has. The file only gets its name when it is complete.
+///
+/// # Errors
+/// If the file exists or cannot be written, a capture cannot be read, or nothing matches.
+pub fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
+    let path = &arguments.write;
+    let target = match arguments.problem {
+        Some(number) => ExtractTarget::Problem(number),
+        None => ExtractTarget::Names(arguments.names.to_narrowing()),
+    };
+    // Ctrl+C must not end the program while the temporary file exists.
+    pipe::catch_interrupts()?;
+    let file = create_beside(path)?;
+
+    let mut bar = DelayedBar::new("");
+    let reader = with_options(reader_of(&arguments.files)?, &arguments.analysis).on_progress(move |progress| {
+        bar.update((progress.position, progress.size));
+        if pipe::was_interrupted() {
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(())
+    });
+    let extract = reader.extract(&target, BufWriter::new(&file))?;
+    let written = with_options(Reader::new().file(file.path()), &arguments.analysis).report()?;
+    let size = file.as_file().metadata()?.len();
+    file.persist_noclobber(path)
+        .map_err(|failure| creation_error(path, &failure.error))?;
+
+    let plural = if extract.connections == 1 { "" } else { "s" };
+    print_message(format_args!(
+        "Wrote {}: {} connection{plural}, {} of {} frames, {}.",
+        path.display(),
+        extract.connections,
+        extract.frames,
+        extract.source.capture.frames,
+        DecimalBytes(size)
+    ));
+    for entry in &extract.source.not_read {
+        print_message(format_args!("In the input: {entry}"));
+    }
+    for sentence in extract.differences(&written) {
+        print_message(sentence);
+    }
+    print_message(NOT_MASKED);
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Creates a file in the folder of `path`, which only its owner can read, and which is deleted when it is dropped.
+fn create_beside(path: &Path) -> io::Result<NamedTempFile> {
+    // Fail before a long capture is read.
+    if path.symlink_metadata().is_ok() {
+        return Err(creation_error(path, &ErrorKind::AlreadyExists.into()));
+    }
+    let folder = path.parent().unwrap_or(Path::new(""));
+    NamedTempFile::with_prefix_in(".kraftshark-", folder).map_err(|error| creation_error(path, &error.kind().into()))
+}
+
+fn creation_error(path: &Path, error: &io::Error) -> io::Error {
+    let path = path.display();
+    io::Error::other(match error.kind() {
+        ErrorKind::AlreadyExists => format!("{path} exists. Delete it, or choose another name"),
+        ErrorKind::NotFound => format!("{path} cannot be created: its folder does not exist"),
+        _ => format!("{path} cannot be created: {error}"),
+    })
+}

@@ -1,0 +1,193 @@
+//! The options `-z kraft,records`, `kraft,messages` and `kraft,baseline`, which print the lines of these subcommands of
+//! `kraftshark`. The command uses them for TLS.
+//!
+//! Only the records take a display filter. While a packet is dissected, the batches of its PDUs are stored. They are exported
+//! if the packet then matches. A Produce response need not match.
+
+use std::io::{self, BufWriter, ErrorKind, Write};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::option_arguments::OptionArguments;
+use super::sys;
+use crate::analysis::{Analysis, Pdu, Summary};
+use crate::bytes::tape::Tape;
+use crate::export::baseline::BaselineBuilder;
+use crate::export::message_json::MessageExport;
+use crate::export::records::export::RecordExport;
+use crate::export::records::transfer::{RecordFilter, Transfer};
+use crate::report::{NotRead, not_read};
+use crate::state::State;
+
+/// Whether `-z kraft,messages` prints records. The decoder asks for that while the plugin's state is borrowed.
+static PRINTS_ALL_RECORDS: AtomicBool = AtomicBool::new(false);
+
+/// Whether all records have to be decoded for an export.
+pub(super) fn needs_all_records() -> bool {
+    PRINTS_ALL_RECORDS.load(Ordering::Relaxed)
+}
+
+/// The exports that tshark's options ask for.
+#[derive(Default)]
+pub(super) struct Exports {
+    pub(super) records: Option<RecordPrinter>,
+    messages: Option<MessageExport<BufWriter<io::Stdout>>>,
+    baseline: Option<BaselineBuilder>,
+}
+
+impl Exports {
+    /// Starts the export with this listener, and takes its arguments.
+    ///
+    /// # Errors
+    /// If an argument is invalid.
+    pub(super) fn start(
+        &mut self,
+        listener: u32,
+        arguments: &mut OptionArguments,
+        schema_folder: Option<&Path>,
+    ) -> Result<(), String> {
+        match listener {
+            sys::KRAFT_RECORDS => {
+                self.records = Some(RecordPrinter::new(arguments.take_record_filter()?, schema_folder));
+                return Ok(());
+            }
+            sys::KRAFT_MESSAGES => {
+                let export = MessageExport::new(arguments.take_apis()?, BufWriter::new(io::stdout()));
+                PRINTS_ALL_RECORDS.store(export.needs_records(), Ordering::Relaxed);
+                self.messages = Some(export);
+            }
+            _ => self.baseline = Some(BaselineBuilder::default()),
+        }
+        if !arguments.rest.is_empty() {
+            return Err("This option takes no display filter".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Processes the PDU that was dissected last.
+    pub(super) fn on_pdu(
+        &mut self,
+        summary: &Summary,
+        pdu: &Pdu,
+        is_first_pass: bool,
+        tape: &Tape,
+        analysis: &Analysis,
+    ) {
+        if let Some(printer) = &mut self.records {
+            printer.on_pdu(summary, pdu, tape, analysis);
+        }
+        if !is_first_pass {
+            return;
+        }
+        if let Some(export) = &mut self.messages {
+            // SAFETY: the function only flushes a stream of the C library.
+            unsafe { sys::kraft_flush_stdout() };
+            export.on_pdu(summary, pdu, tape, analysis);
+            export.flush();
+        }
+        if let Some(builder) = &mut self.baseline {
+            builder.on_pdu(summary, pdu, tape, analysis);
+        }
+    }
+
+    /// Prints the rest of the export with this listener, and returns the messages for standard error.
+    pub(super) fn finish(&mut self, listener: u32, analysis: &Analysis) -> Vec<String> {
+        // SAFETY: the function only flushes a stream of the C library.
+        unsafe { sys::kraft_flush_stdout() };
+        let state = &analysis.state;
+        let of_capture = not_read::without_report(analysis, Vec::new());
+        let result = match listener {
+            sys::KRAFT_RECORDS => self.records.take().map(|printer| printer.finish(of_capture, state)),
+            sys::KRAFT_MESSAGES => self.messages.take().map(|mut export| {
+                export.finish(state)?;
+                Ok(export.not_read(of_capture))
+            }),
+            _ => self.baseline.take().map(|builder| {
+                let baseline = builder.finish(of_capture, state);
+                write!(io::stdout(), "{baseline}")?;
+                Ok(baseline.not_read)
+            }),
+        };
+        match result {
+            Some(Ok(not_read)) => not_read.iter().map(ToString::to_string).collect(),
+            // A reader that has closed the pipe does not want more.
+            Some(Err(error)) if error.kind() == ErrorKind::BrokenPipe => Vec::new(),
+            Some(Err(error)) => vec![format!("The output cannot be written: {error}")],
+            // tshark has closed the session and opened another one.
+            None => vec!["Everything after the first reset of -M is missing. Use kraftshark".to_owned()],
+        }
+    }
+}
+
+/// The state of `-z kraft,records`.
+#[derive(Debug)]
+pub(super) struct RecordPrinter {
+    export: RecordExport,
+    /// The batches in the packet that is being dissected.
+    transfers: Vec<Transfer>,
+    /// The error that has ended the output.
+    failure: Option<io::Error>,
+}
+
+impl RecordPrinter {
+    /// Starts an export of the records that pass `filter`, which decodes Avro if there is a folder with schemas.
+    fn new(filter: RecordFilter, schema_folder: Option<&Path>) -> RecordPrinter {
+        RecordPrinter {
+            export: RecordExport::new(filter, schema_folder),
+            transfers: Vec::new(),
+            failure: None,
+        }
+    }
+
+    /// Processes the PDU that was dissected last.
+    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        if self.failure.is_some() {
+            return;
+        }
+        // An earlier packet has not matched the filter.
+        if self.transfers.last().is_some_and(|last| last.frame != pdu.frame.frame) {
+            self.transfers.clear();
+        }
+        self.transfers
+            .extend(self.export.read_pdu(summary, pdu, tape, &analysis.state));
+        self.print();
+    }
+
+    /// Exports the batches of the current packet, which has this frame number.
+    pub(super) fn on_filter_match(&mut self, frame: u32, analysis: &Analysis) {
+        for transfer in self.transfers.drain(..) {
+            if transfer.frame == frame {
+                self.export.add(transfer, &analysis.state);
+            }
+        }
+        self.print();
+    }
+
+    /// Prints the records whose outcome is known.
+    fn print(&mut self) {
+        if self.failure.is_none() {
+            self.failure = self.try_print().err();
+        }
+    }
+
+    fn try_print(&mut self) -> io::Result<()> {
+        if !self.export.has_records() {
+            return Ok(());
+        }
+        // SAFETY: the function only flushes a stream of the C library.
+        unsafe { sys::kraft_flush_stdout() };
+        let mut out = BufWriter::new(io::stdout().lock());
+        self.export.write_records(&mut out)?;
+        out.flush()
+    }
+
+    /// Prints the remaining records, and adds what it could not read to the defects of the capture.
+    fn finish(mut self, of_capture: Vec<NotRead>, state: &State) -> io::Result<Vec<NotRead>> {
+        self.export.finish(state);
+        self.print();
+        match self.failure {
+            Some(error) => Err(error),
+            None => Ok(self.export.not_read(of_capture, state)),
+        }
+    }
+}

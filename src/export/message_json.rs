@@ -1,0 +1,414 @@
+//! Writes each request and response as a line of JSON, directly from its tape.
+//!
+//! The keys of a body are the names in Kafka's message definitions, as in [`Message::body`](crate::Message::body).
+
+use std::borrow::Cow;
+use std::io::{self, Write};
+
+use data_encoding::BASE64;
+use serde::ser::{Serialize, SerializeMap, Serializer};
+
+use super::escape::json_serializer;
+use super::message::to_uuid;
+use super::object_tree::{field_name, spec_of};
+use crate::analysis::{Analysis, Pdu, Summary};
+use crate::bytes::expert::{ExpertGroup, Severity};
+use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
+use crate::net::pdus::PduKind;
+use crate::net::recognize::Side;
+use crate::report::not_read::{CountedItems, describe_oversized_messages};
+use crate::report::{NotRead, NotReadReason};
+use crate::schema::error_codes::ErrorCode;
+use crate::schema::subject::{self, ErrorCodeSet, FieldSubject, subject_of};
+use crate::schema::values::ValueNames;
+use crate::schema::{self, APIS, Api, Direction, FieldType, header};
+use crate::state::State;
+use crate::state::connection::copies::{CopyStatus, OriginalsOnly};
+use crate::state::coverage::count_with_example;
+use crate::util::text::kafka_uuid;
+
+/// Looks up an API that the user has named: `Metadata` in any case, or an API key in decimal.
+///
+/// # Errors
+/// [`io::ErrorKind::InvalidInput`] if there is no such API. The error lists all.
+pub(crate) fn find_api(api: &str) -> io::Result<&'static Api> {
+    let name = api.to_ascii_lowercase().replace(['_', '-'], "");
+    let name = name.strip_suffix("response").unwrap_or(&name);
+    let by_name = APIS.iter().find(|known| known.name.eq_ignore_ascii_case(name));
+    by_name.or_else(|| schema::api(api.parse().ok()?)).ok_or_else(|| {
+        let names: Vec<&str> = APIS.iter().map(|known| known.name).collect();
+        let message = format!("There is no API {api:?}. Use one of {}", names.join(", "));
+        io::Error::new(io::ErrorKind::InvalidInput, message)
+    })
+}
+
+/// Writes the messages of a capture to `W`, in the order of their frames.
+pub(crate) struct MessageExport<W> {
+    out: W,
+    /// The APIs whose messages are written; empty for all.
+    apis: Vec<&'static Api>,
+    /// The lines of the messages that may be copies of others.
+    suspects: OriginalsOnly<Vec<u8>>,
+    /// The error that has ended the output.
+    failure: Option<io::Error>,
+    /// The number of messages that are cut or malformed, and the frame of the first one.
+    damaged: Option<(u64, u32)>,
+    /// The number of messages that exceed the limits of the decoder, and the frame of the first one.
+    oversized: Option<(u64, u32)>,
+    /// The number of lines that were written.
+    pub(crate) count: u64,
+}
+
+impl<W: Write> MessageExport<W> {
+    /// Creates an export of the messages of some APIs, or of all if `apis` is empty.
+    pub(crate) fn new(apis: Vec<&'static Api>, out: W) -> MessageExport<W> {
+        MessageExport {
+            out,
+            apis,
+            suspects: OriginalsOnly::default(),
+            failure: None,
+            damaged: None,
+            oversized: None,
+            count: 0,
+        }
+    }
+
+    /// Whether a selected API has records. If not, they need not be decompressed.
+    pub(crate) fn needs_records(&self) -> bool {
+        let messages = self.apis.iter().flat_map(|api| [api.request, api.response]);
+        let mut fields = messages.flat_map(|message| message.fields());
+        self.apis.is_empty() || fields.any(|field| matches!(field.kind, FieldType::Records))
+    }
+
+    /// Whether the output has failed, so that reading on is useless.
+    pub(crate) const fn has_failed(&self) -> bool {
+        self.failure.is_some()
+    }
+
+    /// Writes the PDU that was dissected last, if it is selected.
+    pub(crate) fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        if self.failure.is_none() {
+            self.failure = self.write(summary, pdu, tape, analysis).err();
+        }
+    }
+
+    /// Passes the lines so far on, for a host that prints lines of its own in between.
+    pub(crate) fn flush(&mut self) {
+        if self.failure.is_none() {
+            self.failure = self.out.flush().err();
+        }
+    }
+
+    fn write(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> io::Result<()> {
+        let copies = &analysis.state.copies;
+        while let Some(line) = self.suspects.next_released(copies) {
+            self.out.write_all(&line)?;
+            self.count += 1;
+        }
+        let Some(id) = summary.id else { return Ok(()) };
+        if !self.is_selected(summary) || copies.status(id) == CopyStatus::Copy {
+            return Ok(());
+        }
+        if tape.is_limited() {
+            count_with_example(&mut self.oversized, pdu.frame.frame);
+        } else if is_damaged(summary, tape) {
+            count_with_example(&mut self.damaged, pdu.frame.frame);
+        }
+
+        let line = MessageLine {
+            summary,
+            pdu,
+            tape,
+            analysis,
+        };
+        if copies.status(id) == CopyStatus::Suspected {
+            let mut held_back = Vec::new();
+            line.write(&mut held_back)?;
+            self.suspects.push(id, copies, held_back);
+            return Ok(());
+        }
+        self.count += 1;
+        line.write(&mut self.out)
+    }
+
+    fn is_selected(&self, summary: &Summary) -> bool {
+        let key = summary.api.map(|(key, _)| key);
+        let is_of_api = self.apis.is_empty() || self.apis.iter().any(|api| Some(api.request.key) == key);
+        is_of_api && summary.kind != PduKind::Stray
+    }
+
+    /// Writes the messages that were held back. Call this once, after the last frame.
+    ///
+    /// # Errors
+    /// If the output has failed at any time.
+    pub(crate) fn finish(&mut self, state: &State) -> io::Result<()> {
+        if let Some(error) = self.failure.take() {
+            return Err(error);
+        }
+        for line in self.suspects.release_all(&state.copies) {
+            self.out.write_all(&line)?;
+            self.count += 1;
+        }
+        self.out.flush()
+    }
+
+    /// Everything that may hide messages or fields: the defects of the capture, which the host passes in, and the
+    /// messages that were only written in part.
+    pub(crate) fn not_read(&self, mut entries: Vec<NotRead>) -> Vec<NotRead> {
+        let damaged = CountedItems {
+            count_and_frame: self.damaged,
+            nouns: ["A message", "messages"],
+        };
+        entries.extend(damaged.describe(
+            NotReadReason::Undecoded,
+            "could not be decoded completely, so fields may be missing",
+            "The key faults of a line says why",
+        ));
+        entries.extend(describe_oversized_messages(self.oversized));
+        entries
+    }
+}
+
+/// Whether a message or one of its batches could not be decoded to its end.
+fn is_damaged(summary: &Summary, tape: &Tape) -> bool {
+    let is_malformed = |event: &TapeEvent| matches!(event, TapeEvent::Fault { fault, .. } if fault.expert_info().group == ExpertGroup::Malformed);
+    summary.is_malformed || tape.stop().is_some() || tape.faults().any(is_malformed)
+}
+
+/// A message as one JSON object. `docs/regression-tests.md` lists its keys.
+struct MessageLine<'a> {
+    summary: &'a Summary,
+    pdu: &'a Pdu<'a>,
+    tape: &'a Tape,
+    analysis: &'a Analysis,
+}
+
+/// A fault in the bytes of a message.
+#[derive(serde::Serialize)]
+struct FaultJson {
+    severity: Severity,
+    rule: &'static str,
+    text: String,
+}
+
+impl MessageLine<'_> {
+    fn write(&self, out: &mut impl Write) -> io::Result<()> {
+        self.serialize(&mut json_serializer(&mut *out))?;
+        out.write_all(b"\n")
+    }
+
+    /// The top-level field of the PDU whose message type passes a test.
+    fn part(&self, is_wanted: impl Fn(u16) -> bool) -> Option<FieldNode<'_>> {
+        let mut parts = ChildNodes {
+            events: self.tape.events(),
+            bytes: self.pdu.captured,
+            line: self,
+        };
+        parts.find(|part| part.id.is_root() && is_wanted(part.id.message))
+    }
+
+    /// The client id of the request, also for its response.
+    fn client_id(&self) -> Option<String> {
+        let state = &self.analysis.state;
+        let request = self.summary.request.or(self.summary.id)?;
+        let has_request = self.summary.direction == Direction::Request || self.summary.request.is_some();
+        let id = state.connection(self.pdu.connection).client_id(request)?;
+        if has_request && id.is_known() {
+            Some(String::from_utf8_lossy(&state.names.bytes(id)).into_owned())
+        } else {
+            None
+        }
+    }
+
+    /// Kafka's names for the error codes at any depth, each once, like `kraft.error`.
+    fn errors(&self) -> Vec<Cow<'static, str>> {
+        let mut seen = ErrorCodeSet::default();
+        let mut names = Vec::new();
+        for (id, _, _, value) in subject::values_outside_records(self.tape.events()) {
+            let FieldValue::Int(code) = value else { continue };
+            if code != 0 && subject_of(spec_of(id)) == Some(FieldSubject::Error) && seen.insert(code) {
+                let name = ErrorCode::from_code(code).map(|error| error.name.into());
+                names.push(name.unwrap_or_else(|| format!("error {code}").into()));
+            }
+        }
+        names
+    }
+
+    fn faults(&self) -> Vec<FaultJson> {
+        let mut faults = Vec::new();
+        for event in self.tape.faults() {
+            if let TapeEvent::Fault { field, fault, .. } = *event {
+                let info = fault.expert_info();
+                faults.push(FaultJson {
+                    severity: info.severity.max(Severity::Note),
+                    rule: info.name,
+                    text: format!("{}: {fault}", field_name(field, spec_of(field))),
+                });
+            }
+        }
+        faults
+    }
+}
+
+impl Serialize for MessageLine<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let MessageLine { summary, pdu, .. } = *self;
+        let state = &self.analysis.state;
+        let address = |side: Side| {
+            state
+                .names
+                .socket_address(state.connection(pdu.connection).endpoints[side as usize])
+        };
+        let mut object = serializer.serialize_map(None)?;
+        object.serialize_entry("frame", &pdu.frame.frame)?;
+        object.serialize_entry("time", &pdu.frame.time)?;
+        object.serialize_entry("source", &address(pdu.sender))?;
+        object.serialize_entry("destination", &address(pdu.sender.other()))?;
+        if summary.direction == Direction::Request {
+            object.serialize_entry("direction", "request")?;
+        } else {
+            object.serialize_entry("direction", "response")?;
+            object.serialize_entry("request_frame", &summary.counterpart.map(|request| request.frame))?;
+        }
+        object.serialize_entry("api", &summary.api_name())?;
+        object.serialize_entry("api_key", &summary.api.map(|(key, _)| key))?;
+        object.serialize_entry("api_version", &summary.api.map(|(_, version)| version))?;
+        object.serialize_entry("client_id", &self.client_id())?;
+        object.serialize_entry("header", &self.part(header::is_header))?;
+        object.serialize_entry("body", &self.part(|id| summary.body.is_some_and(|body| body.id == id)))?;
+        object.serialize_entry("errors", &self.errors())?;
+        object.serialize_entry("faults", &self.faults())?;
+        object.end()
+    }
+}
+
+/// A field on the tape.
+#[derive(Clone, Copy)]
+struct FieldNode<'a> {
+    id: FieldId,
+    /// The leaf, or the events from an `Open` to its `Close`.
+    events: &'a [TapeEvent],
+    /// The bytes that their offsets refer to.
+    bytes: &'a [u8],
+    line: &'a MessageLine<'a>,
+}
+
+/// An iterator over neighboring fields.
+#[derive(Clone)]
+struct ChildNodes<'a> {
+    events: &'a [TapeEvent],
+    bytes: &'a [u8],
+    line: &'a MessageLine<'a>,
+}
+
+impl<'a> Iterator for ChildNodes<'a> {
+    type Item = FieldNode<'a>;
+
+    /// Tagged fields count as fields of the struct around them.
+    fn next(&mut self) -> Option<FieldNode<'a>> {
+        loop {
+            match *self.events.first()? {
+                TapeEvent::Open { field, .. } | TapeEvent::Leaf { field, .. } if field != header::TAGGED_FIELDS => {
+                    let (events, rest) = self.events.split_at(node_events(self.events).len());
+                    self.events = rest;
+                    return Some(FieldNode {
+                        id: field,
+                        events,
+                        bytes: self.bytes,
+                        line: self.line,
+                    });
+                }
+                TapeEvent::Buffer { number, .. } => self.bytes = self.line.tape.buffer(number),
+                _ => {}
+            }
+            self.events = &self.events[1..];
+        }
+    }
+}
+
+impl<'a> FieldNode<'a> {
+    fn children(&self) -> ChildNodes<'a> {
+        ChildNodes {
+            events: &self.events[1..],
+            bytes: self.bytes,
+            line: self.line,
+        }
+    }
+
+    /// The value of a leaf with its bytes; `None` for a field with children.
+    fn leaf(&self) -> Option<(FieldValue, &'a [u8])> {
+        let TapeEvent::Leaf { at, len, value, .. } = self.events[0] else {
+            return None;
+        };
+        Some((value, payload(self.bytes, at, len, value.prefix())))
+    }
+
+    /// Whether a struct may have several fields of this kind: unknown tagged fields, or the messages in a compressed one.
+    fn may_repeat(&self) -> bool {
+        const RECORD_SET: FieldId = schema::messages::MESSAGE_SETS.id_of("RecordSet");
+        self.id == header::TAGGED_FIELD || self.id == RECORD_SET
+    }
+
+    /// Adds the field to an object. As for records, the key has a suffix if the value is a secret or is not text.
+    fn serialize_entry<M: SerializeMap>(&self, object: &mut M) -> Result<(), M::Error> {
+        let spec = spec_of(self.id);
+        let name = field_name(self.id, spec);
+        match self.leaf() {
+            Some((FieldValue::Hidden { .. }, _)) => object.serialize_entry(&format_args!("{name}_hidden"), &true),
+            Some((FieldValue::Bytes { .. }, bytes)) => match std::str::from_utf8(bytes) {
+                Ok(text) => object.serialize_entry(&name, text),
+                Err(_) => object.serialize_entry(&format_args!("{name}_base64"), &BASE64.encode(bytes)),
+            },
+            Some((FieldValue::Uuid, bytes)) if spec.names == ValueNames::TopicIds => {
+                object.serialize_entry(&name, self)?;
+                let read = |name: &[u8]| String::from_utf8_lossy(name).into_owned();
+                object.serialize_entry("topic_name", &self.line.analysis.read_topic_name(to_uuid(bytes), read))
+            }
+            _ => object.serialize_entry(&name, self),
+        }
+    }
+
+    fn serialize_struct<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut object = serializer.serialize_map(None)?;
+        let mut repeated = Vec::new();
+        for child in self.children() {
+            if child.may_repeat() {
+                repeated.push(child);
+            } else if self.id == header::TAGGED_FIELD || ![header::TAG, header::TAG_SIZE].contains(&child.id) {
+                // A known tagged field is shown by its name alone.
+                child.serialize_entry(&mut object)?;
+            }
+        }
+        if let Some(first) = repeated.first() {
+            object.serialize_entry(&field_name(first.id, spec_of(first.id)), &repeated)?;
+        }
+        object.end()
+    }
+}
+
+impl Serialize for FieldNode<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let kind = spec_of(self.id).kind;
+        let Some((value, bytes)) = self.leaf() else {
+            // The other children of an array or of records are bytes that were not decoded.
+            return match kind {
+                FieldType::Array(element) => {
+                    serializer.collect_seq(self.children().filter(|child| spec_of(child.id).name == element.name))
+                }
+                FieldType::Records => serializer.collect_seq(self.children().filter(|child| child.leaf().is_none())),
+                _ => self.serialize_struct(serializer),
+            };
+        };
+        match value {
+            FieldValue::Int(bits) if matches!(kind, FieldType::Float64) => {
+                serializer.serialize_f64(f64::from_bits(bits as u64))
+            }
+            FieldValue::Int(number) => serializer.serialize_i64(number),
+            FieldValue::Bool(byte) => serializer.serialize_bool(byte != 0),
+            FieldValue::Uuid => serializer.serialize_str(&kafka_uuid(to_uuid(bytes))),
+            FieldValue::Text { .. } => serializer.serialize_str(&String::from_utf8_lossy(bytes)),
+            FieldValue::Bytes { .. } => serializer.serialize_str(&BASE64.encode(bytes)),
+            FieldValue::Hidden { .. } | FieldValue::Null => serializer.serialize_none(),
+        }
+    }
+}

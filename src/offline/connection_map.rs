@@ -1,0 +1,210 @@
+//! Notes which connection each frame belongs to, and who uses each connection, so that whole connections can be selected
+//! after the last frame. This takes 4 bytes for each frame, and some more for each connection.
+
+use std::net::{IpAddr, SocketAddr};
+
+use foldhash::{HashMap, HashSet};
+
+use super::dissect::FrameContent;
+use crate::analysis::{Pdu, Summary};
+use crate::bytes::tape::{FieldValue, Tape, payload};
+use crate::facts::client::{ClientKey, is_node_client_id};
+use crate::facts::metadata::TopicIdFields;
+use crate::report::selection::TappedPdu;
+use crate::schema::values::ValueNames;
+use crate::schema::{self, subject};
+use crate::state::State;
+use crate::util::bounded::BoundedMap;
+use crate::util::name::{Endpoint, Name, NameTable};
+
+/// Stands for the connection of a frame that has none.
+const NO_STREAM: u32 = u32::MAX;
+/// Stands for the connection of all DNS messages.
+const DNS_STREAM: u32 = u32::MAX - 1;
+
+/// The maximum number of pairs of a client and a topic id. Beyond it, an extract may have more connections than it needs,
+/// or lack the name of a topic.
+const MAX_TOPIC_PAIRS: usize = 200_000;
+
+type TopicId = [u8; 16];
+
+/// Some connections, by the indexes that the TCP tracker has given to them.
+#[derive(Debug, Default)]
+pub(super) struct StreamSet(HashSet<u32>);
+
+impl StreamSet {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Adds all DNS messages.
+    pub(super) fn add_dns(&mut self) {
+        self.0.insert(DNS_STREAM);
+    }
+
+    /// The number of TCP connections.
+    pub(super) fn connections(&self) -> usize {
+        self.0.len() - usize::from(self.0.contains(&DNS_STREAM))
+    }
+}
+
+/// The connections of a capture.
+#[derive(Debug, Default)]
+pub(super) struct ConnectionMap {
+    /// The connection of each frame, from frame 1.
+    frames: Vec<u32>,
+    /// The frames that are fragments, each with the later frame that completes its datagram.
+    fragments: Vec<(u32, u32)>,
+    /// The connections from each host to each server.
+    paths: HashMap<(IpAddr, SocketAddr), Vec<u32>>,
+    /// The index of the newest connection.
+    newest: Option<u32>,
+    /// The clients on each connection.
+    clients: HashSet<(u32, ClientKey)>,
+    /// The connections that brokers and controllers have opened.
+    nodes: HashSet<u32>,
+    /// The hosts from which they were opened.
+    node_hosts: HashSet<Name>,
+    /// The topic ids in the messages of each client, and whether a response to that client has named them.
+    topic_ids: BoundedMap<(ClientKey, TopicId), bool, MAX_TOPIC_PAIRS>,
+    /// The first connection that has named each topic id.
+    namers: BoundedMap<TopicId, u32, MAX_TOPIC_PAIRS>,
+}
+
+impl ConnectionMap {
+    /// Notes what a frame contains.
+    pub(super) fn add_frame(&mut self, frame: u32, content: FrameContent) {
+        let stream = match content {
+            FrameContent::Tcp { stream, client, server } => {
+                if self.newest < Some(stream) {
+                    self.newest = Some(stream);
+                    self.paths.entry((client, server)).or_default().push(stream);
+                }
+                stream
+            }
+            FrameContent::Dns => DNS_STREAM,
+            FrameContent::Fragment { completed_by } => {
+                self.fragments.push((frame, completed_by));
+                return;
+            }
+        };
+        if self.frames.len() < frame as usize {
+            self.frames.resize(frame as usize, NO_STREAM);
+        }
+        self.frames[frame as usize - 1] = stream;
+    }
+
+    fn stream_of(&self, frame: u32) -> Option<u32> {
+        let stream = *self.frames.get(frame.checked_sub(1)? as usize)?;
+        if stream == NO_STREAM { None } else { Some(stream) }
+    }
+
+    /// Notes the client of a PDU, and the topic ids in it.
+    pub(super) fn add_pdu(&mut self, tapped: &TappedPdu, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
+        let (Some(stream), Some(_)) = (self.stream_of(pdu.frame.frame), tapped.api) else {
+            return;
+        };
+        let client = tapped.client;
+        let is_new = self.clients.insert((stream, client));
+        if tapped.is_replica || is_new && client.id.is_some_and(|id| is_node_client_id(&state.names.bytes(id))) {
+            self.nodes.insert(stream);
+            self.node_hosts.insert(client.host);
+        }
+
+        let has_names = summary.body.is_some_and(|body| TopicIdFields::of(body.id).is_some());
+        for id in topic_ids(pdu, tape) {
+            *self.topic_ids.entry((client, id)) |= has_names;
+            if state.names.topic_name(id).is_some_and(|(_, namer)| namer == tapped.id) {
+                self.namers.insert(id, stream);
+            }
+        }
+    }
+
+    /// The clients of each connection. Java authenticates without its client id, so a missing id only counts if the
+    /// connection has no other one.
+    fn users(&self) -> impl Iterator<Item = (u32, ClientKey)> {
+        let with_id = self.clients.iter().filter(|(_, client)| client.id.is_some());
+        let identified: HashSet<u32> = with_id.map(|(stream, _)| *stream).collect();
+        let all = self.clients.iter().copied();
+        all.filter(move |(stream, client)| client.id.is_some() || !identified.contains(stream))
+    }
+
+    /// The clients of some connections.
+    fn clients_of(&self, streams: &HashSet<u32>) -> HashSet<ClientKey> {
+        let users = self.users().filter(|(stream, _)| streams.contains(stream));
+        users.map(|(_, client)| client).collect()
+    }
+
+    /// Selects all connections of some clients.
+    pub(super) fn add_clients(&self, selected: &mut StreamSet, is_wanted: impl Fn(ClientKey) -> bool) {
+        let users = self.users().filter(|(_, client)| is_wanted(*client));
+        selected.0.extend(users.map(|(stream, _)| stream));
+    }
+
+    /// Selects all connections between brokers and controllers.
+    pub(super) fn add_nodes(&self, selected: &mut StreamSet) {
+        selected.0.extend(&self.nodes);
+    }
+
+    /// Selects the connections from a host to a server, and those between the nodes if that host is one. Does nothing
+    /// unless both are IP addresses.
+    pub(super) fn add_path(&self, selected: &mut StreamSet, client_name: Name, server: Endpoint, names: &NameTable) {
+        let parse = |host| String::from_utf8_lossy(&names.bytes(host)).parse::<IpAddr>().ok();
+        if let (Some(client), Some(host)) = (parse(client_name), parse(server.host)) {
+            let path = (client, SocketAddr::new(host, server.port));
+            selected.0.extend(self.paths.get(&path).into_iter().flatten());
+            if self.node_hosts.contains(&client_name) {
+                self.add_nodes(selected);
+            }
+        }
+    }
+
+    /// Selects the connections of some frames, and all other connections of their clients.
+    pub(super) fn add_senders(&self, selected: &mut StreamSet, frames: &[u32]) {
+        let streams = frames.iter().filter_map(|frame| self.stream_of(*frame));
+        self.add_with_siblings(selected, streams.collect());
+    }
+
+    fn add_with_siblings(&self, selected: &mut StreamSet, streams: HashSet<u32>) {
+        let clients = self.clients_of(&streams);
+        self.add_clients(selected, |client| clients.contains(&client));
+        selected.0.extend(streams);
+    }
+
+    /// Selects the connections that name the topic ids of the selected clients, unless one of those has learned the name.
+    pub(super) fn add_topic_namers(&self, selected: &mut StreamSet) {
+        let clients = self.clients_of(&selected.0);
+        let mut is_named: HashMap<TopicId, bool> = HashMap::default();
+        for ((client, id), has_name) in self.topic_ids.iter() {
+            if clients.contains(&client) {
+                *is_named.entry(id).or_default() |= *has_name;
+            }
+        }
+        is_named.retain(|_, has_name| !*has_name);
+        selected.0.extend(is_named.keys().filter_map(|id| self.namers.get(id)));
+    }
+
+    /// Whether each frame belongs to a selected connection, from frame 1 to the last one that does.
+    pub(super) fn frames_of(&self, selected: &StreamSet) -> Vec<bool> {
+        let mut is_kept: Vec<bool> = self.frames.iter().map(|stream| selected.0.contains(stream)).collect();
+        // In a tunnel, the frame that completes a datagram may be a fragment of another one.
+        for &(fragment, completed_by) in self.fragments.iter().rev() {
+            if is_kept.get(completed_by as usize - 1) == Some(&true) {
+                is_kept[fragment as usize - 1] = true;
+            }
+        }
+        is_kept.truncate(is_kept.iter().rposition(|is_kept| *is_kept).map_or(0, |last| last + 1));
+        is_kept
+    }
+}
+
+/// The topic ids in a message, outside of its records.
+fn topic_ids<'a>(pdu: &Pdu<'a>, tape: &'a Tape) -> impl Iterator<Item = TopicId> + use<'a> {
+    let bytes = pdu.captured;
+    subject::values_outside_records(tape.events()).filter_map(move |(field, at, len, value)| {
+        if value != FieldValue::Uuid || schema::field(field)?.names != ValueNames::TopicIds {
+            return None;
+        }
+        payload(bytes, at, len, 0).try_into().ok()
+    })
+}

@@ -1,0 +1,48 @@
+//! Connects the exports of messages and of the baseline to the reader of capture files.
+
+use std::io::Write;
+
+use super::dissect::PduObserver;
+use crate::analysis::{Analysis, Pdu, Summary};
+use crate::bytes::tape::Tape;
+use crate::decode::message::RecordsWanted;
+use crate::export::baseline::BaselineBuilder;
+use crate::export::message_json::MessageExport;
+use crate::report::NotRead;
+
+/// The result of [`Reader::write_messages`](crate::Reader::write_messages).
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct WrittenMessages {
+    /// The number of lines.
+    pub count: u64,
+    /// The parts of the captures that could not be read, so that messages or fields may be missing.
+    pub not_read: Vec<NotRead>,
+}
+
+impl<W: Write> PduObserver for MessageExport<W> {
+    const RECORDS: RecordsWanted = RecordsWanted::All;
+    const NEEDS_HISTORY: bool = false;
+
+    fn wanted_records(&self) -> fn() -> RecordsWanted {
+        if self.needs_records() {
+            || Self::RECORDS
+        } else {
+            || RecordsWanted::Metadata
+        }
+    }
+
+    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        MessageExport::on_pdu(self, summary, pdu, tape, analysis);
+    }
+}
+
+impl PduObserver for BaselineBuilder {
+    // The builder reads batches by itself.
+    const RECORDS: RecordsWanted = RecordsWanted::Metadata;
+    const NEEDS_HISTORY: bool = false;
+
+    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        BaselineBuilder::on_pdu(self, summary, pdu, tape, analysis);
+    }
+}

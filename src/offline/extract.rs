@@ -1,0 +1,389 @@
+//! Cuts the connections of one problem, or of some clients, groups or topics, out of captures.
+//!
+//! The first pass makes the report, and notes the connection of each frame and the clients on each connection. The
+//! second pass only copies frames.
+
+use std::borrow::Cow;
+use std::io::{self, ErrorKind, Write};
+use std::ops::ControlFlow;
+use std::task::Poll;
+use std::time::Duration;
+
+use foldhash::HashSet;
+use pcap_file::pcapng::PcapNgWriter;
+use pcap_file::pcapng::blocks::enhanced_packet::EnhancedPacketBlock;
+use pcap_file::pcapng::blocks::interface_description::{InterfaceDescriptionBlock, InterfaceDescriptionOption};
+use pcap_file::{DataLink, PcapError};
+
+use super::connection_map::{ConnectionMap, StreamSet};
+use super::dissect::{FrameContent, PduObserver};
+use super::merge::{CaptureSource, MergedCaptures};
+use super::packet::Packet;
+use super::pipeline::{Pipeline, ProgressHandler, ReaderProgress};
+use crate::analysis::{Analysis, Pdu, Summary};
+use crate::bytes::tape::Tape;
+use crate::decode::message::RecordsWanted;
+use crate::diagnosis::component::Component;
+use crate::diagnosis::fold::{Diagnosis, EntryGroup};
+use crate::diagnosis::problems::{Diagnosed, JudgedCapture};
+use crate::diagnosis::sentence::Argument;
+use crate::report::entry::Entry;
+use crate::report::scope::{Labels, Narrowing, Scope};
+use crate::report::selection::TappedPdu;
+use crate::report::taps::UnfilteredTap;
+use crate::report::{NotReadReason, Report};
+use crate::state::State;
+
+/// The part of a capture that [`Reader::extract`](crate::Reader::extract) keeps.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ExtractTarget {
+    /// The problem with this [number](Entry::number).
+    Problem(u32),
+    /// Some clients, groups or topics.
+    Names(Narrowing),
+}
+
+/// The result of [`Reader::extract`](crate::Reader::extract).
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Extract {
+    /// The number of frames that were written.
+    pub frames: u32,
+    /// The number of TCP connections that were written.
+    pub connections: usize,
+    /// The report of the whole captures.
+    pub source: Report,
+    /// The problems that the extract should show.
+    pub problems: Vec<Entry>,
+}
+
+impl Extract {
+    /// Compares the report of the written capture with that of its source. Returns a sentence for each problem that it
+    /// lacks or adds, and for each new part that is not read. A problem may need traffic that belongs to nobody in it.
+    pub fn differences(&self, written: &Report) -> Vec<String> {
+        let mut sentences = Vec::new();
+        for problem in self.problems.iter().filter(|problem| !has_problem(written, problem)) {
+            sentences.push(format!(
+                "The extract does not show this problem in the same way: {}.",
+                problem.text
+            ));
+        }
+        for problem in written
+            .problems
+            .iter()
+            .filter(|problem| !has_problem(&self.source, problem))
+        {
+            sentences.push(format!(
+                "Only the extract has this problem, so ignore it: {}.",
+                problem.text
+            ));
+        }
+        for entry in &written.not_read {
+            if self.source.not_read.iter().all(|known| known.reason != entry.reason) {
+                sentences.push(format!(
+                    "Only the extract has this part that is not read: {}.",
+                    entry.text
+                ));
+            }
+        }
+        sentences
+    }
+}
+
+/// Whether a report has a problem with the same cause and party, whatever its numbers are.
+fn has_problem(report: &Report, wanted: &Entry) -> bool {
+    let mut entries = report.problems.iter().flat_map(Entry::with_related);
+    entries.any(|entry| {
+        let has_same_party =
+            entry.component == wanted.component || entry.who.iter().any(|who| wanted.who.contains(who));
+        entry.rule == wanted.rule && has_same_party
+    })
+}
+
+/// The observer of the first pass.
+#[derive(Default)]
+pub(super) struct ExtractPlanner {
+    tap: UnfilteredTap,
+    map: ConnectionMap,
+}
+
+impl PduObserver for ExtractPlanner {
+    const RECORDS: RecordsWanted = UnfilteredTap::RECORDS;
+    const NEEDS_HISTORY: bool = false;
+
+    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
+        if let Some(tapped) = TappedPdu::new(summary, pdu, tape, &analysis.state) {
+            self.tap.add_pdu(&tapped, analysis);
+            self.map.add_pdu(&tapped, summary, pdu, tape, &analysis.state);
+        }
+    }
+
+    fn on_frame(&mut self, frame: u32, content: FrameContent) {
+        self.map.add_frame(frame, content);
+    }
+}
+
+/// Runs both passes. `again` are the same captures as those of `pipeline`.
+pub(super) fn run(
+    mut pipeline: Pipeline<ExtractPlanner>,
+    again: Vec<CaptureSource>,
+    target: &ExtractTarget,
+    on_progress: &mut ProgressHandler,
+    out: impl Write,
+) -> io::Result<Extract> {
+    let first_pass = pipeline.run(|progress, _| on_progress(progress.as_pass(0)));
+    require_unbroken(first_pass)?;
+
+    let source = pipeline.report(|planner, analysis| planner.tap.report(analysis));
+    let is_encrypted = source
+        .not_read
+        .iter()
+        .any(|entry| entry.reason == NotReadReason::Encrypted);
+    if pipeline.captures.has_secrets && is_encrypted {
+        return Err(io::Error::other(
+            "The capture has TLS keys, which only Wireshark can use. There, filter the connections by tcp.stream, and \
+             use File > Export Specified Packets",
+        ));
+    }
+    let sink = &pipeline.processor.sink;
+    let judged = sink.analysis.judge();
+    let mut selection = StreamSelection {
+        map: &sink.observer.map,
+        judged: &judged,
+        state: &sink.analysis.state,
+        streams: StreamSet::default(),
+    };
+    let problems = selection.add_target(target, &source)?;
+    let connections = selection.streams.connections();
+    let frames = sink.observer.map.frames_of(&selection.streams);
+
+    Ok(Extract {
+        frames: copy_frames(again, &frames, on_progress, out)?,
+        connections,
+        source,
+        problems,
+    })
+}
+
+fn require_unbroken(flow: ControlFlow<()>) -> io::Result<()> {
+    if flow.is_break() {
+        return Err(io::Error::new(ErrorKind::Interrupted, "The extract was interrupted"));
+    }
+    Ok(())
+}
+
+/// Collects the connections of an extract.
+struct StreamSelection<'a> {
+    map: &'a ConnectionMap,
+    judged: &'a JudgedCapture<'a>,
+    state: &'a State,
+    streams: StreamSet,
+}
+
+impl StreamSelection<'_> {
+    /// Selects the connections for a target, and returns its problems. `report` is that of the whole capture.
+    fn add_target(&mut self, target: &ExtractTarget, report: &Report) -> io::Result<Vec<Entry>> {
+        let diagnosis = Diagnosis::new(self.judged, self.state);
+        let mut problems = Vec::new();
+        match target {
+            ExtractTarget::Problem(number) => {
+                let mut numbered = diagnosis.problems.iter().zip(&report.problems);
+                let Some((group, entry)) = numbered.find(|(_, entry)| entry.number == Some(*number)) else {
+                    return Err(unknown_problem(*number, report));
+                };
+                self.add_components(group);
+                self.add_proof(group, entry);
+                problems.push(entry.clone());
+            }
+            ExtractTarget::Names(narrowing) => {
+                let scope = Scope::new(narrowing, self.state)?;
+                self.add_clients_in(&scope);
+                for (group, entry) in diagnosis.problems.iter().zip(&report.problems) {
+                    if self.is_own_problem(group, &scope) {
+                        self.add_components(group);
+                        self.add_proof(group, entry);
+                        problems.push(entry.clone());
+                    }
+                }
+            }
+        }
+        if self.streams.is_empty() {
+            let message = "No connection matches: no client in the capture uses all that you have named";
+            return Err(io::Error::new(ErrorKind::InvalidInput, message));
+        }
+        self.map.add_topic_namers(&mut self.streams);
+        Ok(problems)
+    }
+
+    /// Whether an entry is about something in the scope, as opposed to the cluster.
+    fn is_own_problem(&self, group: &EntryGroup, scope: &Scope) -> bool {
+        let mut labels = group
+            .members
+            .iter()
+            .flat_map(|member| Labels::of_problem(member, self.state));
+        labels.any(|labels| labels != Labels::default() && scope.contains(labels))
+    }
+
+    fn add_clients_in(&mut self, scope: &Scope) {
+        self.map
+            .add_clients(&mut self.streams, |client| scope.contains(Labels::client(client)));
+    }
+
+    /// Adds the connections of all clients and nodes that an entry is about.
+    fn add_components(&mut self, group: &EntryGroup) {
+        let mut clients = HashSet::default();
+        let mut shared = HashSet::default();
+        for member in &group.members {
+            for labels in Labels::of_problem(member, self.state) {
+                clients.extend(labels.client);
+                if labels.group.is_some() || labels.client.is_none() {
+                    let topic = if labels.group.is_some() { None } else { labels.topic };
+                    shared.insert(Labels {
+                        client: None,
+                        topic,
+                        ..labels
+                    });
+                }
+            }
+            self.add_path(member.component);
+            self.add_mentioned(member);
+        }
+        self.map
+            .add_clients(&mut self.streams, |client| clients.contains(&client));
+        for labels in shared {
+            if labels.group.is_none() {
+                self.add_cluster();
+            }
+            if let Some(scope) = Scope::around(labels, self.state) {
+                self.add_clients_in(&scope);
+            }
+        }
+    }
+
+    /// Adds the connections between the nodes, and all that have failed: often nothing else shows that a node is gone.
+    fn add_cluster(&mut self) {
+        self.map.add_nodes(&mut self.streams);
+        for failed in &self.judged.failed_connections {
+            self.add_path(failed.episode.component);
+        }
+    }
+
+    /// Adds the connections from a host to a server, if the component stands for those. Most have no message.
+    fn add_path(&mut self, component: Component) {
+        if let Component::Endpoint { client_host, server } = component {
+            self.map
+                .add_path(&mut self.streams, client_host, server, &self.state.names);
+        }
+    }
+
+    /// Adds the traffic on which a cause rests if it blames a node or an address.
+    fn add_mentioned(&mut self, problem: &Diagnosed) {
+        for (_, argument) in problem.headline.text.values() {
+            match argument {
+                Argument::Node(_) | Argument::Nodes(_) => self.map.add_nodes(&mut self.streams),
+                Argument::Machine(_) => self.streams.add_dns(),
+                _ => {}
+            }
+        }
+    }
+
+    /// Adds the connections of the proof and of the occurrences, with the other ones of their clients. A client with only
+    /// some of its connections would look as if it had stopped halfway.
+    fn add_proof(&mut self, group: &EntryGroup, entry: &Entry) {
+        let mut frames: Vec<u32> = entry.proof.iter().map(|item| item.frame).collect();
+        for member in &group.members {
+            for finding in member.symptom.iter().chain([&member.headline]) {
+                frames.extend([finding.occurrences.first.frame, finding.occurrences.last.frame]);
+                frames.extend(finding.frames.numbers().into_iter().flatten());
+            }
+        }
+        self.map.add_senders(&mut self.streams, &frames);
+    }
+}
+
+fn unknown_problem(number: u32, report: &Report) -> io::Error {
+    let message = match report.problems.len() {
+        0 => "The report has no problems".to_owned(),
+        1 => format!("There is no problem {number}: the report has only problem 1"),
+        count => format!("There is no problem {number}: the report has the problems 1 to {count}"),
+    };
+    io::Error::new(ErrorKind::InvalidInput, message)
+}
+
+/// Writes the frames that are `true` in `is_kept`, which starts with frame 1. Returns their number.
+fn copy_frames(
+    sources: Vec<CaptureSource>,
+    is_kept: &[bool],
+    on_progress: &mut ProgressHandler,
+    out: impl Write,
+) -> io::Result<u32> {
+    let mut captures = MergedCaptures::new(sources)?;
+    let mut writer = PacketWriter::new(out)?;
+    let mut count = 0;
+    for is_kept in is_kept {
+        let Poll::Ready(Some(merged)) = captures.next_packet() else {
+            return Err(io::Error::other(
+                "A capture has changed while it was read. Copy it first",
+            ));
+        };
+        if *is_kept {
+            writer.write(&merged.packet)?;
+            count += 1;
+        }
+        require_unbroken(on_progress(ReaderProgress::of(&captures, false).as_pass(1)))?;
+    }
+    writer.file.into_inner().flush()?;
+    Ok(count)
+}
+
+/// Writes pcapng, with an interface for each link type.
+struct PacketWriter<W: Write> {
+    file: PcapNgWriter<W>,
+    interfaces: Vec<DataLink>,
+}
+
+impl<W: Write> PacketWriter<W> {
+    fn new(out: W) -> io::Result<PacketWriter<W>> {
+        Ok(PacketWriter {
+            file: PcapNgWriter::new(out).map_err(write_error)?,
+            interfaces: Vec::new(),
+        })
+    }
+
+    fn write(&mut self, packet: &Packet) -> io::Result<()> {
+        let block = EnhancedPacketBlock {
+            interface_id: self.interface_for(packet.link)? as u32,
+            // pcapng has no times before 1970.
+            timestamp: Duration::from_nanos(packet.time.0.try_into().unwrap_or(0)),
+            original_len: packet.length,
+            data: Cow::Borrowed(packet.captured),
+            options: Vec::new(),
+        };
+        self.file.write_pcapng_block(block).map_err(write_error)?;
+        Ok(())
+    }
+
+    fn interface_for(&mut self, link: DataLink) -> io::Result<usize> {
+        /// pcap-file writes times in nanoseconds, whatever the interface says.
+        const NANOSECONDS: u8 = 9;
+
+        if let Some(index) = self.interfaces.iter().position(|known| *known == link) {
+            return Ok(index);
+        }
+        let block = InterfaceDescriptionBlock {
+            linktype: link,
+            snaplen: 0,
+            options: vec![InterfaceDescriptionOption::IfTsResol(NANOSECONDS)],
+        };
+        self.file.write_pcapng_block(block).map_err(write_error)?;
+        self.interfaces.push(link);
+        Ok(self.interfaces.len() - 1)
+    }
+}
+
+fn write_error(error: PcapError) -> io::Error {
+    match error {
+        PcapError::IoError(error) => error,
+        other => io::Error::other(other),
+    }
+}

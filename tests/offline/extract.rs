@@ -1,0 +1,176 @@
+//! Tests that an extract has whole connections, and the same problem as its source.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::ErrorKind;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+use kraft::{Extract, ExtractTarget, Narrowing, Reader, Report, report_from};
+
+use super::command::{run, run_with_input};
+use super::narrowing::three_producers;
+use super::testing_page::empty_folder;
+use crate::support::corpus::{captures, in_parallel, name, regression_captures, sample};
+
+const SHOP: &str = "captures/records/shop.pcap";
+
+fn extract(capture: impl AsRef<Path>, target: &ExtractTarget) -> (Extract, Vec<u8>, Report) {
+    let mut bytes = Vec::new();
+    let extract = Reader::new().file(capture).extract(target, &mut bytes);
+    let report = report_from(&bytes[..]).expect("the extract is a capture");
+    (extract.expect("the target is in the capture"), bytes, report)
+}
+
+fn of_client(client: &str) -> ExtractTarget {
+    let mut narrowing = Narrowing::default();
+    narrowing.clients.push(client.to_owned());
+    ExtractTarget::Names(narrowing)
+}
+
+fn clients(report: &Report) -> BTreeSet<String> {
+    report.tables["clients"]
+        .iter()
+        .map(|row| row["client"].to_string())
+        .collect()
+}
+
+fn write_capture(test: &str, capture: &[u8]) -> PathBuf {
+    let path = empty_folder(test).join("input.pcap");
+    fs::write(&path, capture).expect("the folder is writable");
+    path
+}
+
+#[test]
+fn the_extract_of_each_problem_has_that_problem_and_nothing_new() {
+    let mut all = [captures(), regression_captures()].concat();
+    all.retain(|capture| !name(capture).contains("tls"));
+    let counts = in_parallel(&sample(all, 0), |capture| {
+        let problems = kraft::report(capture).expect("it is a capture").problems;
+        for number in problems.iter().filter_map(|problem| problem.number) {
+            let (extract, _, written) = extract(capture, &ExtractTarget::Problem(number));
+            assert_eq!(
+                extract.differences(&written),
+                [""; 0],
+                "{}, problem {number}",
+                name(capture)
+            );
+        }
+        problems.len()
+    });
+    assert!(counts.iter().sum::<usize>() > 20);
+}
+
+#[test]
+fn a_problem_keeps_only_its_own_client_of_those_that_share_an_id() {
+    let path = write_capture("extract-shared-id", &three_producers());
+    let (extract, _, written) = extract(&path, &ExtractTarget::Problem(2));
+    assert_eq!(
+        (extract.connections, 3 * extract.frames),
+        (1, extract.source.capture.frames)
+    );
+    assert_eq!(written.problems.len(), 1, "{written}");
+    assert_eq!(written.problems[0].rule, extract.source.problems[1].rule);
+    assert_eq!(written.tables["clients"][0]["address"], "10.20.0.11");
+}
+
+#[test]
+fn the_extract_of_a_client_has_all_its_records_with_their_times_and_topics() {
+    let records_of = |reader: Reader| {
+        let records = reader.records().expect("it is a capture");
+        let own = records.filter(|record| record.client_id.as_deref() == Some("billing-java"));
+        Vec::from_iter(own.map(|record| (record.topic, record.offset, record.payload)))
+    };
+    let (extract, bytes, written) = extract(SHOP, &of_client("billing-java"));
+    assert_eq!(clients(&written), BTreeSet::from(["billing-java".to_owned()]));
+    assert_eq!(written.capture.frames, extract.frames);
+    assert!(written.not_read.is_empty(), "{written}");
+    let expected = records_of(Reader::new().file(SHOP));
+    assert!(!expected.is_empty());
+    assert_eq!(records_of(Reader::new().stream("The extract", &bytes[..])), expected);
+
+    let first_time = |reader: Reader| {
+        let mut messages = reader.messages().expect("it is a capture");
+        messages
+            .find(|message| message.is_request_of("Fetch"))
+            .map(|message| message.time())
+    };
+    let time = first_time(Reader::new().stream("The extract", &bytes[..]));
+    assert!(
+        kraft::messages(SHOP)
+            .expect("it is a capture")
+            .any(|message| Some(message.time()) == time)
+    );
+}
+
+#[test]
+fn a_connection_that_names_the_topic_ids_of_a_client_is_kept() {
+    // A follower never asks for the names.
+    let (_, bytes, written) = extract(SHOP, &of_client("broker-1-fetcher-0"));
+    let lines = run_with_input(&["messages", "--api", "Fetch", "-"], &bytes).stdout;
+    assert!(lines.contains(r#""topic_name":"stock""#), "{lines}");
+    assert!(written.problems.is_empty() && written.not_read.is_empty(), "{written}");
+}
+
+#[test]
+fn a_difference_from_the_source_is_reported() {
+    let (extract, _, written) = extract(
+        "captures/cases/tls-advertised-localhost.pcap",
+        &ExtractTarget::Problem(1),
+    );
+    let differences = extract.differences(&written);
+    assert!(
+        differences[0].starts_with("The extract does not show this problem"),
+        "{differences:?}"
+    );
+    assert!(
+        differences[1].starts_with("Only the extract has this problem"),
+        "{differences:?}"
+    );
+}
+
+#[test]
+fn an_interrupted_extract_fails() {
+    let reader = Reader::new().file(SHOP).on_progress(|progress| {
+        if Some(progress.position * 4 / 3) > progress.size {
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(())
+    });
+    let error = reader
+        .extract(&ExtractTarget::Problem(1), Vec::new())
+        .expect_err("it was stopped");
+    assert_eq!(error.kind(), ErrorKind::Interrupted);
+}
+
+#[test]
+fn the_command_overwrites_nothing_and_leaves_no_file_after_an_error() {
+    let folder = empty_folder("extract-command");
+    let out = folder.join("out.pcapng");
+    let out = out.to_str().expect("the path is UTF-8");
+    let files = || fs::read_dir(&folder).expect("the folder can be listed").count();
+    for (arguments, message) in [
+        (["--problem", "9", SHOP], "the report has only problem 1"),
+        (["--group", "biling", SHOP], "Similar: billing"),
+        (["--problem", "1", "missing.pcap"], "missing.pcap"),
+        (["--problem", "1", "-"], "read only once"),
+        (
+            ["--client", "x", "captures/records/tls-java-with-keys.pcapng"],
+            "TLS keys",
+        ),
+    ] {
+        let outcome = run_with_input(&[&["extract", "-w", out], &arguments[..]].concat(), &three_producers());
+        assert!(outcome.status == 2 && outcome.stderr.contains(message), "{outcome:?}");
+        assert_eq!(files(), 0, "{arguments:?}");
+    }
+
+    let outcome = run(&["extract", "--problem", "1", SHOP, "-w", out]);
+    assert!(
+        outcome.status == 0 && outcome.stderr.contains("is not masked"),
+        "{outcome:?}"
+    );
+    let written = fs::read(out).expect("the file was written");
+    let again = run(&["extract", "--topic", "jobs", SHOP, "-w", out]);
+    assert!(again.status == 2 && again.stderr.contains("exists"), "{again:?}");
+    assert_eq!((files(), fs::read(out).ok()), (1, Some(written)));
+}
