@@ -5,13 +5,13 @@ use std::fmt::{self, Display};
 
 use foldhash::HashSet;
 
-use super::stable_name::without_uuids;
+use super::stable_name::without_variable_parts;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::budget::WorkBudget;
 use crate::bytes::tape::{StructView, Tape};
 use crate::decode::compression::Codec;
 use crate::decode::records::{BatchError, RecordCursor, batch_headers};
-use crate::facts::client::is_node_client_id;
+use crate::facts::client::{is_coordinator_client_id, is_node_client_id};
 use crate::facts::errors::TopicPartition;
 use crate::facts::fetch::FetchConfig;
 use crate::facts::group::GroupRequest;
@@ -21,20 +21,34 @@ use crate::facts::registration::{Registration, listener_protocols};
 use crate::report::not_read::{CountedItems, describe_oversized_messages};
 use crate::report::{NotRead, NotReadReason};
 use crate::schema::messages::{
-    BROKER_REGISTRATION_REQUEST, FETCH_REQUEST, GET_TELEMETRY_SUBSCRIPTIONS_REQUEST, HEARTBEAT_REQUEST,
-    LEAVE_GROUP_REQUEST, LIST_OFFSETS_REQUEST, OFFSET_FOR_LEADER_EPOCH_REQUEST, PRODUCE_REQUEST,
-    PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST, SHARE_ACKNOWLEDGE_REQUEST,
-    SHARE_FETCH_REQUEST,
+    ALLOCATE_PRODUCER_IDS_REQUEST, ALTER_PARTITION_REQUEST, API_VERSIONS_REQUEST, BROKER_REGISTRATION_REQUEST,
+    CONTROLLED_SHUTDOWN_REQUEST, FETCH_REQUEST, GET_TELEMETRY_SUBSCRIPTIONS_REQUEST, HEARTBEAT_REQUEST,
+    LEADER_AND_ISR_REQUEST, LEAVE_GROUP_REQUEST, LIST_OFFSETS_REQUEST, OFFSET_FOR_LEADER_EPOCH_REQUEST,
+    PRODUCE_REQUEST, PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST,
+    SHARE_ACKNOWLEDGE_REQUEST, SHARE_FETCH_REQUEST, STOP_REPLICA_REQUEST, UPDATE_METADATA_REQUEST,
 };
 use crate::schema::values::{self, SECURITY_PROTOCOLS, ValueNames};
 use crate::schema::{self, Direction, MessageSpec};
 use crate::state::State;
 use crate::state::connection::{Connection, is_regular_api};
 use crate::state::coverage::count_with_example;
-use crate::util::name::{Name, NameKind};
+use crate::util::name::{Endpoint, Name, NameKind};
+use crate::util::pdu::PduId;
 
 /// The maximum number of behaviors of all programs together.
 const MAX_BEHAVIORS: usize = 200_000;
+
+const FETCH_APIS: [i16; 2] = [FETCH_REQUEST.key, SHARE_FETCH_REQUEST.key];
+
+/// The APIs between the brokers of a ZooKeeper cluster and the one that is their controller.
+const ZOOKEEPER_NODE_APIS: [i16; 6] = [
+    LEADER_AND_ISR_REQUEST.key,
+    STOP_REPLICA_REQUEST.key,
+    UPDATE_METADATA_REQUEST.key,
+    CONTROLLED_SHUTDOWN_REQUEST.key,
+    ALTER_PARTITION_REQUEST.key,
+    ALLOCATE_PRODUCER_IDS_REQUEST.key,
+];
 
 /// The APIs that one run of a program uses and the next does not.
 const TIMING_DEPENDENT_APIS: [i16; 9] = [
@@ -98,6 +112,10 @@ enum Behavior {
         uses_tls: bool,
         mechanism: Option<Name>,
     },
+    /// The client has a connection whose start was not captured.
+    UnknownAuthentication,
+    /// The client sends requests to a broker, so it is no node, whatever its id is. This has no line.
+    UsesBrokers,
     Acks(i16),
     Idempotence(bool),
     Transactions,
@@ -108,7 +126,8 @@ enum Behavior {
         topic: Name,
         key: Name,
     },
-    Consumes(Name),
+    /// `None` for a fetch, whatever its topics are.
+    Consumes(Option<Name>),
     ReadCommitted(bool),
     Group(Name),
     Listener {
@@ -121,6 +140,24 @@ enum Behavior {
         max: i16,
     },
     Rack(Option<Name>),
+}
+
+/// The header of a request, and its connection.
+struct SentRequest<'a> {
+    /// `None` if a broker or a controller has sent it.
+    client: Option<Program>,
+    key: i16,
+    version: i16,
+    connection: &'a Connection,
+}
+
+impl SentRequest<'_> {
+    const fn api(&self) -> Behavior {
+        Behavior::Api {
+            key: self.key,
+            version: self.version,
+        }
+    }
 }
 
 /// Collects a [`Baseline`] from the requests in a capture.
@@ -140,44 +177,85 @@ impl BaselineBuilder {
     /// Adds the PDU that was dissected last.
     pub(crate) fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
         let state = &analysis.state;
-        if summary.direction != Direction::Request {
-            return;
-        }
-        let Some((id, message)) = summary.id.zip(summary.body) else {
-            return;
+        let connection = state.connection(pdu.connection);
+        let request_id = match summary.direction {
+            Direction::Request => summary.id,
+            Direction::Response => summary.request,
         };
-        let (Some(body), None) = (summary.evidence(pdu.captured, tape), tape.stop()) else {
+        match (summary.direction, request_id, summary.api) {
+            (Direction::Request, Some(id), Some((key, version))) => {
+                let request = SentRequest {
+                    client: client_of(id, connection, state),
+                    key,
+                    version,
+                    connection,
+                };
+                self.add_request(&request, summary, pdu, tape, state);
+            }
+            // A request in a fetch session only names the partitions that have changed.
+            (Direction::Response, Some(request), Some((key, _))) if FETCH_APIS.contains(&key) => {
+                if let Some(client) = client_of(request, connection, state) {
+                    self.add_fetched_topics(client, summary, pdu, tape, state);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn add_request(&mut self, request: &SentRequest, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
+        self.add_api(request, state);
+        let decoded = summary.body.zip(summary.evidence(pdu.captured, tape));
+        let (Some((message, body)), None) = (decoded, tape.stop()) else {
             count_with_example(&mut self.damaged, pdu.frame.frame);
             return;
         };
-        let connection = state.connection(pdu.connection);
-        let api = Behavior::Api {
-            key: message.key,
-            version: summary.body_version,
-        };
         if message.id == BROKER_REGISTRATION_REQUEST.id {
-            self.add_registration(&body, api, connection.endpoints[pdu.sender as usize].host, state);
-            return;
+            let sender = request.connection.endpoints[pdu.sender as usize].host;
+            self.add_registration(&body, request.api(), sender, state);
         }
-        // What nodes send to each other follows from elections and from the leaders of partitions.
-        if connection.is_follower(&state.names) || connection.requesters.at(id).is_some() {
-            return;
-        }
+        let Some(client) = request.client else { return };
 
-        let client = Program::Client(connection.client_id(id));
-        if !TIMING_DEPENDENT_APIS.contains(&message.key) {
-            self.add(client, api);
-        }
-        if is_regular_api(message.key) {
-            self.add_authentication(client, connection);
-        }
         self.add_consumer(client, message, &body, state);
+        self.add_fetched_topics(client, summary, pdu, tape, state);
         if message.id == PRODUCE_REQUEST.id {
             match self.add_producer(client, &body, WorkBudget::of_message(pdu.captured.len()), state) {
                 Ok(()) => {}
                 Err(BatchError::Malformed) => count_with_example(&mut self.damaged, pdu.frame.frame),
                 Err(BatchError::TooLarge) => count_with_example(&mut self.oversized, pdu.frame.frame),
             }
+        }
+    }
+
+    /// Adds what the header and the connection of a request show.
+    fn add_api(&mut self, request: &SentRequest, state: &State) {
+        let Some(client) = request.client else { return };
+        // Java authenticates without its client id.
+        if client == Program::Client(None) && !is_regular_api(request.key) {
+            return;
+        }
+        if !TIMING_DEPENDENT_APIS.contains(&request.key) {
+            self.add(client, request.api());
+        }
+        if request.key != API_VERSIONS_REQUEST.key {
+            self.add(client, authentication_of(request.connection));
+        }
+        let is_between_nodes =
+            ZOOKEEPER_NODE_APIS.contains(&request.key) || is_to_controller(request.connection, state);
+        if is_regular_api(request.key) && !is_between_nodes {
+            self.add(client, Behavior::UsesBrokers);
+        }
+    }
+
+    /// Adds the topics in a request or a response of Fetch or ShareFetch.
+    fn add_fetched_topics(&mut self, client: Program, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
+        let message = summary.body.filter(|message| FETCH_APIS.contains(&message.key));
+        let Some((message, body)) = message.zip(summary.evidence(pdu.captured, tape)) else {
+            return;
+        };
+        self.add(client, Behavior::Consumes(None));
+        for partition in read_partitions(message.id, &body) {
+            let topic = partition.target(&state.names).map(|target| target.topic);
+            self.add(client, Behavior::Consumes(topic));
         }
     }
 
@@ -214,31 +292,14 @@ impl BaselineBuilder {
         }
     }
 
-    /// Adds how a connection was authenticated, if its start was captured.
-    fn add_authentication(&mut self, client: Program, connection: &Connection) {
-        let uses_tls = connection.inside_tls;
-        let mechanism = connection.session.mechanism;
-        if uses_tls || mechanism.is_some() || connection.session.has_sent_api_versions {
-            self.add(client, Behavior::Authentication { uses_tls, mechanism });
-        }
-    }
-
-    /// Adds the group, the topics and the isolation level in a request, if it has any.
+    /// Adds the group, the subscription and the isolation level in a request, if it has any.
     fn add_consumer(&mut self, client: Program, message: &MessageSpec, body: &StructView, state: &State) {
         let names = &state.names;
         if let Some(request) = GroupRequest::read(message, body) {
             self.add(client, Behavior::Group(names.intern(NameKind::Group, request.group)));
             // Which of its topics a member fetches depends on who has joined first.
             for topic in request.subscribed_topics(names).iter().flat_map(|topics| topics.iter()) {
-                self.add(client, Behavior::Consumes(*topic));
-            }
-        }
-        if message.id != FETCH_REQUEST.id && message.id != SHARE_FETCH_REQUEST.id {
-            return;
-        }
-        for partition in read_partitions(message.id, body) {
-            if let Some(target) = partition.target(names) {
-                self.add(client, Behavior::Consumes(target.topic));
+                self.add(client, Behavior::Consumes(Some(*topic)));
             }
         }
         if let (Some(config), true) = (FetchConfig::read(message.id, body), message.id == FETCH_REQUEST.id) {
@@ -311,11 +372,11 @@ impl BaselineBuilder {
     /// Returns the baseline. `not_read` has the defects of the capture.
     pub(crate) fn finish(&self, mut not_read: Vec<NotRead>, state: &State) -> Baseline {
         let mut by_program: BTreeMap<String, Vec<Behavior>> = BTreeMap::new();
-        let applications = self.applications();
         for &(program, behavior) in &self.behaviors {
+            let uses_brokers = self.behaviors.contains(&(program, Behavior::UsesBrokers));
             let label = match program {
                 Program::Broker(id) => format!("broker {id}"),
-                Program::Client(id) if !applications.contains(&program) && is_helper(id, state) => continue,
+                Program::Client(id) if !uses_brokers && is_of_node(id, state) => continue,
                 Program::Client(id) => format!("client {}", client_name(id, state)),
             };
             by_program.entry(label).or_default().push(behavior);
@@ -324,13 +385,13 @@ impl BaselineBuilder {
         let mut lines = BTreeSet::new();
         for (label, behaviors) in &by_program {
             for behavior in stable_behaviors(behaviors) {
-                lines.insert(format!("{label}: {}", behavior.describe(state)));
+                lines.extend(behavior.describe(state).map(|text| format!("{label}: {text}")));
             }
         }
         not_read.extend(self.not_read(state));
         if lines.is_empty() && not_read.is_empty() {
             not_read.push(incomplete(
-                "The capture has no requests of clients, and no registration of a broker",
+                "The capture has no identified client, and no registration of a broker",
                 "Start the capture before the programs",
             ));
         }
@@ -338,12 +399,6 @@ impl BaselineBuilder {
             lines: lines.into_iter().collect(),
             not_read,
         }
-    }
-
-    /// The clients that produce or consume.
-    fn applications(&self) -> HashSet<Program> {
-        let with_records = self.behaviors.iter().filter(|(_, behavior)| behavior.topic().is_some());
-        with_records.map(|(program, _)| *program).collect()
     }
 
     fn not_read(&self, state: &State) -> Vec<NotRead> {
@@ -354,7 +409,7 @@ impl BaselineBuilder {
         let mut entries = Vec::from_iter(damaged.describe(
             NotReadReason::Undecoded,
             "could not be decoded completely, so lines may be missing",
-            "Open that frame in Wireshark to see why",
+            "To see why, look at that frame with kraftshark messages",
         ));
         entries.extend(describe_oversized_messages(self.oversized));
         let mut topics = self.behaviors.iter().filter_map(|(_, behavior)| behavior.topic());
@@ -386,13 +441,42 @@ fn incomplete(text: &str, remedy: &str) -> NotRead {
     }
 }
 
+/// The client that has sent a request. Returns `None` for a node, whose requests follow from elections and from the leaders
+/// of partitions.
+fn client_of(request: PduId, connection: &Connection, state: &State) -> Option<Program> {
+    let id = connection.client_id(request).filter(|id| !state.names.equals(*id, b""));
+    let is_coordinator = id.is_some_and(|id| is_coordinator_client_id(&state.names.bytes(id)));
+    if is_coordinator || connection.is_follower(&state.names) || connection.requesters.at(request).is_some() {
+        return None;
+    }
+    Some(Program::Client(id))
+}
+
 /// Whether a client id is that of a broker or a controller, which uses it before it has identified itself.
-fn is_helper(id: Option<Name>, state: &State) -> bool {
+fn is_of_node(id: Option<Name>, state: &State) -> bool {
     id.is_some_and(|id| is_node_client_id(&state.names.bytes(id)))
 }
 
+/// Whether the server of a connection is a controller.
+fn is_to_controller(connection: &Connection, state: &State) -> bool {
+    let is_controller =
+        |server: Endpoint| state.servers.get(server).is_controller || state.ports.is_controller_port(server.port);
+    connection.server().is_some_and(is_controller)
+}
+
+fn authentication_of(connection: &Connection) -> Behavior {
+    let uses_tls = connection.inside_tls;
+    let mechanism = connection.session.mechanism;
+    let has_start = connection.session.has_sent_api_versions || connection.is_captured_whole();
+    if uses_tls || mechanism.is_some() || has_start {
+        Behavior::Authentication { uses_tls, mechanism }
+    } else {
+        Behavior::UnknownAuthentication
+    }
+}
+
 /// Leaves out what depends on timing. A client falls back to an older version until it has learned a topic id or a
-/// feature, and it may leave a small batch uncompressed.
+/// feature, and it may leave a small batch uncompressed. What one connection does not show, another one may.
 fn stable_behaviors(behaviors: &[Behavior]) -> impl Iterator<Item = Behavior> {
     let mut highest_versions = BTreeMap::new();
     for behavior in behaviors {
@@ -401,12 +485,15 @@ fn stable_behaviors(behaviors: &[Behavior]) -> impl Iterator<Item = Behavior> {
             *highest = version.max(*highest);
         }
     }
-    let compresses = behaviors
-        .iter()
-        .any(|behavior| matches!(behavior, Behavior::Codec(Some(_))));
+    let has = |test: fn(&Behavior) -> bool| behaviors.iter().any(test);
+    let compresses = has(|behavior| matches!(behavior, Behavior::Codec(Some(_))));
+    let has_topics = has(|behavior| matches!(behavior, Behavior::Consumes(Some(_))));
+    let has_authentication = has(|behavior| matches!(behavior, Behavior::Authentication { .. }));
     behaviors.iter().copied().filter(move |behavior| match behavior {
         Behavior::Api { key, version } => highest_versions[key] == *version,
         Behavior::Codec(None) => !compresses,
+        Behavior::Consumes(None) => !has_topics,
+        Behavior::UnknownAuthentication => !has_authentication,
         _ => true,
     })
 }
@@ -415,16 +502,22 @@ impl Behavior {
     /// The topic that the program produces to or consumes.
     const fn topic(self) -> Option<Name> {
         match self {
-            Behavior::Produces(topic) | Behavior::Consumes(topic) => Some(topic),
+            Behavior::Produces(topic) => Some(topic),
+            Behavior::Consumes(topic) => topic,
             _ => None,
         }
     }
 
-    fn describe(self, state: &State) -> String {
+    fn describe(self, state: &State) -> Option<String> {
         let name = |name| stable_name(name, state);
         let topic = |topic| name_of_topic(topic, state).map_or_else(|| "<topic id>".to_owned(), name);
-        match self {
-            Behavior::Api { key, version } => format!("API {} v{version}", schema::api(key).map_or("", |api| api.name)),
+        Some(match self {
+            Behavior::UsesBrokers => return None,
+            Behavior::Api { key, version } => match schema::api(key) {
+                Some(api) => format!("API {} v{version}", api.name),
+                None => format!("API {key} v{version}"),
+            },
+            Behavior::UnknownAuthentication => "authentication (not captured)".to_owned(),
             Behavior::Authentication { uses_tls, mechanism } => match (uses_tls, mechanism) {
                 (false, None) => "authentication none".to_owned(),
                 (true, None) => "authentication TLS".to_owned(),
@@ -441,7 +534,8 @@ impl Behavior {
             Behavior::Header { topic: produced, key } => {
                 format!("produces {} with header {}", topic(produced), name(key))
             }
-            Behavior::Consumes(consumed) => format!("consumes {}", topic(consumed)),
+            Behavior::Consumes(Some(consumed)) => format!("consumes {}", topic(consumed)),
+            Behavior::Consumes(None) => "consumes (not captured)".to_owned(),
             Behavior::ReadCommitted(true) => "isolation read_committed".to_owned(),
             Behavior::ReadCommitted(false) => "isolation read_uncommitted".to_owned(),
             Behavior::Group(group) => format!("group {}", name(group)),
@@ -460,7 +554,7 @@ impl Behavior {
             } => describe_feature(&name(feature), min, max),
             Behavior::Rack(Some(rack)) => format!("rack {}", name(rack)),
             Behavior::Rack(None) => "rack (none)".to_owned(),
-        }
+        })
     }
 }
 
@@ -484,12 +578,11 @@ fn name_of_topic(topic: Name, state: &State) -> Option<Name> {
 }
 
 fn client_name(id: Option<Name>, state: &State) -> String {
-    let name = id.map(|id| stable_name(id, state)).filter(|name| !name.is_empty());
-    name.unwrap_or_else(|| "(no id)".to_owned())
+    id.map_or_else(|| "(no id)".to_owned(), |id| stable_name(id, state))
 }
 
 fn stable_name(name: Name, state: &State) -> String {
     let mut text = String::new();
     state.names.write(name, &mut text);
-    without_uuids(&text)
+    without_variable_parts(&text)
 }

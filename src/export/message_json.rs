@@ -42,7 +42,7 @@ pub(crate) fn find_api(api: &str) -> io::Result<&'static Api> {
     })
 }
 
-/// Writes the messages of a capture to `W`, in the order of their frames.
+/// Writes the messages of a capture to `W`, in the order in which TCP has completed them.
 pub(crate) struct MessageExport<W> {
     out: W,
     /// The APIs whose messages are written; empty for all.
@@ -161,7 +161,7 @@ impl<W: Write> MessageExport<W> {
         };
         entries.extend(damaged.describe(
             NotReadReason::Undecoded,
-            "could not be decoded completely, so fields may be missing",
+            "could not be decoded completely, or had an invalid batch, so fields may be missing",
             "The key faults of a line says why",
         ));
         entries.extend(describe_oversized_messages(self.oversized));
@@ -169,10 +169,18 @@ impl<W: Write> MessageExport<W> {
     }
 }
 
-/// Whether a message or one of its batches could not be decoded to its end.
+/// Whether a message or one of its batches is invalid, or could not be decoded to its end.
 fn is_damaged(summary: &Summary, tape: &Tape) -> bool {
-    let is_malformed = |event: &TapeEvent| matches!(event, TapeEvent::Fault { fault, .. } if fault.expert_info().group == ExpertGroup::Malformed);
-    summary.is_malformed || tape.stop().is_some() || tape.faults().any(is_malformed)
+    let hides_fields = |event: &TapeEvent| {
+        let TapeEvent::Fault { fault, .. } = event else {
+            return false;
+        };
+        let info = fault.expert_info();
+        let is_undecoded = info.group == ExpertGroup::Undecoded && info.severity >= Severity::Warn;
+        is_undecoded || info.group == ExpertGroup::Malformed || info.name == "invalid_batch"
+    };
+    let lacks_body = summary.api.is_some() && summary.body.is_none();
+    summary.is_malformed || lacks_body || tape.stop().is_some() || tape.faults().any(hides_fields)
 }
 
 /// A message as one JSON object. `docs/regression-tests.md` lists its keys.

@@ -42,6 +42,14 @@ pub(crate) fn is_node_client_id(name: &[u8]) -> bool {
     is_replica_fetcher(name) || raft_node_id(name).is_some() || is_number
 }
 
+/// Whether a client id is one with which a coordinator of transactions or share groups, or the leader of a partition, calls
+/// another broker (`TransactionMarkerChannelManager`, `BrokerServer`).
+pub(crate) fn is_coordinator_client_id(name: &[u8]) -> bool {
+    let prefixes: [&[u8]; 2] = [b"AddPartitionsManager-client-", b"Persister-client-"];
+    let sends_markers = name.starts_with(b"broker-") && name.ends_with(b"-txn-marker-sender");
+    sends_markers || prefixes.iter().any(|prefix| name.starts_with(prefix))
+}
+
 /// The original sender of a request that a broker forwards to the controller in an Envelope (KIP-590).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ForwardedClient {

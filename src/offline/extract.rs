@@ -208,7 +208,7 @@ impl StreamSelection<'_> {
             }
         }
         if self.streams.is_empty() {
-            let message = "No connection matches: no client in the capture uses all that you have named";
+            let message = "No connection matches: the capture has these names, but no client that uses them";
             return Err(io::Error::new(ErrorKind::InvalidInput, message));
         }
         self.map.add_topic_namers(&mut self.streams);

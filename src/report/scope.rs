@@ -14,6 +14,7 @@ use crate::diagnosis::sentence::Argument;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::state::State;
+use crate::state::group::rebalance::MemberLabel;
 use crate::util::name::{Name, NameKind, RedactableText, TextSink};
 use crate::util::text::write_text;
 
@@ -154,6 +155,8 @@ pub(crate) struct LabelSet {
     clients: HashSet<ClientKey>,
     /// The hosts of the clients.
     hosts: HashSet<Name>,
+    /// The client ids that count on any host. A client whose request was forwarded is only known by its entries.
+    client_ids: HashSet<Name>,
     groups: HashSet<Name>,
     topics: HashSet<Name>,
 }
@@ -182,11 +185,20 @@ impl LabelSet {
         Some(match kind {
             LabelKind::Client => match labels.client? {
                 ClientKey { host, id: None } => self.hosts.contains(&host),
+                ClientKey { id: Some(id), .. } if self.client_ids.contains(&id) => true,
                 client => self.clients.contains(&client),
             },
             LabelKind::Group => self.groups.contains(&labels.group?),
             LabelKind::Topic => self.topics.contains(&labels.topic?),
         })
+    }
+
+    /// Whether the set has a topic whose id the capture does not show.
+    fn lacks_topic_ids(&self, state: &State) -> bool {
+        let mut with_id: HashSet<Name> = state.names.topics_with_id().collect();
+        let placeholders = state.names.topic_placeholders();
+        with_id.extend(placeholders.into_iter().map(|id| latest_name(id, state)));
+        !self.topics.is_subset(&with_id)
     }
 
     /// Whether something belongs to the set. Its label of the kind `first` decides, or else its most specific one.
@@ -235,6 +247,7 @@ impl LabelKind {
                     }));
                     spellings.push(spell(client.host, labels));
                 }
+                spellings.extend(names.all(NameKind::Client).map(|id| spell(id, Labels::default())));
             }
             LabelKind::Group => {
                 let groups = names.all(NameKind::Group);
@@ -281,6 +294,8 @@ impl Spelling {
 pub(crate) struct Scope {
     /// For each kind of names: the named things, with all that they use or that uses them.
     parts: Vec<(LabelKind, LabelSet)>,
+    /// Whether a topic that is only known by its id may be one of those in the scope.
+    lacks_topic_ids: bool,
     /// The names in words: `client a or b, topic orders`.
     description: RedactableText,
 }
@@ -289,7 +304,7 @@ impl Scope {
     /// Looks up the names in the state at the end of the capture.
     ///
     /// # Errors
-    /// [`io::ErrorKind::InvalidInput`] if a name matches nothing. The message suggests similar ones.
+    /// [`io::ErrorKind::InvalidInput`] if a name matches nothing, or if the names of different kinds have nothing in common.
     pub(crate) fn new(narrowing: &Narrowing, state: &State) -> io::Result<Scope> {
         let mut scope = Scope::default();
         let lists = [
@@ -303,7 +318,19 @@ impl Scope {
                 scope.parts.push((kind, with_uses(kind, named, state)));
             }
         }
+        scope.lacks_topic_ids = scope.parts.iter().any(|(_, set)| set.lacks_topic_ids(state));
+        if scope.parts.len() > 1 && !scope.has_any_user(state) {
+            let message = format!("Nothing in the capture matches all of {}", scope.description.text);
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
+        }
         Ok(scope)
+    }
+
+    /// Whether any client or group is in the scope.
+    fn has_any_user(&self, state: &State) -> bool {
+        let clients = state.clients.all.iter().map(|(client, _)| Labels::client(client));
+        let groups = state.groups.iter().map(|(group, _)| Labels::group(group));
+        clients.chain(groups).any(|labels| self.contains(labels))
     }
 
     /// Finds the things with these names, and adds the names to the description.
@@ -324,6 +351,9 @@ impl Scope {
             first.write(state, &mut self.description);
             for spelling in matches {
                 named.insert(spelling.labels);
+                if kind == LabelKind::Client && spelling.labels.client.is_none() {
+                    named.client_ids.insert(spelling.name);
+                }
             }
         }
         Ok(named)
@@ -349,10 +379,18 @@ impl Scope {
         self.parts.is_empty() || (!is_follower && self.contains(Labels::of_component(component, state)))
     }
 
-    /// Whether a problem is in the scope.
+    /// Whether a problem is in the scope, or may be: to hide it would say that a topic is fine without knowing it.
     pub(crate) fn has_problem(&self, problem: &Diagnosed, state: &State) -> bool {
-        let is_contained = |labels: &Labels| self.contains(*labels);
+        let is_contained = |labels: &Labels| self.contains(*labels) || self.may_contain(*labels);
         self.parts.is_empty() || Labels::of_problem(problem, state).iter().any(is_contained)
+    }
+
+    /// Whether something would be in the scope if its topic id stood for one of the topics in it.
+    fn may_contain(&self, labels: Labels) -> bool {
+        let is_unnamed = labels.topic.is_some_and(|topic| topic.kind() == NameKind::Id);
+        let without_topic = Labels { topic: None, ..labels };
+        let mut others = self.parts.iter().filter(|(kind, _)| *kind != LabelKind::Topic);
+        self.lacks_topic_ids && is_unnamed && others.all(|(kind, set)| set.contains(without_topic, *kind))
     }
 
     /// The scope of one group, or else of one topic; `None` if the labels have neither.
@@ -366,7 +404,7 @@ impl Scope {
         named.insert(labels);
         Some(Scope {
             parts: vec![(kind, with_uses(kind, named, state))],
-            description: RedactableText::default(),
+            ..Scope::default()
         })
     }
 }
@@ -380,9 +418,17 @@ fn with_uses(kind: LabelKind, mut named: LabelSet, state: &State) -> LabelSet {
         LabelKind::Client => labels.client.is_some_and(|client| named.clients.contains(&client)),
         _ => named.has(kind, *labels) == Some(true),
     };
-    uses.retain(is_named);
-    for labels in uses {
+    let (direct, others): (Vec<Labels>, Vec<Labels>) = uses.into_iter().partition(is_named);
+    for labels in direct {
         named.insert(labels);
+    }
+    // The capture may only show that a client is in a group, and that this group reads a topic.
+    for labels in others {
+        match (kind, labels.client, labels.topic) {
+            _ if named.has(LabelKind::Group, labels) != Some(true) => {}
+            (LabelKind::Topic, Some(_), None) | (LabelKind::Client, None, Some(_)) => named.insert(labels),
+            _ => {}
+        }
     }
     named
 }
@@ -415,8 +461,17 @@ fn group_uses(state: &State) -> Vec<Labels> {
             uses.push(labels);
             uses.extend(topics.map(|topic| labels.with_topic(*topic, state)));
         }
-        for (target, _) in group.partitions.all().iter() {
-            uses.push(Labels::group(name).with_topic(target.topic, state));
+        uses.extend(group.last_joined.map(|client| Labels::group(name).with_client(client)));
+        let consumed = group.partitions.all().iter().map(|(target, _)| target.topic);
+        for topic in consumed.chain(group.subscribed.iter().map(|(topic, ())| topic)) {
+            uses.push(Labels::group(name).with_topic(topic, state));
+        }
+    }
+    for rebalance in state.rebalances.past() {
+        for assignee in rebalance.assignees.values() {
+            if let MemberLabel::Client(client) = assignee.member {
+                uses.push(Labels::group(rebalance.group).with_client(client));
+            }
         }
     }
     for (key, client) in state.clients.all.iter() {

@@ -243,6 +243,11 @@ impl NameTable {
         self.topic_placeholders.borrow().values().copied().collect()
     }
 
+    /// The topics whose ids are known.
+    pub(crate) fn topics_with_id(&self) -> impl Iterator<Item = Name> {
+        self.topics.values().map(|(name, _)| *name)
+    }
+
     /// Whether `name` consists of exactly these bytes.
     pub(crate) fn equals(&self, name: Name, bytes: &[u8]) -> bool {
         self.with_bytes(name, |stored| stored.is_some_and(|stored| **stored == *bytes))

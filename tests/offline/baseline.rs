@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use kraft::Reader;
 
 use super::command::{run, run_with_input};
+use super::narrowing::producers;
 use crate::support::batches::{batch, batch_with_payload};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::produce;
@@ -82,6 +83,53 @@ fn the_command_prints_the_lines_of_the_library() {
     assert_eq!((outcome.status, &*outcome.stderr), (0, ""));
     assert_eq!(Vec::from_iter(outcome.stdout.lines()), lines("records/shop.pcap"));
     assert!(outcome.stdout.lines().is_sorted());
+}
+
+fn command_lines(capture: &str, wanted: &str) -> (i32, Vec<String>) {
+    let outcome = run(&["baseline", &format!("captures/{capture}")]);
+    let lines = outcome.stdout.lines().filter(|line| line.contains(wanted));
+    (outcome.status, lines.map(str::to_owned).collect())
+}
+
+#[test]
+fn requests_between_brokers_are_no_clients() {
+    for internal in [
+        "AddPartitionsManager",
+        "txn-marker-sender",
+        "Persister",
+        "fetcher",
+        "(no id)",
+    ] {
+        assert_eq!(command_lines("records/shop.pcap", internal), (0, vec![]));
+    }
+}
+
+#[test]
+fn what_a_capture_shows_only_in_part_has_a_line() {
+    let mut text = String::new();
+    for (capture, wanted) in [
+        ("cases/healthy-share-workers.pcap", "consumes"),
+        ("cases/healthy-share-workers.pcap", "authentication"),
+        ("cases/other-user-logs-in.pcap", "authentication"),
+        ("cases/symptom-added-partitions.pcap", "authentication"),
+        ("protocol/version-too-new.pcap", "Metadata"),
+    ] {
+        text += &format!("{:?}\n", command_lines(capture, wanted));
+    }
+    expect_test::expect![[r#"
+        (3, ["client consumer-renderers-1: consumes <topic id>"])
+        (3, ["client consumer-renderers-1: authentication (not captured)"])
+        (0, ["client rdkafka: authentication SASL/PLAIN"])
+        (0, ["client (no id): authentication (not captured)", "client goapps@vm (github.com/segmentio/kafka-go): authentication (not captured)"])
+        (3, ["client mine: API Metadata v14"])
+    "#]]
+    .assert_eq(&text);
+}
+
+#[test]
+fn a_client_whose_id_is_a_number_is_no_node() {
+    let outcome = run_with_input(&["baseline", "-"], &producers(&[("4711", 0)]));
+    assert!(outcome.stdout.contains("client 4711: produces orders\n"), "{outcome:?}");
 }
 
 /// A capture with one Produce request.

@@ -77,6 +77,7 @@ fn all_forms_of_input_give_the_same_tree() {
         r"b'\x00\x00\x00\x0e\x00\x12\x00\x00\x00\x00\x00\x07\x00\x04cafe'".to_owned(),
         "bytearray(b'\\x00\\x00\\x00\\x0e\\x00\\x12\\x00\\x00'\n b'\\x00\\x00\\x00\\x07\\x00\\x04cafe')".to_owned(),
         "[0, 0, 0, 14, 0, 18, 0, 0, 0, 0, 0, 7, 0, 4, 99, 97, 102, 101]".to_owned(),
+        r#""\x00\x00\x00\x0e\x00\x12\x00\x00\x00\x00\x00\a\x00\x04cafe""#.to_owned(),
         "[0 0 0 14 0 18 0 0 0 0 0 7 0 4 99 97 102 101]\n".to_owned(),
         format!("[]byte{{0x0, 0x{}, 0x66, 0x65}}", row[3..].replace(' ', ", 0x")),
         format!("<Buffer {row} 66 65>"),

@@ -147,6 +147,24 @@ fn a_malformed_message_has_its_fault_and_gives_status_3() {
 }
 
 #[test]
+fn an_unknown_version_and_unreadable_records_give_status_3() {
+    for capture in ["version-too-new", "lz4-block", "cut-batch"] {
+        let outcome = run(&["messages", &format!("captures/protocol/{capture}.pcap")]);
+        assert!(
+            outcome.status == 3 && outcome.stderr.contains("fields may be missing"),
+            "{capture}"
+        );
+    }
+    for capture in [
+        SHOP,
+        "captures/ok/sasl-kafka-4.4.pcap",
+        "captures/ok/codecs-kafka-4.4.pcap",
+    ] {
+        assert_eq!(run(&["messages", capture]).stderr, "", "{capture}");
+    }
+}
+
+#[test]
 fn no_secret_is_printed() {
     let outcome = run_with_input(&["messages", "-"], &secret_places::capture());
     assert!(

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use kraft::{Cells, Entry, Narrowing, Reader, Report, Verdict, report_from};
 
-use super::command::run_with_input;
+use super::command::{run, run_with_input};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{all_captures, in_parallel, name, regression_captures, sample};
 use crate::support::produce;
@@ -172,6 +172,45 @@ fn a_name_that_matches_nothing_is_an_error_that_suggests_similar_ones() {
         let outcome = run_with_input(&[option, name, "-"], &capture);
         assert_eq!((outcome.status, &*outcome.stdout), (2, ""));
         assert_eq!(outcome.stderr, format!("kraftshark: The capture has {message}\n"));
+    }
+}
+
+#[test]
+fn options_that_have_nothing_in_common_are_an_error() {
+    let outcome = run(&[
+        "--check",
+        "--topic",
+        "jobs",
+        "--client",
+        "big-java",
+        "captures/records/shop.pcap",
+    ]);
+    assert_eq!(outcome.status, 2);
+    assert_eq!(
+        outcome.stderr,
+        "kraftshark: Nothing in the capture matches all of client big-java, topic jobs\n"
+    );
+}
+
+#[test]
+fn a_problem_stays_if_the_capture_links_it_to_the_name_only_indirectly() {
+    for (capture, option, name) in [
+        // The group has subscribed to the topic, but has no member yet.
+        ("field/join-read-timeout.pcap.zst", "--topic", "jobs"),
+        // The partition is only known by its topic id, and the topic only by its name.
+        ("field/unclean-election-by-id.pcap.zst", "--topic", "trades"),
+        ("field/unclean-election-by-id.pcap.zst", "--client", "desk-writer"),
+        // A broker has forwarded the request of this client.
+        (
+            "cases/report-old-broker-blocks-upgrade.pcap",
+            "--client",
+            "adminclient-1",
+        ),
+    ] {
+        let file = std::fs::read(format!("captures/{capture}")).expect("the capture is bundled");
+        let bytes = zstd::decode_all(&file[..]).unwrap_or(file);
+        let outcome = run_with_input(&["--check", option, name, "-"], &bytes);
+        assert_eq!(outcome.status, 1, "{capture}: {outcome:?}");
     }
 }
 

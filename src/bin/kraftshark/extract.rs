@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use indicatif::DecimalBytes;
-use kraft::{ExtractTarget, Reader};
+use kraft::{ExtractTarget, ReadStep, Reader, Report};
 use tempfile::NamedTempFile;
 
 use crate::arguments::ExtractArguments;
@@ -29,7 +29,7 @@ pub fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
         None => ExtractTarget::Names(arguments.names.to_narrowing()),
     };
     // Ctrl+C must not end the program while the temporary file exists.
-    pipe::catch_interrupts()?;
+    pipe::defer_interrupts()?;
     let file = create_beside(path)?;
 
     let mut bar = DelayedBar::new("");
@@ -41,7 +41,7 @@ pub fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
         ControlFlow::Continue(())
     });
     let extract = reader.extract(&target, BufWriter::new(&file))?;
-    let written = with_options(Reader::new().file(file.path()), &arguments.analysis).report()?;
+    let written = diagnose(with_options(Reader::new().file(file.path()), &arguments.analysis))?;
     let size = file.as_file().metadata()?.len();
     file.persist_noclobber(path)
         .map_err(|failure| creation_error(path, &failure.error))?;
@@ -63,6 +63,19 @@ pub fn run(arguments: &ExtractArguments) -> io::Result<ExitCode> {
     }
     print_message(NOT_MASKED);
     Ok(ExitCode::SUCCESS)
+}
+
+/// Makes the report of the new file, unless the user presses Ctrl+C.
+fn diagnose(reader: Reader) -> io::Result<Report> {
+    let mut reader = reader.start()?;
+    let mut bar = DelayedBar::new("Checking the extract");
+    while reader.step() != ReadStep::End {
+        bar.update(reader.progress());
+        if pipe::was_interrupted() {
+            return Err(io::Error::other("The extract was interrupted"));
+        }
+    }
+    Ok(reader.report())
 }
 
 /// Creates a file in the folder of `path`, which only its owner can read, and which is deleted when it is dropped.

@@ -40,6 +40,15 @@ pub fn catch_interrupts() -> io::Result<()> {
     ctrlc::set_handler(handler).map_err(io::Error::other)
 }
 
+/// Like [`catch_interrupts`], for a program that has to clean up: no signal ends it.
+///
+/// # Errors
+/// If the signal handler cannot be installed.
+pub fn defer_interrupts() -> io::Result<()> {
+    let handler = || _ = INTERRUPTED_AT.set(Instant::now());
+    ctrlc::set_handler(handler).map_err(io::Error::other)
+}
+
 /// Whether the user has pressed Ctrl+C.
 pub fn was_interrupted() -> bool {
     INTERRUPTED_AT.get().is_some()

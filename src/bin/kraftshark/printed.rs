@@ -11,6 +11,9 @@ pub fn parse(text: &str) -> Option<Result<Vec<u8>, String>> {
     if let Some(literals) = python_literals(text) {
         return Some(parse_python(literals));
     }
+    if let Some(bytes) = parse_quoted(text) {
+        return Some(Ok(bytes));
+    }
     let content = list_content(text)?;
     if SHORTENED.iter().any(|end| content.contains(end)) {
         return Some(Err(
@@ -51,7 +54,7 @@ fn parse_python(literals: &str) -> Result<Vec<u8>, String> {
     let mut rest = literals.as_bytes();
     while !rest.is_empty() {
         rest = match rest {
-            [b'b', quote @ (b'\'' | b'"'), content @ ..] => read_python_literal(content, *quote, &mut bytes)?,
+            [b'b', quote @ (b'\'' | b'"'), content @ ..] => read_literal(content, *quote, &mut bytes)?,
             [b'#', ..] => &rest[rest.iter().position(|byte| *byte == b'\n').unwrap_or(rest.len())..],
             _ => return Err("there is other text after the literal of Python. Give only b'...'".to_owned()),
         };
@@ -60,8 +63,19 @@ fn parse_python(literals: &str) -> Result<Vec<u8>, String> {
     Ok(bytes)
 }
 
+/// Parses one string as Go prints it with `%q`.
+fn parse_quoted(text: &str) -> Option<Vec<u8>> {
+    let mut bytes = Vec::new();
+    let rest = read_literal(text.strip_prefix('"')?.as_bytes(), b'"', &mut bytes).ok()?;
+    if rest.is_empty() && bytes.contains(&0) {
+        Some(bytes)
+    } else {
+        None
+    }
+}
+
 /// Appends the bytes up to the closing quote, and returns the text after it.
-fn read_python_literal<'a>(mut text: &'a [u8], quote: u8, bytes: &mut Vec<u8>) -> Result<&'a [u8], String> {
+fn read_literal<'a>(mut text: &'a [u8], quote: u8, bytes: &mut Vec<u8>) -> Result<&'a [u8], String> {
     const COPY_AGAIN: &str = "Copy it again, or print data.hex()";
     let unknown_escape = || format!("the literal of Python has an escape that it never prints. {COPY_AGAIN}");
     loop {
@@ -74,6 +88,10 @@ fn read_python_literal<'a>(mut text: &'a [u8], quote: u8, bytes: &mut Vec<u8>) -
             [b'\\', b'n', rest @ ..] => (b'\n', rest),
             [b'\\', b'r', rest @ ..] => (b'\r', rest),
             [b'\\', b't', rest @ ..] => (b'\t', rest),
+            [b'\\', b'a', rest @ ..] => (0x07, rest),
+            [b'\\', b'b', rest @ ..] => (0x08, rest),
+            [b'\\', b'v', rest @ ..] => (0x0b, rest),
+            [b'\\', b'f', rest @ ..] => (0x0c, rest),
             [b'\\', escaped @ (b'\\' | b'\'' | b'"'), rest @ ..] => (*escaped, rest),
             [b'\\', ..] => return Err(unknown_escape()),
             [plain @ b' '..=b'~', rest @ ..] => (*plain, rest),
