@@ -129,6 +129,15 @@ impl BoundedOutput<'_> {
         Ok(())
     }
 
+    /// Appends zeros for a decoder to overwrite. `Vec::resize` writes them one by one unless it happens to be inlined.
+    fn make_room(&mut self, len: usize) {
+        static ZEROS: [u8; 8192] = [0; 8192];
+
+        for start in (0..len).step_by(ZEROS.len()) {
+            self.bytes.extend_from_slice(&ZEROS[..ZEROS.len().min(len - start)]);
+        }
+    }
+
     /// Appends as many bytes as fit.
     fn push(&mut self, bytes: &[u8]) -> Result<(), DecompressOutcome> {
         let len = bytes.len().min(self.remaining());
@@ -226,7 +235,7 @@ fn decompress_snappy_block(block: &[u8], at: usize, output: &mut BoundedOutput) 
     }
 
     let start = output.bytes.len();
-    output.bytes.resize(start + length, 0);
+    output.make_room(length);
     let result = snap::raw::Decoder::new().decompress(block, &mut output.bytes[start..]);
     if result.is_err() {
         output.bytes.truncate(start);
@@ -352,7 +361,7 @@ fn decompress_lz4_block(
         .min(output.remaining());
     let is_capped_by_limit = capacity == output.remaining() && capacity < header.max_block_size;
 
-    output.bytes.resize(start + capacity, 0);
+    output.make_room(capacity);
     let (earlier, target) = output.bytes.split_at_mut(start);
     let dictionary = if header.are_blocks_linked {
         &earlier[start.saturating_sub(WINDOW)..]
@@ -451,7 +460,7 @@ fn decompress_zstd_frame(input: &[u8], at: usize, output: &mut BoundedOutput) ->
     let capacity = max_frame_size.min(output.remaining());
 
     let start = output.bytes.len();
-    output.bytes.resize(start + capacity, 0);
+    output.make_room(capacity);
     let mut target = OutBuffer::around(&mut output.bytes[start..]);
     let result = read_zstd_frame(frame, &mut target);
     let end = start + target.pos();

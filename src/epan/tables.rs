@@ -302,6 +302,16 @@ extern "C" fn kraft_option_start(name: *const c_char, listener: u32, arguments: 
         })
 }
 
+/// Frees the arguments of the options, before the plugin is unloaded.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_options_free() {
+    catch_panic(|| {
+        if let Ok(mut narrowings) = NARROWINGS.lock() {
+            narrowings.clear();
+        }
+    });
+}
+
 fn start_option(listener: u32, arguments: &mut OptionArguments, plugin: &mut Plugin) -> Result<(), String> {
     if listener >= sys::KRAFT_RECORDS {
         let schema_folder = plugin.avro.as_ref().map(AvroDecoder::folder);

@@ -282,7 +282,7 @@ impl BaselineBuilder {
             let name = names.intern(NameKind::Keyword, name);
             self.add(broker, Behavior::Listener { name, protocol });
         }
-        for feature in registration.features {
+        for feature in registration.features.iter() {
             let behavior = Behavior::Feature {
                 name: feature.name,
                 min: feature.min,

@@ -57,7 +57,7 @@ pub(crate) enum RequestInfo {
     #[default]
     Other,
     /// A BrokerRegistration request.
-    Registration(Box<Registration>),
+    Registration(Registration),
     /// A BrokerHeartbeat request.
     Heartbeat(HeartbeatRequest),
     /// A request to the quorum.

@@ -1,5 +1,7 @@
 //! Reads BrokerRegistration and BrokerHeartbeat messages (KIP-631).
 
+use std::rc::Rc;
+
 use smallvec::SmallVec;
 
 use crate::bytes::tape::{ByteRange, StructView};
@@ -18,7 +20,7 @@ const MAX_FEATURES: usize = 64;
 const MAX_HOST_LENGTH: usize = 64;
 
 /// The ids of a broker's log directories. Up to four need no allocation.
-pub(crate) type Directories = SmallVec<[[u8; 16]; 4]>;
+pub(crate) type Directories = SmallVec<[[u8; 16]; 2]>;
 
 /// The addresses that identify the sender of a registration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,7 +112,7 @@ pub(crate) struct Registration {
     /// The log directories.
     pub(crate) directories: Directories,
     /// The supported features, up to [`MAX_FEATURES`]. Those of Kafka need no allocation.
-    pub(crate) features: SmallVec<[SupportedFeature; 8]>,
+    pub(crate) features: Rc<[SupportedFeature]>,
     /// The first security protocol of a listener that does not exist.
     pub(crate) unknown_protocol: Option<i64>,
     /// Whether the broker is migrating from ZooKeeper (KIP-866).
@@ -150,7 +152,10 @@ impl Registration {
         let incarnation = view.uuid(INCARNATION_ID)?;
         let listener = first_listener(view, &LISTENERS, names).unwrap_or(Endpoint::UNKNOWN);
         let directories = view.values(LOG_DIRS).take(MAX_DIRECTORIES);
-        let features = view.structs(FEATURES).take(MAX_FEATURES);
+        let listed = view.structs(FEATURES).take(MAX_FEATURES);
+        let features: SmallVec<[_; 8]> = listed
+            .filter_map(|feature| SupportedFeature::read(&feature, names))
+            .collect();
 
         Some(Registration {
             cluster,
@@ -162,9 +167,7 @@ impl Registration {
             },
             has_rack: view.text(RACK).is_some_and(|rack| !rack.is_empty()),
             directories: directories.filter_map(|directory| directory.uuid()).collect(),
-            features: features
-                .filter_map(|feature| SupportedFeature::read(&feature, names))
-                .collect(),
+            features: features[..].into(),
             unknown_protocol: unknown_security_protocols(view).next().map(|(id, _)| id),
             is_migrating: view.boolean(IS_MIGRATING) == Some(true),
             is_complete,

@@ -65,7 +65,7 @@ fn apply_content(facts: &Facts, state: &mut State) -> RequestInfo {
     match facts.content {
         MessageContent::Registration(registration) => {
             update_broker::on_registration_request(facts, Some(registration), state);
-            return RequestInfo::Registration(Box::new(registration.clone()));
+            return RequestInfo::Registration(registration.clone());
         }
         MessageContent::Heartbeat(request) => {
             update_broker::on_heartbeat_request(facts, request, state);

@@ -207,6 +207,7 @@ gboolean kraft_is_avro_referenced(void);
 void kraft_add_tls_ports(guint16 low, guint16 high);
 void kraft_add_builtin_port(guint16 port);
 void kraft_file_closed(void);
+void kraft_options_free(void);
 gboolean kraft_collect_pdu_stats(const kraft_pdu *pdu, kraft_pdu_stats *stats);
 void kraft_tree_init(stats_tree *tree);
 tap_packet_status kraft_tree_packet(stats_tree *tree, packet_info *pinfo, epan_dissect_t *edt, const void *stats,

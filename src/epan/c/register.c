@@ -58,5 +58,6 @@ kraft_register_plugin(void)
     static const proto_plugin plugin = { kraft_register_protocol, kraft_register_handoff };
 
     register_cleanup_routine(kraft_file_closed);
+    register_shutdown_routine(kraft_options_free);
     proto_register_plugin(&plugin);
 }
