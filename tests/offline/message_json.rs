@@ -62,7 +62,8 @@ fn assert_contains(json: &Json, field: &DecodedField, context: &str) {
 fn the_lines_are_the_messages_of_the_library() {
     let mut captures = sample(captures(), 0);
     captures.retain(|capture| capture.parent().is_some_and(|folder| folder.ends_with("ok")));
-    in_parallel(&captures, |capture| {
+    let compared = in_parallel(&captures, |capture| {
+        let mut bodies = 0;
         let messages = Reader::new().file(capture).allow_incomplete().messages();
         let messages: Vec<_> = messages.expect("it is a capture").collect();
         let lines = lines_of(capture, &[]);
@@ -73,9 +74,12 @@ fn the_lines_are_the_messages_of_the_library() {
             assert_eq!(line["source"], message.source().to_string(), "{context}");
             if line["body"].is_object() && line["faults"] == json!([]) {
                 assert_contains(&line["body"], message.body(), &context);
+                bodies += 1;
             }
         }
+        bodies
     });
+    assert!(compared.iter().sum::<u32>() > 1000, "{compared:?}");
 }
 
 #[test]

@@ -639,12 +639,13 @@ fn topics_and_clients_count_produced_and_consumed_records() {
         &topics,
         &[
             "Produced/s",
+            "Bytes produced/s",
             "Consumed/s",
             "End-to-end latency",
             "Max end-to-end latency",
         ],
     );
-    assert_eq!(throughput, ["2 |  | 2.25 | 2.25"]);
+    assert_eq!(throughput, ["2 | 77 |  | 2.25 | 2.25"]);
     let clients = rows(&scenario, "clients", |_| true);
     let expected = ["shop | ::1 | 2 | ", "worker-2 | ::2 | 1 | 1"];
     assert_eq!(cells(&clients, &["Client", "Address", "Requests", "Errors"]), expected);
