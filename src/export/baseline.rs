@@ -126,7 +126,7 @@ enum Behavior {
         topic: Name,
         key: Name,
     },
-    /// `None` for a fetch, whatever its topics are.
+    /// The client consumes a topic. Each fetch also adds `None`, which only gets a line if no topic was captured.
     Consumes(Option<Name>),
     ReadCommitted(bool),
     Group(Name),
@@ -160,7 +160,7 @@ impl SentRequest<'_> {
     }
 }
 
-/// Collects a [`Baseline`] from the requests in a capture.
+/// Collects a [`Baseline`] from the requests in a capture, and from the topics in its fetch responses.
 #[derive(Debug, Default)]
 pub(crate) struct BaselineBuilder {
     behaviors: HashSet<(Program, Behavior)>,
@@ -476,7 +476,8 @@ fn authentication_of(connection: &Connection) -> Behavior {
 }
 
 /// Leaves out what depends on timing. A client falls back to an older version until it has learned a topic id or a
-/// feature, and it may leave a small batch uncompressed. What one connection does not show, another one may.
+/// feature, and it may leave a small batch uncompressed. Authentication and topics are only `(not captured)` if no
+/// connection of the client shows them.
 fn stable_behaviors(behaviors: &[Behavior]) -> impl Iterator<Item = Behavior> {
     let mut highest_versions = BTreeMap::new();
     for behavior in behaviors {

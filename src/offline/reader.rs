@@ -394,7 +394,7 @@ impl IncrementalReader<'_> {
     /// topics. It can be called again with other names.
     ///
     /// # Errors
-    /// [`io::ErrorKind::InvalidInput`] if a name matches nothing. The message suggests similar ones.
+    /// [`io::ErrorKind::InvalidInput`] if a name matches nothing, or if the lists have nothing in common.
     pub fn narrowed_report(&mut self, narrowing: &Narrowing) -> io::Result<Report> {
         self.pipeline.processor.finish();
         let scope = Scope::new(narrowing, &self.pipeline.processor.sink.analysis.state)?;

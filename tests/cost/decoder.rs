@@ -30,7 +30,7 @@ fn decoding_into_a_used_tape_allocates_nothing() {
 }
 
 #[test]
-fn an_exchange_allocates_only_for_growth_and_for_the_pending_registration() {
+fn an_exchange_allocates_only_for_growth_and_for_the_features_of_its_registration() {
     let mut load = RegistrationLoad::new(10, &registration::request(), &registration::response());
     load.shares_directories = false;
     load.rejected_of_ten = 0;

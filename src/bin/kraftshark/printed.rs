@@ -5,7 +5,8 @@
 /// The ends of a list that Node has shortened: `... 12 more bytes`.
 const SHORTENED: [&str; 2] = [" more byte", " more item"];
 
-/// Returns the bytes in a literal of Python, a `Buffer` of Node, or a list of numbers. Returns `None` for other text.
+/// Returns the bytes in a literal of Python, a quoted string of Go, a `Buffer` of Node, or a list of numbers. Returns
+/// `None` for other text.
 pub fn parse(text: &str) -> Option<Result<Vec<u8>, String>> {
     let text = text.trim();
     if let Some(literals) = python_literals(text) {
