@@ -26,6 +26,8 @@ const UNASSIGNED_PORT: u16 = 39_093;
 const BROKER_PORT: u16 = 9092;
 /// An ephemeral port for which the EtherNet/IP dissector is registered.
 const ENIP: u16 = 44_818;
+/// An ephemeral port of the AMS dissector, which is in a plugin that Wireshark may load after ours.
+const AMS: u16 = 48_898;
 /// An ephemeral port for which no dissector is registered.
 const EPHEMERAL: u16 = 51_515;
 /// Disables the heuristic, so that only configured ports are decoded.
@@ -52,6 +54,7 @@ fn the_port_of_the_client_does_not_matter() {
         (CONTROLLER_PORT, BROKER_PORT),
         (UNASSIGNED_PORT, BROKER_PORT),
         (UNASSIGNED_PORT, ENIP),
+        (UNASSIGNED_PORT, AMS),
     ] {
         let remapped = with_ports_mapped(
             &mixed_capture(),

@@ -453,7 +453,7 @@ install_gate(gpointer port, gpointer owner, gpointer gates)
 }
 
 static void
-register_gates(void)
+register_ephemeral_gates(void)
 {
     GHashTable *gates = g_hash_table_new(g_direct_hash, g_direct_equal);
 
@@ -461,9 +461,6 @@ register_gates(void)
     dissector_table_foreach("tcp.port", record_port_owner, NULL);
     g_hash_table_foreach(port_owners, install_gate, gates);
     g_hash_table_destroy(gates);
-    dissector_add_uint("tcp.port", CONTROLLER_PORT,
-        kraft_create_gate(dissect_controller_port, kraft_handle, " by port"));
-    claim_broker_port();
 }
 
 void
@@ -477,9 +474,13 @@ kraft_register_dissectors(void)
     /* With a description of its own, Wireshark 4.4 would call the preference kraft.tls.port.kraft_tls. */
     kraft_tls_handle = register_dissector("kraft_tls", dissect_tls, proto_kraft);
     dissector_add_uint_range_with_preference("tcp.port", CONTROLLER_PORTS, kraft_handle);
-    dissector_add_uint_range_with_preference("tls.port", "9093", kraft_tls_handle);
+    dissector_add_uint_range_with_preference("tls.port", CONTROLLER_PORTS, kraft_tls_handle);
     heur_dissector_add("tcp", heuristic_tcp, "KRaft over TCP", "kraft_tcp", proto_kraft, HEURISTIC_ENABLE);
     heur_dissector_add("tls", heuristic_tls, "KRaft over TLS", "kraft_tls", proto_kraft, HEURISTIC_ENABLE);
     reclaimed_handle = create_dissector_handle(dissect_reclaimed, proto_kraft);
-    register_gates();
+    dissector_add_uint("tcp.port", CONTROLLER_PORT,
+        kraft_create_gate(dissect_controller_port, kraft_handle, " by port"));
+    claim_broker_port();
+    /* Other plugins, such as Wireshark's own for EtherCAT, may register their ports after this one. */
+    register_final_registration_routine(register_ephemeral_gates);
 }
