@@ -16,16 +16,16 @@ impl OptionArguments<'_> {
     /// Takes `,topic=NAME` and `,direction=DIRECTION`.
     ///
     /// # Errors
-    /// If a direction is neither `produce` nor `fetch`.
+    /// If the direction is neither `produce` nor `fetch`, or is given twice.
     pub(super) fn take_record_filter(&mut self) -> Result<RecordFilter, String> {
         let mut filter = RecordFilter::default();
         loop {
             if let Some(topic) = self.take(",topic=") {
                 filter.topics.push(topic);
             } else if let Some(direction) = self.take(",direction=") {
-                filter.direction = Some(match &*direction {
-                    "produce" => RecordDirection::Produce,
-                    "fetch" => RecordDirection::Fetch,
+                filter.direction = Some(match (filter.direction, &*direction) {
+                    (None, "produce") => RecordDirection::Produce,
+                    (None, "fetch") => RecordDirection::Fetch,
                     _ => return Err("Use [,topic=NAME]...[,direction=produce|fetch][,FILTER]".to_owned()),
                 });
             } else {
@@ -62,11 +62,12 @@ impl OptionArguments<'_> {
         Ok(apis)
     }
 
-    /// If the rest starts with `prefix`, takes it and the value up to the next comma. `%2C` in a value is a comma.
+    /// If the rest starts with `prefix`, takes it and the value up to the next comma. In a value, `%2C` is a comma and
+    /// `%25` a percent sign.
     fn take(&mut self, prefix: &str) -> Option<String> {
         let rest = self.rest.strip_prefix(prefix)?;
         let (value, rest) = rest.split_at(rest.find(',').unwrap_or(rest.len()));
         self.rest = rest;
-        Some(value.replace("%2C", ","))
+        Some(value.replace("%2C", ",").replace("%25", "%"))
     }
 }

@@ -47,7 +47,12 @@ fn filters_get_names_as_they_are() {
 #[test]
 fn a_mistyped_mask_prints_nothing() {
     let file = tshark().write("mistyped-mask.pcap", &capture("MARKER", 29));
-    for option in ["kraft,report mask", "kraft,report:mask", "kraft,json;mask"] {
+    for option in [
+        "kraft,report mask",
+        "kraft,report:mask",
+        "kraft,json;mask",
+        "kraft,clients:mask",
+    ] {
         let output = tshark().try_run(&["-q", "-r", &file, "-z", option]);
         assert!(!output.status.success() && output.stdout.is_empty(), "{output:?}");
     }

@@ -197,12 +197,12 @@ fn topic_and_direction_select_the_same_records_as_in_the_command() {
     let expected = tshark().run_command(&["records", "--topic=stock,prices", "--direction=produce", &file]);
     let option = "kraft,records,topic=stock,direction=produce,topic=prices,tcp";
     assert_eq!(tshark().run(&["-q", "-r", &file, "-z", option]), expected);
-    assert!(
-        !tshark()
-            .try_run(&["-q", "-r", &file, "-z", "kraft,records,direction=up"])
-            .status
-            .success()
-    );
+    for wrong in [
+        "kraft,records,direction=up",
+        "kraft,records,direction=produce,direction=fetch",
+    ] {
+        assert!(!tshark().try_run(&["-q", "-r", &file, "-z", wrong]).status.success());
+    }
 
     let (_, lines, messages) = run_records(&["--topic=other", &readable(WITH_SECRETS)]);
     assert!(lines.is_empty() && messages.contains("No record matches"), "{messages}");

@@ -181,9 +181,9 @@ fn tshark_narrows_a_report_like_the_command() {
         "{filtered}"
     );
 
-    let (stdout, stderr) = tshark().output(&["-qr", &file, "-z", "kraft,report,client=a%2Cb"]);
+    let (stdout, stderr) = tshark().output(&["-qr", &file, "-z", "kraft,report,client=a%2Cb%252C"]);
     assert!(
-        stdout.is_empty() && stderr.contains("-z kraft,report: The capture has no client a,b."),
+        stdout.is_empty() && stderr.contains("-z kraft,report: The capture has no client a,b%2C."),
         "{stderr}"
     );
 }

@@ -339,7 +339,7 @@ pub fn write_export(export: &TsharkExport, options: &[OsString], out: &mut impl 
 pub fn arguments_of(key: &str, values: &[String]) -> String {
     let arguments = values
         .iter()
-        .map(|value| format!(",{key}={}", value.replace(',', "%2C")));
+        .map(|value| format!(",{key}={}", value.replace('%', "%25").replace(',', "%2C")));
     arguments.collect()
 }
 

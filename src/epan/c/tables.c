@@ -20,7 +20,6 @@
 typedef struct {
     stat_tap_table_ui ui;
     stat_tap_table_item *columns;
-    const char **names;        /* of the columns, without padding */
     guint *widths;             /* of the columns, when printed */
     gboolean is_printed;       /* by tshark, which does not align columns itself */
     stat_tap_table **sections; /* NULL if it has had no row yet, so that empty ones are not shown */
@@ -62,7 +61,7 @@ set_width(table_state *state, guint column, guint width)
     g_free((gpointer)item->column_name);
     item->field_format = g_strdup_printf(item->align == TAP_ALIGN_RIGHT ? "%%%us" : "%%-%us", width);
     item->column_name = g_strdup_printf(item->align == TAP_ALIGN_RIGHT ? "%*s" : "%-*s", (int)width,
-        state->names[column]);
+        state->table->columns[column].name);
 }
 
 static void
@@ -86,19 +85,26 @@ expect_printed_option(void)
 
 /* tshark calls this before it creates a table. The GUI does not. */
 static void
-mark_table_printed(const char *argument, const char **filter _U_, char **error _U_)
+mark_table_printed(const char *argument, const char **filter, char **error)
 {
     for (guint i = 0; i < table_count; i++) {
         table_state *state = &tables[i];
+        const char *name = state->ui.cli_string;
 
-        if (state->is_printed || !g_str_has_prefix(argument, state->ui.cli_string))
+        if (!g_str_has_prefix(argument, name))
+            continue;
+        /* tshark would ignore the rest, so that ":mask" would print the real names. */
+        if (!*filter && strcmp(argument, name) != 0)
+            *error = g_strdup_printf("-z %s: \"%s\" is not understood. A table takes only a display filter, after a comma.",
+                name, argument + strlen(name));
+        if (state->is_printed)
             continue;
         state->is_printed = TRUE;
         expect_printed_option();
         /* Frames that a read filter drops before the first Kafka message count for the frame numbers, too. */
         kraft_enable_postdissector();
         for (guint column = 0; column + 1 < state->table->column_count; column++)
-            set_width(state, column, (guint)strlen(state->names[column]));
+            set_width(state, column, (guint)strlen(state->table->columns[column].name));
     }
 }
 
@@ -323,12 +329,10 @@ describe_columns(table_state *state)
     guint count = state->table->column_count;
 
     state->columns = g_new0(stat_tap_table_item, count);
-    state->names = g_new0(const char *, count);
     state->widths = g_new0(guint, count);
     for (guint column = 0; column < count; column++) {
         const kraft_column *description = &state->table->columns[column];
 
-        state->names[column] = description->name;
         state->columns[column].type = TABLE_ITEM_STRING;
         state->columns[column].align = description->is_right_aligned ? TAP_ALIGN_RIGHT : TAP_ALIGN_LEFT;
         state->columns[column].column_name = g_strdup(description->name);
