@@ -8,14 +8,15 @@ use kafka_protocol::messages::fetch_snapshot_request::{self, SnapshotId};
 use kafka_protocol::messages::fetch_snapshot_response::{PartitionSnapshot, TopicSnapshot};
 use kafka_protocol::messages::{
     AddRaftVoterRequest, AddRaftVoterResponse, BrokerId, ControllerRegistrationRequest, ControllerRegistrationResponse,
-    FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse, RemoveRaftVoterRequest,
-    RemoveRaftVoterResponse, TopicName, UpdateRaftVoterRequest, UpdateRaftVoterResponse, VoteRequest, VoteResponse,
-    vote_request, vote_response,
+    DescribeQuorumRequest, DescribeQuorumResponse, FetchRequest, FetchResponse, FetchSnapshotRequest,
+    FetchSnapshotResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse, TopicName, UpdateRaftVoterRequest,
+    UpdateRaftVoterResponse, VoteRequest, VoteResponse, describe_quorum_response, vote_request, vote_response,
 };
 use kafka_protocol::protocol::StrBytes;
 
 use super::messages::CLUSTER;
 use super::pair::Pair;
+use crate::report::tables::timeline;
 use crate::support::batches::{METADATA_TOPIC, leader_change_batch};
 use crate::support::scenario::{Address, ConnectionHandle, HOST_1, HOST_2, Scenario};
 
@@ -826,6 +827,26 @@ fn voters_may_have_a_leader_that_was_not_captured() {
         ],
         [0, 1]
     );
+}
+
+#[test]
+fn a_describe_quorum_error_names_no_leader() {
+    const NOT_LEADER_OR_FOLLOWER: i16 = 6;
+    let describe = |partition: describe_quorum_response::PartitionData| {
+        let mut scenario = Scenario::new();
+        let connection = scenario.connect(HOST_1);
+        let topic = describe_quorum_response::TopicData::default()
+            .with_topic_name(topic())
+            .with_partitions(vec![partition]);
+        scenario.request(connection, 1, &DescribeQuorumRequest::default());
+        scenario.respond(connection, &DescribeQuorumResponse::default().with_topics(vec![topic]));
+        timeline(&scenario).join("\n")
+    };
+    let partition = describe_quorum_response::PartitionData::default();
+    let success = describe(partition.clone().with_leader_epoch(3));
+    assert!(success.contains("Node 0 is the quorum leader in epoch 3"), "{success}");
+    let error = describe(partition.with_error_code(NOT_LEADER_OR_FOLLOWER));
+    assert!(!error.contains("Node 0"), "{error}");
 }
 
 #[test]

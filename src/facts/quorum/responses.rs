@@ -157,14 +157,19 @@ impl LogResponseFields {
         };
 
         let content = (self.read_content)(&partition)?;
+        let error = find_error(view, self.error).or_else(|| find_error(&partition, self.partition_error));
+        // Other errors name the leader. This one leaves all fields at 0 (`DescribeQuorumResponse.singletonErrorResponse`).
+        if error.is_some() && matches!(content, QuorumContent::DescribeResponse { .. }) {
+            return Some(new_response(QuorumContent::Rejected, None, error));
+        }
         let leader = match self.leader_struct {
             Some(ord) => partition
                 .nested_struct(ord)
                 .and_then(|leader| self.leader.read(&leader)),
             None => self.leader.read(&partition),
         };
-        let error = find_error(view, self.error).or_else(|| partition.find(self.partition_error));
-        Some(new_response(content, leader, error))
+        let error_or_success = error.or_else(|| partition.find(self.partition_error));
+        Some(new_response(content, leader, error_or_success))
     }
 
     /// The error of a response that lacks the partition of the metadata log, if it is an error of the quorum.

@@ -519,7 +519,10 @@ impl QuorumUpdater<'_> {
         let replicas = quorum::replicas(&facts.message);
         let voters = replicas.iter().filter(|replica| replica.is_voter).map(|voter| voter.id);
         self.record_high_watermark(high_watermark);
-        self.quorum().set_voters(voters, facts.id);
+        // A part of the voters must not pass for all of them.
+        if facts.is_complete {
+            self.quorum().set_voters(voters, facts.id);
+        }
 
         for replica in replicas {
             let node = self.node(replica.id);
