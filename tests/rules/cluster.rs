@@ -11,7 +11,10 @@ use super::pair::Pair;
 use super::quorum::{
     begin_epoch_request, log_fetch_request, log_fetch_response, reveal_leader, vote_request, vote_response,
 };
-use crate::support::batches::{METADATA_TOPIC, batch, feature_level, metadata_record, record};
+use crate::report::tables::first_cell;
+use crate::support::batches::{
+    METADATA_TOPIC, batch, feature_level, fence, metadata_record, record, register, unfence,
+};
 use crate::support::scenario::{CONTROLLER_2, ConnectionHandle, HOST_1, HOST_2, Scenario};
 
 /// The test cases of this file, grouped by subject.
@@ -191,6 +194,27 @@ fn log_migration_state(scenario: &mut Scenario, state: u8) {
     scenario.pause(30_000);
     let connection = scenario.connect(HOST_1);
     scenario.request(connection, 1, &heartbeat(1, 7));
+}
+
+#[test]
+fn a_broker_in_the_metadata_log_is_gone_when_its_controlled_shutdown_ends() {
+    // BrokerRegistrationChangeRecord v1 with the tagged field InControlledShutdown: its tag, its size and its value.
+    let shut_down = metadata_record(17, 1, &[&2_i32.to_be_bytes(), &40_i64.to_be_bytes(), &[1], &[1, 1, 1]]);
+    let steps = [
+        (register(2, [7; 16], 40), "fenced"),
+        (unfence(2, 40), "running"),
+        (shut_down, "shutting down"),
+        (fence(2, 40), "gone"),
+    ];
+
+    let mut scenario = Scenario::new();
+    let connection = scenario.connect(HOST_1);
+    for (offset, (value, state)) in (40..).zip(steps) {
+        let records = batch(offset, 0, &[record(0, &value)]);
+        scenario.request(connection, 12, &log_fetch_request(9, offset));
+        scenario.respond(connection, &log_fetch_response(0, (1, 7), offset, records));
+        assert_eq!(first_cell(&scenario, "brokers", "State"), state);
+    }
 }
 
 /// A node whose log ends at offset 40 is elected after the log was committed up to `end`.

@@ -40,7 +40,8 @@ pub struct BrokerRecord {
 impl BrokerRecord {
     /// The status that the records add up to.
     pub(crate) fn status(&self) -> BrokerStatus {
-        if self.unregistered {
+        // The controller fences a broker as the last step of its controlled shutdown.
+        if self.unregistered || (self.shutting_down && self.fenced) {
             BrokerStatus::Gone
         } else if self.shutting_down {
             BrokerStatus::ShuttingDown
