@@ -103,11 +103,12 @@ pub(crate) fn brokers<'a>(view: &StructView<'a>) -> impl Iterator<Item = BrokerA
     view.structs(BROKERS).filter_map(|broker| FIELDS.read(&broker))
 }
 
-/// Whether any broker in a Metadata response has a rack.
-pub(crate) fn has_racks(view: &StructView) -> bool {
+/// Whether any broker in a Metadata response has a rack. Returns `None` without a broker, and in v0, which has no racks.
+pub(crate) fn has_racks(view: &StructView) -> Option<bool> {
     const BROKERS: u16 = METADATA_RESPONSE.ord("Brokers");
     const RACK: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Rack");
-    view.structs(BROKERS).any(|broker| broker.text(RACK).is_some())
+    let racks = view.structs(BROKERS).filter_map(|broker| broker.find(RACK));
+    racks.map(|rack| rack.text().is_some()).max()
 }
 
 /// The first coordinator in a FindCoordinator response, or `None` if the response has no valid address.

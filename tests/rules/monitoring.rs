@@ -4,6 +4,7 @@ use kafka_protocol::messages::consumer_protocol_assignment::TopicPartition;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
+use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
@@ -21,6 +22,8 @@ const EARLIEST: i64 = -2;
 /// One round of requests of the exporter about group `billing` and partition `orders-0`.
 #[derive(Clone, Copy)]
 struct Scrape {
+    /// The rack of the broker in the Metadata response; `None` if that response comes from a broker outside the capture.
+    rack: Option<Option<&'static str>>,
     /// The members of the group. The first one has the partition, unless `is_assigned` is false.
     members: &'static [&'static str],
     is_assigned: bool,
@@ -35,6 +38,7 @@ impl Scrape {
     /// The group stays at offset 5, while the log grows with each round.
     const fn stuck(round: i64) -> Scrape {
         Scrape {
+            rack: Some(None),
             members: &["a"],
             is_assigned: true,
             committed: 5,
@@ -47,10 +51,18 @@ impl Scrape {
     fn run(self, scenario: &mut Scenario) {
         scenario.client_id = "exporter";
         let coordinator = scenario.connect(HOST_2);
+        self.describe_cluster(coordinator, scenario);
         self.describe_group(coordinator, scenario);
         self.fetch_offset(coordinator, scenario);
         let leader = scenario.connect_to(HOST_2, self.leader);
         self.list_offset(leader, scenario);
+    }
+
+    fn describe_cluster(self, connection: ConnectionHandle, scenario: &mut Scenario) {
+        let Some(rack) = self.rack else { return };
+        let broker = MetadataResponseBroker::default().with_rack(rack.map(Into::into));
+        scenario.request(connection, 12, &MetadataRequest::default());
+        scenario.respond(connection, &MetadataResponse::default().with_brokers(vec![broker]));
     }
 
     fn describe_group(self, connection: ConnectionHandle, scenario: &mut Scenario) {
@@ -148,6 +160,23 @@ fn a_group_that_was_never_seen_working_is_stuck_if_its_log_grows() {
         ["[offset_standstill]"]
     );
     assert_eq!(reported_rules(&with_heartbeats(2, Scrape::stuck)), NOTHING);
+}
+
+#[test]
+fn a_consumer_that_may_fetch_from_a_follower_is_not_called_stuck() {
+    for rack in [Some(Some("eu-1")), None] {
+        let scenario = with_heartbeats(5, |round| Scrape {
+            rack,
+            ..Scrape::stuck(round)
+        });
+        let report = report(&scenario);
+        assert!(report.problems.is_empty(), "{report}");
+        assert_eq!(
+            report.warnings[0].text.to_string(),
+            "Group billing has stayed at offset 5 of orders-0 for 60 s, while at least 55 records wait: worker is \
+             connected, but does not fetch them from the leader"
+        );
+    }
 }
 
 #[test]

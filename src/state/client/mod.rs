@@ -312,8 +312,8 @@ pub(crate) struct Clients {
     pub(crate) last_traffic_at: Option<Timestamp>,
     /// Whether any client has found a group coordinator.
     pub(crate) has_group_coordinator: bool,
-    /// Whether a broker has a rack in any Metadata response.
-    pub(crate) has_racks: bool,
+    /// Whether a broker has a rack in any Metadata response; `None` if no response has shown it.
+    pub(crate) has_racks: Option<bool>,
     /// The highest number of replicas that a partition has in any Metadata response.
     pub(crate) max_replicas: usize,
     /// Whether a Metadata response with an error has named a replica whose broker it does not list.

@@ -65,7 +65,7 @@ pub(crate) fn on_metadata_response(facts: &Facts, state: &mut State) {
             .advertised
             .record(broker.id, broker.host, broker.port, &state.names);
     }
-    state.clients.has_racks |= metadata::has_racks(&facts.message);
+    state.clients.has_racks = state.clients.has_racks.max(metadata::has_racks(&facts.message));
     count_bootstrap_attempt(facts, state);
     if facts.is_complete {
         record_cluster(facts, state);

@@ -333,6 +333,8 @@ pub(crate) struct Standstill {
     pub(crate) since: PduRef,
     /// The end of the log at that time.
     pub(crate) first_end: i64,
+    /// Whether the group has committed the same offset again in this period.
+    pub(crate) is_committed_again: bool,
 }
 
 impl CommittedOffset {
@@ -465,6 +467,9 @@ impl GroupProgress {
     pub(crate) fn record_commit(&mut self, commit: CommittedOffset, has_backlog: bool, log_end: LogEnd) -> bool {
         let response = commit.response;
         let previous = self.replace_committed(commit, log_end);
+        if let Some(standstill) = &mut self.standstill {
+            standstill.is_committed_again = true;
+        }
         if has_backlog && commit.by.is_some() {
             let earlier = self.stalled_commits.as_deref().copied();
             self.stalled_commits = Some(Box::new(Occurrences::after(earlier, response)));
@@ -521,6 +526,7 @@ impl GroupProgress {
             self.standstill = Some(Box::new(Standstill {
                 since: std::cmp::max_by_key(same.response, end.response, |response| response.pdu),
                 first_end: end.offset,
+                is_committed_again: false,
             }));
         }
         previous
