@@ -280,6 +280,44 @@ fn a_member_without_a_partition_is_a_warning() {
 }
 
 #[test]
+fn a_partition_in_another_cluster_is_not_unassigned() {
+    let rules = |clusters: [&'static str; 2], leader: Address| {
+        let mut scenario = Scenario::new();
+        for (client, broker, cluster) in [("ann", CONTROLLER, clusters[0]), ("bob", CONTROLLER_2, clusters[1])] {
+            scenario.client_id = client;
+            let connection = scenario.connect_to(HOST_2, broker);
+            let response = MetadataResponse::default().with_cluster_id(Some(cluster.into()));
+            scenario.request(connection, 9, &MetadataRequest::default());
+            scenario.respond(connection, &response);
+        }
+        let record = Produce {
+            timestamp_ms: scenario.time_ms(),
+            partition: 1,
+            ..Produce::default()
+        };
+        produce_to(&mut scenario, leader, record);
+        Consumer::join(&mut scenario, 1).repeat(6, 5, |consumer, _| consumer.fetch(1, Vec::new(), 1));
+        reported_rules(&scenario)
+    };
+    assert_eq!(rules(["east", "east"], CONTROLLER_2), ["partition_unassigned"]);
+    assert_eq!(rules(["east", "west"], CONTROLLER), ["partition_unassigned"]);
+    assert_eq!(rules(["east", "west"], CONTROLLER_2), NOTHING);
+}
+
+#[test]
+fn the_offsets_that_a_consumer_jumps_over_are_counted() {
+    let skipped = |next: i64| {
+        let mut scenario = Scenario::new();
+        Consumer::join(&mut scenario, 1)
+            .fetch(0, records(0..5), 12)
+            .fetch(next, records(next..12), 12);
+        (first_cell(&scenario, "consumers", "Skipped"), reported_rules(&scenario))
+    };
+    assert_eq!(skipped(9), ("4".to_owned(), vec!["[offsets_skipped]".to_owned()]));
+    assert_eq!(skipped(5), ("0".to_owned(), Vec::new()));
+}
+
+#[test]
 fn an_unassigned_partition_is_a_problem_if_records_are_produced_to_it() {
     for (partition, rules) in [(1, &["partition_unassigned"][..]), (0, &[])] {
         let mut scenario = Scenario::new();

@@ -75,6 +75,15 @@ impl Client {
         }
     }
 
+    /// The cluster id in the client's Metadata responses. Returns `None` if they have none, or several.
+    pub(crate) fn only_cluster(&self) -> Option<Name> {
+        if self.other_cluster.is_none() {
+            self.cluster
+        } else {
+            None
+        }
+    }
+
     /// Records that the client has produced to `topic` on a broker of `cluster`. Only matters if it sees two clusters.
     pub(crate) fn record_produce(&mut self, topic: Name, cluster: Option<Name>) {
         let Some(other) = &mut self.other_cluster else { return };

@@ -49,7 +49,7 @@ pub(crate) struct LogEnds {
     /// The cluster id in the first Metadata response.
     cluster: Option<Name>,
     /// Whether another cluster has responded, too. It may have topics with the same names and other offsets.
-    is_ambiguous: bool,
+    pub(crate) is_ambiguous: bool,
 }
 
 impl LogEnds {

@@ -42,7 +42,9 @@ pub(crate) struct TopicSize {
     pub(crate) partitions: i32,
     /// The first response with that number.
     pub(crate) since: PduRef,
-    /// The number before that response.
+    /// The cluster id in that response.
+    pub(crate) cluster: Option<Name>,
+    /// The number before that response; `None` if there is none, or it is that of another cluster.
     pub(crate) before: Option<i32>,
 }
 
