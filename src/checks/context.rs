@@ -126,9 +126,14 @@ impl<'a> Context<'a> {
         match self.request_info {
             RequestInfo::Lookup(of) => Some(*of),
             asked if asked.group_request().is_some() => Some(asked.group_request()?.group),
-            _ if self.kind.id == INIT_PRODUCER_ID_RESPONSE.id => self.known_client()?.transactional_id,
+            _ if self.kind.id == INIT_PRODUCER_ID_RESPONSE.id => self.transactional_id(),
             _ => None,
         }
+    }
+
+    /// The transactional id in the request of a response. Producers with different ids may share a client id.
+    pub(crate) fn transactional_id(&self) -> Option<Name> {
+        self.state.request_ids.transactional_id(self.request)
     }
 
     /// The state of the client.

@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 use crate::bytes::tape::{FoundValue, StructView};
 use crate::schema::messages::{
     CREATE_TOPICS_RESPONSE, DELETE_TOPICS_RESPONSE, DESCRIBE_TOPIC_PARTITIONS_RESPONSE, FIND_COORDINATOR_REQUEST,
-    FIND_COORDINATOR_RESPONSE, INIT_PRODUCER_ID_REQUEST, METADATA_REQUEST, METADATA_RESPONSE, OFFSET_FETCH_REQUEST,
+    FIND_COORDINATOR_RESPONSE, METADATA_REQUEST, METADATA_RESPONSE, OFFSET_FETCH_REQUEST,
 };
 use crate::util::name::{Endpoint, Name, NameKind, NameTable};
 
@@ -146,12 +146,11 @@ pub(crate) fn first_address<'a>(message: u16, view: &StructView<'a>) -> Option<B
 ///
 /// Returns `None` if the request names none, or if it names several topics or several groups.
 pub(crate) fn lookup_key(message: u16, view: &StructView, names: &NameTable) -> Option<Name> {
-    const TRANSACTIONAL_ID: u16 = INIT_PRODUCER_ID_REQUEST.ord("TransactionalId");
     let (kind, key) = match message {
         id if id == METADATA_REQUEST.id => (NameKind::Topic, only_topic(view)?),
         id if id == FIND_COORDINATOR_REQUEST.id => coordinator_key(view)?,
         id if id == OFFSET_FETCH_REQUEST.id => (NameKind::Group, only_group(view)?),
-        _ => (NameKind::Id, view.text(TRANSACTIONAL_ID)?),
+        _ => return None,
     };
     if key.is_empty() {
         return None;

@@ -18,11 +18,10 @@ use crate::state::group::update_group;
 use crate::state::partition::update_progress;
 
 /// The requests with which a client looks up a topic, a group or a transactional id.
-const LOOKUP_REQUESTS: [u16; 4] = [
+const LOOKUP_REQUESTS: [u16; 3] = [
     METADATA_REQUEST.id,
     OFFSET_FETCH_REQUEST.id,
     FIND_COORDINATOR_REQUEST.id,
-    INIT_PRODUCER_ID_REQUEST.id,
 ];
 
 /// Applies a message to the state. For a request, returns the data to keep until its response.

@@ -1,6 +1,7 @@
 //! Test cases for the rules about clients of brokers.
 
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
+use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -14,7 +15,8 @@ use kafka_protocol::messages::{
     TransactionalId,
 };
 use kafka_protocol::messages::{
-    FetchRequest, HeartbeatRequest, ListOffsetsRequest, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
+    DeleteGroupsRequest, DeleteGroupsResponse, FetchRequest, HeartbeatRequest, ListOffsetsRequest,
+    ShareAcknowledgeRequest, ShareAcknowledgeResponse,
 };
 
 use super::connections::connect_to_kafka_4;
@@ -22,6 +24,7 @@ use super::pair::Pair;
 use crate::report::tables::{problem_rules, timeline};
 use crate::support::batches::fetch_response;
 use crate::support::batches::{batch, record};
+use crate::support::consumer::billing;
 use crate::support::scenario::{ConnectionHandle, HOST_1, Scenario};
 
 /// The test cases of this file, grouped by subject.
@@ -68,6 +71,14 @@ const AUTHORIZATION: &[Pair] = &[
         field: "ErrorCode",
         evidence_frame: None,
         text: "Client shop is not authorized for WRITE on transactional.id pay-1. Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it",
+    },
+    Pair {
+        rule: "access_denied",
+        triggers: |scenario| delete_group(scenario, 30),
+        does_not_trigger: |scenario| delete_group(scenario, 68),
+        field: "Results[0].ErrorCode",
+        evidence_frame: None,
+        text: "Client shop is not authorized for DELETE on group billing. Check the ACLs of this resource (kafka-acls.sh --list): one must allow this, and none deny it",
     },
     Pair {
         rule: "sasl_not_used",
@@ -175,6 +186,15 @@ const DISCOVERY: &[Pair] = &[
 const RECORDS: &[Pair] = &[
     Pair {
         rule: "records_rejected",
+        triggers: |scenario| produce_beside_larger_batch(scenario, 10),
+        does_not_trigger: |scenario| produce_beside_larger_batch(scenario, 7),
+        field: "Responses[0].PartitionResponses[0].ErrorCode",
+        evidence_frame: Some(3),
+        text: "A batch from shop is too large for topic orders. Raise max.message.bytes of the topic, or send smaller \
+               batches (batch.size, compression.type)",
+    },
+    Pair {
+        rule: "records_rejected",
         triggers: |scenario| produce(scenario, 10, None),
         does_not_trigger: |scenario| produce(scenario, 7, None),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
@@ -248,9 +268,17 @@ const PRODUCERS: &[Pair] = &[
     Pair {
         rule: "producer_fenced",
         triggers: |scenario| produce_after_init_by(scenario, &["shop"], 47),
-        does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop-b"], 47),
+        does_not_trigger: |scenario| produce_after_init_by(scenario, &[], 47),
         field: "Responses[0].PartitionResponses[0].ErrorCode",
         evidence_frame: Some(4),
+        text: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise transaction.timeout.ms",
+    },
+    Pair {
+        rule: "producer_fenced",
+        triggers: |scenario| fence_after_init_of(scenario, &[Some("pay-1"), None, Some("mail-1")]),
+        does_not_trigger: |scenario| fence_after_init_of(scenario, &[Some("mail-1")]),
+        field: "Responses[0].PartitionResponses[0].ErrorCode",
+        evidence_frame: Some(8),
         text: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise transaction.timeout.ms",
     },
 ];
@@ -527,6 +555,19 @@ fn create_topic(scenario: &mut Scenario, error: i16) {
     scenario.respond(connection, &CreateTopicsResponse::default().with_topics(vec![topic]));
 }
 
+fn delete_group(scenario: &mut Scenario, error: i16) {
+    let connection = connect_client(scenario, "shop");
+    let result = DeletableGroupResult::default()
+        .with_group_id(billing())
+        .with_error_code(error);
+    scenario.request(
+        connection,
+        2,
+        &DeleteGroupsRequest::default().with_groups_names(vec![billing()]),
+    );
+    scenario.respond(connection, &DeleteGroupsResponse::default().with_results(vec![result]));
+}
+
 fn init_producer_id(scenario: &mut Scenario, client: &'static str, transaction: Option<&'static str>, error: i16) {
     let connection = connect_client(scenario, client);
     let transaction = transaction.map(|id| TransactionalId(id.into()));
@@ -538,25 +579,18 @@ fn init_producer_id(scenario: &mut Scenario, client: &'static str, transaction: 
     scenario.respond(connection, &InitProducerIdResponse::default().with_error_code(error));
 }
 
-/// Produces a batch of 20,000 bytes to partition `orders-0`, and responds with `error`.
-fn exchange_produce(
-    scenario: &mut Scenario,
-    connection: ConnectionHandle,
-    error: i16,
-    message: Option<&'static str>,
-    throttle_ms: i32,
-) {
-    // The batch has 20,000 bytes.
+/// A request with a batch of 20,000 bytes for partition `orders-0`.
+fn produce_request() -> ProduceRequest {
     let records = batch(0, 0, &[record(0, &[0; 19_928])]);
     let batch = PartitionProduceData::default().with_records(Some(records.into()));
     let topic = TopicProduceData::default()
         .with_name(orders())
         .with_partition_data(vec![batch]);
-    scenario.request(
-        connection,
-        9,
-        &ProduceRequest::default().with_acks(1).with_topic_data(vec![topic]),
-    );
+    ProduceRequest::default().with_acks(1).with_topic_data(vec![topic])
+}
+
+/// A response with `error` for partition `orders-0`, and `message` for its first record.
+fn produce_response(error: i16, message: Option<&'static str>) -> ProduceResponse {
     let partition = PartitionProduceResponse::default().with_error_code(error);
     let record_error =
         message.map(|text| BatchIndexAndErrorMessage::default().with_batch_index_error_message(Some(text.into())));
@@ -565,12 +599,38 @@ fn exchange_produce(
     let topic = TopicProduceResponse::default()
         .with_name(orders())
         .with_partition_responses(vec![partition]);
-    scenario.respond(
-        connection,
-        &ProduceResponse::default()
-            .with_responses(vec![topic])
-            .with_throttle_time_ms(throttle_ms),
-    );
+    ProduceResponse::default().with_responses(vec![topic])
+}
+
+fn exchange_produce(
+    scenario: &mut Scenario,
+    connection: ConnectionHandle,
+    error: i16,
+    message: Option<&'static str>,
+    throttle_ms: i32,
+) {
+    let response = produce_response(error, message).with_throttle_time_ms(throttle_ms);
+    scenario.request(connection, 9, &produce_request());
+    scenario.respond(connection, &response);
+}
+
+/// Produces with the transactional id `pay-1`, and responds with `error`.
+fn produce_in_transaction(scenario: &mut Scenario, connection: ConnectionHandle, error: i16) {
+    let request = produce_request().with_transactional_id(Some(TransactionalId("pay-1".into())));
+    scenario.request(connection, 9, &request);
+    scenario.respond(connection, &produce_response(error, None));
+}
+
+/// Produces a small batch to `orders`, which gets `error`, in the same request as a large batch for another topic.
+fn produce_beside_larger_batch(scenario: &mut Scenario, error: i16) {
+    let connection = connect_client(scenario, "shop");
+    let mut request = produce_request();
+    let mut small = request.topic_data[0].clone();
+    small.partition_data[0].records = Some(batch(0, 0, &[record(0, b"text")]).into());
+    request.topic_data[0].name = TopicName("images".into());
+    request.topic_data.push(small);
+    scenario.request(connection, 9, &request);
+    scenario.respond(connection, &produce_response(error, None));
 }
 
 fn produce(scenario: &mut Scenario, error: i16, message: Option<&'static str>) {
@@ -587,9 +647,9 @@ fn produce_throttled(scenario: &mut Scenario, throttle_ms: i32) {
 fn produce_around_second_init(scenario: &mut Scenario, error: i16) {
     init_producer_id(scenario, "shop", Some("pay-1"), 0);
     let connection = connect_client(scenario, "shop");
-    exchange_produce(scenario, connection, 0, None, 0);
+    produce_in_transaction(scenario, connection, 0);
     init_producer_id(scenario, "shop", Some("pay-1"), 0);
-    exchange_produce(scenario, connection, error, None, 0);
+    produce_in_transaction(scenario, connection, error);
 }
 
 /// Each of `clients` initializes the same transactional id in turn. Then `shop` produces and gets `error`.
@@ -598,5 +658,15 @@ fn produce_after_init_by(scenario: &mut Scenario, clients: &[&'static str], erro
         init_producer_id(scenario, client, Some("pay-1"), 0);
     }
     let connection = connect_client(scenario, "shop");
-    exchange_produce(scenario, connection, error, None, 0);
+    produce_in_transaction(scenario, connection, error);
+}
+
+/// Producers with the client id `shop` initialize these transactional ids. Then that of `pay-1` is fenced.
+fn fence_after_init_of(scenario: &mut Scenario, ids: &[Option<&'static str>]) {
+    let connection = connect_client(scenario, "shop");
+    produce_in_transaction(scenario, connection, 0);
+    for id in ids {
+        init_producer_id(scenario, "shop", *id, 0);
+    }
+    produce_in_transaction(scenario, connection, 47);
 }

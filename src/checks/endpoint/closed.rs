@@ -383,10 +383,12 @@ fn unfinished_request_size(context: &EventContext) -> Option<u32> {
 /// The size in bytes of the request at which a broker closes a connection, if it may be too large.
 fn rejected_size(context: &EventContext) -> Option<u32> {
     refused(context)?;
-    match context.pending_request() {
-        Some(_) => Some(request_of_client(context)?.fact.info.produce()?.largest_batch?.bytes),
-        None => unfinished_request_size(context),
+    if context.pending_request().is_none() {
+        return unfinished_request_size(context);
     }
+    let request = request_of_client(context)?;
+    let is_large = request.fact.info.produce()?.largest_batch.is_some();
+    if is_large { Some(request.length) } else { None }
 }
 
 fn too_large(context: &EventContext, bytes: u32, out: &mut Recorder) -> Option<FindingId> {

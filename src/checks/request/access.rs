@@ -23,13 +23,14 @@ const CLUSTER: i64 = code("CLUSTER_AUTHORIZATION_FAILED");
 const TRANSACTION: i64 = code("TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
 
 /// The right on a topic that a request needs, if it is not DESCRIBE.
-const RIGHTS: [(i16, &str); 14] = [
+const TOPIC_RIGHTS: &[(i16, &str)] = &[
     (PRODUCE_REQUEST.key, "WRITE"),
     (ADD_PARTITIONS_TO_TXN_REQUEST.key, "WRITE"),
     (FETCH_REQUEST.key, "READ"),
     (SHARE_FETCH_REQUEST.key, "READ"),
     (OFFSET_COMMIT_REQUEST.key, "READ"),
     (TXN_OFFSET_COMMIT_REQUEST.key, "READ"),
+    (OFFSET_DELETE_REQUEST.key, "READ"),
     (CREATE_TOPICS_REQUEST.key, "CREATE"),
     (CREATE_PARTITIONS_REQUEST.key, "ALTER"),
     (DELETE_TOPICS_REQUEST.key, "DELETE"),
@@ -37,6 +38,21 @@ const RIGHTS: [(i16, &str); 14] = [
     (SHARE_ACKNOWLEDGE_REQUEST.key, "READ"),
     (DESCRIBE_CONFIGS_REQUEST.key, "DESCRIBE_CONFIGS"),
     (ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
+    (INCREMENTAL_ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
+];
+
+/// The right on a group that a request needs, if it is not READ (`KafkaApis`). DESCRIBE would do for FindCoordinator and
+/// OffsetFetch, but READ implies it, and a consumer needs READ next.
+const GROUP_RIGHTS: &[(i16, &str)] = &[
+    (DESCRIBE_GROUPS_REQUEST.key, "DESCRIBE"),
+    (CONSUMER_GROUP_DESCRIBE_REQUEST.key, "DESCRIBE"),
+    (SHARE_GROUP_DESCRIBE_REQUEST.key, "DESCRIBE"),
+    (STREAMS_GROUP_DESCRIBE_REQUEST.key, "DESCRIBE"),
+    (DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST.key, "DESCRIBE"),
+    (DELETE_GROUPS_REQUEST.key, "DELETE"),
+    (OFFSET_DELETE_REQUEST.key, "DELETE"),
+    (DELETE_SHARE_GROUP_OFFSETS_REQUEST.key, "DELETE"),
+    (DESCRIBE_CONFIGS_REQUEST.key, "DESCRIBE_CONFIGS"),
     (INCREMENTAL_ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
 ];
 
@@ -70,11 +86,17 @@ pub(super) fn denied(context: &Context, error: &ResponseError) -> Option<Finding
 fn implied(context: &Context, rejection: &ResponseError) -> Option<Name> {
     let client = context.known_client();
     match rejection.code {
-        GROUP if rejection.group.is_none() => context.group_or_transaction().or_else(|| client?.coordinator_group),
-        TRANSACTION => client?.transactional_id,
+        GROUP => context.group_or_transaction().or_else(|| client?.coordinator_group),
+        TRANSACTION => context.transactional_id(),
         CLUSTER if context.kind.key == INIT_PRODUCER_ID_REQUEST.key => client?.topic,
         _ => None,
     }
+}
+
+/// The right that a table has for an API key.
+fn right_for(key: i16, rights: &[(i16, &'static str)]) -> Option<&'static str> {
+    let (_, right) = rights.iter().find(|(api, _)| *api == key)?;
+    Some(right)
 }
 
 /// The right that is missing, and what to do.
@@ -92,16 +114,14 @@ fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static 
             "Allow ClusterAction on the cluster to the principal of the brokers, or add that to super.users",
         ),
         TOPIC => {
-            let right = RIGHTS
-                .iter()
-                .find(|(of, _)| *of == key)
-                .map_or("DESCRIBE", |(_, right)| right);
+            let right = right_for(key, TOPIC_RIGHTS).unwrap_or("DESCRIBE");
             let resource = || Some(context.name(NameKind::Topic, rejection.resource.and(rejection.name)?));
             (lacks(right, "topic", rejection.topic.or_else(resource)), ADD)
         }
         GROUP => {
             let group = rejection.group.map(|group| context.name(NameKind::Group, group));
-            (lacks("READ", "group", group.or(implied)), ADD)
+            let right = right_for(key, GROUP_RIGHTS).unwrap_or("READ");
+            (lacks(right, "group", group.or(implied)), ADD)
         }
         TRANSACTION => (lacks("WRITE", "transactional.id", implied), ADD),
         _ if key == INIT_PRODUCER_ID_REQUEST.key => (lacks("WRITE", "topic", implied), IDEMPOTENT),

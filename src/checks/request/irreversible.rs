@@ -14,7 +14,6 @@ use crate::facts::client::ClientKey;
 use crate::facts::errors::ResponseError;
 use crate::schema::error_codes::code;
 use crate::schema::messages::{END_TXN_RESPONSE, FETCH_RESPONSE};
-use crate::state::client::TransactionalProducer;
 use crate::thresholds::EPISODE_GAP;
 use crate::util::pdu::FindingId;
 
@@ -85,19 +84,19 @@ fn lock_expired(context: &Context, error: &ResponseError) -> Finding {
 }
 
 fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> {
-    let id = context.known_client().and_then(|client| client.transactional_id)?;
+    let id = context.transactional_id()?;
     let client = context.client;
-    let producer = context.state.clients.producers.get(&id);
+    let producer = context.state.clients.producers.get(&id)?;
     let own = "Give each instance of the application a transactional.id of its own";
     // An application that initializes a new producer after a failure does so before that producer connects.
     let opened = context.state.connection(context.connection).first_regular_response;
-    let is_newer = |producer: &TransactionalProducer| producer.is_repeated && Some(producer.response) > opened;
-    let other = producer.and_then(|producer| match producer.client {
-        other if other == client && is_newer(producer) => Some(Argument::Term("another instance")),
+    let is_newer = producer.is_repeated && Some(producer.response) > opened;
+    let other = match producer.client {
+        other if other == client && is_newer => Some(Argument::Term("another instance")),
         other if other == client => None,
         ClientKey { id: Some(other), .. } if Some(other) != client.id => Some(Argument::Party(other)),
         _ => Some(Argument::Term("another instance on another machine")),
-    });
+    };
     let (cause, remedy) = match other {
         Some(other) => (
             say!(
@@ -121,7 +120,7 @@ fn producer_fenced(context: &Context, error: &ResponseError) -> Option<Finding> 
     Some(
         PRODUCER_FENCED
             .at(error.range, cause, remedy)
-            .citing(producer.map(|producer| producer.response))
+            .citing(producer.response)
             .of(Component::Client(client, None))
             .once_per((id, remedy, error.code)),
     )

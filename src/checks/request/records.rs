@@ -78,7 +78,9 @@ fn cause_and_remedy(context: &Context, rejection: &ResponseError) -> (Sentence, 
     let client = context.client;
     let (cause, remedy) = match rejection.code {
         TOO_LARGE | TOO_MANY => {
-            let batch = context.request_info.produce().and_then(|sending| sending.largest_batch);
+            // Of several batches, the rejected one need not be the largest: each topic has its own limit.
+            let request = context.request_info.produce();
+            let batch = request.and_then(|request| request.largest_batch.filter(|it| it.records == request.records));
             let size = batch.map_or(say!("A batch"), |batch| {
                 say!(
                     "A batch of {bytes} bytes",

@@ -32,8 +32,6 @@ pub(crate) struct Client {
     pub(crate) topic: Option<Name>,
     /// The last group whose coordinator or offsets the client has requested.
     pub(crate) coordinator_group: Option<Name>,
-    /// The `transactional.id`.
-    pub(crate) transactional_id: Option<Name>,
     /// The latest run of Metadata requests without long pauses.
     pub(crate) bootstrap: Option<BootstrapAttempts>,
     /// The group membership, if the client has sent a request to a group.

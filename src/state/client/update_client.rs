@@ -25,7 +25,7 @@ pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo
     match name.kind() {
         NameKind::Topic => client.topic = Some(name),
         NameKind::Group => client.coordinator_group = Some(name),
-        _ => client.transactional_id = Some(name),
+        _ => {}
     }
 
     if facts.kind.id == FIND_COORDINATOR_REQUEST.id || facts.kind.id == OFFSET_FETCH_REQUEST.id {
@@ -219,11 +219,11 @@ pub(crate) fn on_init_producer_id_response(facts: &Facts, state: &mut State) {
         return;
     }
     client.has_producer_id_or_coordinator = true;
-    client.transaction_end = facts.id;
 
-    let Some(transactional_id) = client.transactional_id else {
+    let Some(transactional_id) = state.request_ids.transactional_id(facts.request) else {
         return;
     };
+    client.transaction_end = facts.id;
     let previous = state.clients.producers.get(&transactional_id);
     let producer = TransactionalProducer {
         client: facts.client,

@@ -1,4 +1,4 @@
-//! The group ids and transactional ids of requests. Most responses do not repeat them, but filters need them there, too.
+//! The group ids and transactional ids of requests. Most responses do not repeat them, but filters and checks need them there.
 
 use foldhash::HashSet;
 
@@ -61,6 +61,11 @@ impl RequestIds {
         let start = self.cursor.partition_point(&self.entries, |(id, _)| *id < request);
         let own = self.entries[start..].iter().take_while(move |(id, _)| *id == request);
         own.map(|(_, name)| *name)
+    }
+
+    /// The transactional id of a request. Returns `None` if it has none, or was not captured.
+    pub(crate) fn transactional_id(&self, request: Option<PduId>) -> Option<Name> {
+        self.of_request(request?).find(|id| id.kind() == NameKind::Id)
     }
 
     /// Evicts the ids of all requests that are not in `needed`.
