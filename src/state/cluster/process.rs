@@ -10,7 +10,7 @@ use crate::util::pdu::PduId;
 
 /// The maximum number of processes that are stored.
 pub(crate) const MAX_PROCESSES: usize = 5_000;
-/// The number of processes per broker id that a lookup considers, newest first.
+/// The number of recent processes per broker id that a lookup considers.
 const MAX_CANDIDATES: usize = 64;
 
 /// Identifies a broker process. Ids are assigned in the order in which processes appear in the capture.
@@ -67,7 +67,7 @@ impl BrokerProcess {
 #[derive(Debug, Default)]
 pub(crate) struct BrokerProcesses {
     all: BoundedMap<ProcessId, BrokerProcess, MAX_PROCESSES>,
-    /// The processes of each broker id, oldest first.
+    /// The recent processes of each broker id, oldest first.
     by_broker: BoundedMap<i32, SmallVec<[ProcessId; 2]>, MAX_PROCESSES>,
     next_id: u32,
     /// The first two distinct cluster ids of new processes.
@@ -130,7 +130,6 @@ impl BrokerProcesses {
         };
         ids.iter()
             .rev()
-            .take(MAX_CANDIDATES)
             .filter_map(|id| Some((*id, self.get(*id)?)))
             .filter(move |(_, process)| process.cluster.is_none() || cluster.is_none() || process.cluster == cluster)
     }
@@ -164,7 +163,11 @@ impl BrokerProcesses {
             accepted: None,
         };
         self.all.insert(id, process);
-        self.by_broker.entry(broker).push(id);
+        let candidates = self.by_broker.entry(broker);
+        if candidates.len() == MAX_CANDIDATES {
+            candidates.remove(0);
+        }
+        candidates.push(id);
 
         if let Some(cluster) = cluster {
             if self.first_clusters.len() < 2 && !self.first_clusters.contains(&cluster) {
