@@ -8,7 +8,7 @@ use crate::net::recognize::{RequestLikelihood, direction, is_kerberos_token, req
 use crate::schema::messages::SASL_AUTHENTICATE_REQUEST;
 use crate::schema::{self, Direction, header};
 use crate::state::State;
-use crate::state::connection::{Connection, PendingRequest, SaslTurn, is_regular_api};
+use crate::state::connection::{Connection, PendingRequest, ReceivedResponse, SaslTurn, is_regular_api};
 use crate::util::pdu::PduId;
 
 /// The byte offset of the API key and version in a request, after the size prefix.
@@ -158,8 +158,10 @@ fn record_client_id(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
 /// captured.
 fn on_response_header(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, connection: &mut Connection) {
     connection.gaps.has_recent_gap = false;
-    connection.last_response_frame = pdu.frame.frame;
-    connection.last_response_size = pdu.length;
+    connection.last_response = Some(ReceivedResponse {
+        frame: pdu.frame,
+        size: pdu.length,
+    });
     connection.count_response(id, api.map(|(key, _)| key));
     let Some((key, version)) = api else { return };
 

@@ -70,10 +70,7 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
     match frame.event {
         Some(TcpEvent::DataRetransmitted) => connection.retransmitted_at = Some(frame.frame_ref.time),
         Some(TcpEvent::Closed) => {
-            if !connection.is_closed() {
-                connection.close_frame = frame.frame_ref.frame;
-            }
-            connection.close(frame.sender);
+            connection.close(frame.sender, frame.frame_ref.frame);
             if let Some((client_side, tls_event)) = connection.tls.on_close() {
                 on_tls_event(tls_event, client_side, id, frame.frame_ref, state, engine);
             }

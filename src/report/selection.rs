@@ -253,8 +253,7 @@ fn read_traffic(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Opt
     }
     let has_failed = traffic.topics.iter().any(|topic| !topic.failed_partitions.is_empty());
     // A producer that has closed its connection does not learn the result.
-    let connection = state.connection(pdu.connection);
-    let is_too_late = connection.is_closed() && pdu.frame.frame > connection.close_frame;
+    let is_too_late = state.connection(pdu.connection).is_closed_before(pdu.frame.frame);
     if let (Some(request), true) = (summary.request, has_failed && !is_too_late) {
         state.appends.count_rejected(request, &mut traffic.topics);
     }

@@ -107,10 +107,8 @@ impl Scenario {
 
     /// Closes a connection from the given side.
     pub fn close(&mut self, handle: ConnectionHandle, by: Side) {
-        self.analysis
-            .state
-            .connection_mut(self.connections[handle.0].id)
-            .close(by);
+        let connection = self.analysis.state.connection_mut(self.connections[handle.0].id);
+        connection.close(by, self.messages.len() as u32);
     }
 
     /// Adds a TCP frame without a message. `completeness` has the [`seen`] bits of the connection so far.

@@ -134,12 +134,9 @@ fn response_at_close(context: &EventContext, connection: &Connection) -> Option<
     if !connection.exchanges.is_empty() {
         return connection.flows[context.side.other() as usize].partial_pdu_limit();
     }
-    let is_recent = context.at.time - connection.latency.accounted_until? < NOTICEABLE_DELAY;
-    if is_recent {
-        Some(connection.last_response_size)
-    } else {
-        None
-    }
+    let last = connection.last_response?;
+    let is_recent = context.at.time - last.frame.time < NOTICEABLE_DELAY;
+    if is_recent { Some(last.size) } else { None }
 }
 
 /// Counts the working connections that a server closes while a request is under way. Returns the finding, if they are many.

@@ -46,14 +46,14 @@ fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut Reco
     if !is_idle || !connection.is_captured_whole() {
         return;
     }
-    let (Some(time), Some(server)) = (connection.latency.accounted_until, connection.server()) else {
+    let (Some(last_response), Some(server)) = (connection.last_response, connection.server()) else {
         return;
     };
     let client = ClientKey {
         host: connection.endpoints[connection.likely_client() as usize].host,
         id: connection.client_ids.last().flatten(),
     };
-    if until.time - time < PATIENCE || !has_done_nothing(client, state) {
+    if until.time - last_response.frame.time < PATIENCE || !has_done_nothing(client, state) {
         return;
     }
 
@@ -69,15 +69,11 @@ fn check(connection: &Connection, until: FrameRef, state: &State, out: &mut Reco
         step
     );
     let remedy = "See in its log what it waits for, and check that response for a throttle time and for missing APIs";
-    let last_response = FrameRef {
-        frame: connection.last_response_frame,
-        time,
-    };
     let failure = Failure::new(&CLIENT_SILENT, until)
         .saying(text, remedy)
-        .since(last_response)
+        .since(last_response.frame)
         .of(Detail::Server(server))
-        .separate_for(last_response.frame)
+        .separate_for(last_response.frame.frame)
         .lasting(Persistence::Final)
         .normal_for(PATIENCE);
     out.absence(Component::Client(client, None), failure);

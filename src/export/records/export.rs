@@ -208,10 +208,10 @@ impl RecordExport {
 /// final state, so the order of the frames has to tell.
 fn is_abandoned(request: &Transfer, state: &State) -> bool {
     let connection = state.connection(request.connection);
-    connection.is_closed()
-        && request
-            .response_frame
-            .is_none_or(|frame| frame > connection.close_frame)
+    match request.response_frame {
+        Some(frame) => connection.is_closed_before(frame),
+        None => connection.is_closed(),
+    }
 }
 
 /// Gives each partition of a Produce request its result from the response.

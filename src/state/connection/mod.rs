@@ -41,7 +41,7 @@ use crate::state::latency::tracker::LatencyTracker;
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name, NameTable};
 use crate::util::numbered::NumberedList;
-use crate::util::pdu::{ConnectionId, FindingId, PduId};
+use crate::util::pdu::{ConnectionId, FindingId, FrameRef, PduId};
 use crate::util::time::{TimeDelta, Timestamp};
 
 /// The maximum number of partitions whose fetch offset is stored per connection.
@@ -294,20 +294,16 @@ pub struct Connection {
     pub(crate) gaps: CaptureGaps,
     /// The time at which the client last retransmitted data that the server had not acknowledged.
     pub(crate) retransmitted_at: Option<Timestamp>,
-    /// The side that closed the connection first.
-    closed_by: Option<Side>,
-    /// The frame in which the connection was closed, or 0.
-    pub(crate) close_frame: u32,
+    /// The first FIN or RST; `None` while the connection is open.
+    closing: Option<Closing>,
     /// The requests that wait for their response.
     pub(crate) exchanges: InFlightRequests<PendingRequest>,
     /// Whether any data from the server was captured.
     pub(crate) has_server_data: bool,
     /// The first response that was matched with its request.
     pub(crate) first_matched_response: Option<PduId>,
-    /// The frame of the last response, or 0.
-    pub(crate) last_response_frame: u32,
-    /// The size of the last response with its size prefix, in bytes.
-    pub(crate) last_response_size: u32,
+    /// The last response.
+    pub(crate) last_response: Option<ReceivedResponse>,
     /// Whether the server has responded to anything other than ApiVersions.
     is_served: bool,
     /// The first response after ApiVersions and SASL authentication.
@@ -347,6 +343,22 @@ pub struct Connection {
     pub(crate) fetch_offsets: BoundedMap<PartitionKey, i64, MAX_PARTITIONS>,
 }
 
+/// The packet that has closed a connection.
+#[derive(Clone, Copy, Debug)]
+struct Closing {
+    by: Side,
+    frame: u32,
+}
+
+/// A response that has arrived on a connection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReceivedResponse {
+    /// The frame that completes it.
+    pub(crate) frame: FrameRef,
+    /// The size with the size prefix, in bytes.
+    pub(crate) size: u32,
+}
+
 impl Connection {
     /// Creates a connection of which only the addresses are known.
     pub(crate) fn new(endpoints: [Endpoint; 2], is_local: bool) -> Connection {
@@ -370,13 +382,11 @@ impl Connection {
             released_at: None,
             gaps: CaptureGaps::default(),
             retransmitted_at: None,
-            closed_by: None,
-            close_frame: 0,
+            closing: None,
             exchanges: InFlightRequests::default(),
             has_server_data: false,
             first_matched_response: None,
-            last_response_frame: 0,
-            last_response_size: 0,
+            last_response: None,
             is_served: false,
             first_regular_response: None,
             fatal_violation: None,
@@ -622,8 +632,8 @@ impl Connection {
     }
 
     /// Records that a side has closed the connection (FIN or RST). Only the first side to close is remembered.
-    pub fn close(&mut self, by: Side) {
-        self.closed_by.get_or_insert(by);
+    pub fn close(&mut self, by: Side, frame: u32) {
+        self.closing.get_or_insert(Closing { by, frame });
         self.exchanges.shrink();
         self.latency.wire.shrink();
     }
@@ -649,7 +659,12 @@ impl Connection {
 
     /// Whether a side has closed the connection.
     pub(crate) const fn is_closed(&self) -> bool {
-        self.closed_by.is_some()
+        self.closing.is_some()
+    }
+
+    /// Whether a side has closed the connection before a frame.
+    pub(crate) fn is_closed_before(&self, frame: u32) -> bool {
+        self.closing.is_some_and(|closing| closing.frame < frame)
     }
 
     /// Whether the client has closed the connection, and has done so first.
@@ -661,7 +676,7 @@ impl Connection {
     ///
     /// Returns `None` if the connection is open, or if it is not known which side the client is.
     pub(crate) fn closed_by(&self) -> Option<Direction> {
-        if self.closed_by? == self.client? {
+        if self.closing?.by == self.client? {
             Some(Direction::Request)
         } else {
             Some(Direction::Response)
@@ -706,7 +721,7 @@ impl Connections {
 impl Default for Connections {
     fn default() -> Connections {
         let evicted = Connection {
-            closed_by: Some(Side::A),
+            closing: Some(Closing { by: Side::A, frame: 0 }),
             ..Connection::new([Endpoint::UNKNOWN; 2], false)
         };
         Connections {
