@@ -58,7 +58,7 @@ const PASSING_ERRORS: [i64; 9] = [
     code("NOT_LEADER_OR_FOLLOWER"),
     code("FENCED_LEADER_EPOCH"),
     code("UNKNOWN_LEADER_EPOCH"),
-    code("REQUEST_TIMED_OUT"),
+    REQUEST_TIMED_OUT,
     code("BROKER_NOT_AVAILABLE"),
     code("SNAPSHOT_NOT_FOUND"),
     code("OFFSET_OUT_OF_RANGE"),
@@ -145,7 +145,7 @@ fn failure(context: &Context, sender: Component, code: i64) -> Failure {
 /// The time for which an error is normal, or `None` if it never is.
 fn grace_of(error: i64, response: &Context) -> Option<TimeDelta> {
     // A broker is fenced after a few heartbeats that fail.
-    if response.kind.id == BROKER_HEARTBEAT_RESPONSE.id && error == const { code("REQUEST_TIMED_OUT") } {
+    if response.kind.id == BROKER_HEARTBEAT_RESPONSE.id && error == REQUEST_TIMED_OUT {
         return Some(BRIEF);
     }
     // After a controlled shutdown, the next process has to wait until the old session has timed out.

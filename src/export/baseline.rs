@@ -25,20 +25,18 @@ use crate::schema::messages::{
     CONTROLLED_SHUTDOWN_REQUEST, FETCH_REQUEST, GET_TELEMETRY_SUBSCRIPTIONS_REQUEST, HEARTBEAT_REQUEST,
     LEADER_AND_ISR_REQUEST, LEAVE_GROUP_REQUEST, LIST_OFFSETS_REQUEST, OFFSET_FOR_LEADER_EPOCH_REQUEST,
     PRODUCE_REQUEST, PUSH_TELEMETRY_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST,
-    SHARE_ACKNOWLEDGE_REQUEST, SHARE_FETCH_REQUEST, STOP_REPLICA_REQUEST, UPDATE_METADATA_REQUEST,
+    SHARE_ACKNOWLEDGE_REQUEST, STOP_REPLICA_REQUEST, UPDATE_METADATA_REQUEST,
 };
 use crate::schema::values::{self, SECURITY_PROTOCOLS, ValueNames};
 use crate::schema::{self, Direction, MessageSpec};
 use crate::state::State;
-use crate::state::connection::{Connection, is_regular_api};
+use crate::state::connection::{Connection, is_fetch_api, is_regular_api};
 use crate::state::coverage::count_with_example;
 use crate::util::name::{Endpoint, Name, NameKind};
 use crate::util::pdu::PduId;
 
 /// The maximum number of behaviors of all programs together.
 const MAX_BEHAVIORS: usize = 200_000;
-
-const FETCH_APIS: [i16; 2] = [FETCH_REQUEST.key, SHARE_FETCH_REQUEST.key];
 
 /// The APIs between the brokers of a ZooKeeper cluster and the one that is their controller.
 const ZOOKEEPER_NODE_APIS: [i16; 6] = [
@@ -193,7 +191,7 @@ impl BaselineBuilder {
                 self.add_request(&request, summary, pdu, tape, state);
             }
             // A request in a fetch session only names the partitions that have changed.
-            (Direction::Response, Some(request), Some((key, _))) if FETCH_APIS.contains(&key) => {
+            (Direction::Response, Some(request), Some((key, _))) if is_fetch_api(key) => {
                 if let Some(client) = client_of(request, connection, state) {
                     self.add_fetched_topics(client, summary, pdu, tape, state);
                 }
@@ -248,7 +246,7 @@ impl BaselineBuilder {
 
     /// Adds the topics in a request or a response of Fetch or ShareFetch.
     fn add_fetched_topics(&mut self, client: Program, summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) {
-        let message = summary.body.filter(|message| FETCH_APIS.contains(&message.key));
+        let message = summary.body.filter(|message| is_fetch_api(message.key));
         let Some((message, body)) = message.zip(summary.evidence(pdu.captured, tape)) else {
             return;
         };
@@ -376,7 +374,7 @@ impl BaselineBuilder {
             let uses_brokers = self.behaviors.contains(&(program, Behavior::UsesBrokers));
             let label = match program {
                 Program::Broker(id) => format!("broker {id}"),
-                Program::Client(id) if !uses_brokers && is_of_node(id, state) => continue,
+                Program::Client(id) if !uses_brokers && is_node_client_id(id, &state.names) => continue,
                 Program::Client(id) => format!("client {}", client_name(id, state)),
             };
             by_program.entry(label).or_default().push(behavior);
@@ -450,11 +448,6 @@ fn client_of(request: PduId, connection: &Connection, state: &State) -> Option<P
         return None;
     }
     Some(Program::Client(id))
-}
-
-/// Whether a client id is that of a broker or a controller, which uses it before it has identified itself.
-fn is_of_node(id: Option<Name>, state: &State) -> bool {
-    id.is_some_and(|id| is_node_client_id(&state.names.bytes(id)))
 }
 
 /// Whether the server of a connection is a controller.

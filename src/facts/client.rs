@@ -37,9 +37,11 @@ pub(crate) fn raft_node_id(client_id: &[u8]) -> Option<i32> {
 }
 
 /// Whether a client id is one that brokers and controllers use. Towards controllers, a broker uses its bare `node.id`.
-pub(crate) fn is_node_client_id(name: &[u8]) -> bool {
+pub(crate) fn is_node_client_id(id: Option<Name>, names: &NameTable) -> bool {
+    let Some(id) = id else { return false };
+    let name = names.bytes(id);
     let is_number = !name.is_empty() && name.iter().all(u8::is_ascii_digit);
-    is_replica_fetcher(name) || raft_node_id(name).is_some() || is_number
+    is_replica_fetcher(&name) || raft_node_id(&name).is_some() || is_number
 }
 
 /// Whether a client id is one with which a coordinator of transactions or share groups, or the leader of a partition, calls

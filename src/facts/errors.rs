@@ -17,7 +17,7 @@ use crate::util::text::kafka_uuid;
 const TOPIC_CONFIG_ERROR_CODE: FieldId = CREATE_TOPICS_RESPONSE.id_of("Topics.Topic.TopicConfigErrorCode");
 
 /// The id that stands for no topic (Kafka's `Uuid.ZERO_UUID`).
-const NO_TOPIC_ID: [u8; 16] = [0; 16];
+pub(crate) const NO_TOPIC_ID: [u8; 16] = [0; 16];
 
 /// A topic, or one of its partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -106,7 +106,7 @@ impl ConnectionMap {
         };
         let client = tapped.client;
         let is_new = self.clients.insert((stream, client));
-        if tapped.is_replica || is_new && client.id.is_some_and(|id| is_node_client_id(&state.names.bytes(id))) {
+        if tapped.is_replica || is_new && is_node_client_id(client.id, &state.names) {
             self.nodes.insert(stream);
             self.node_hosts.insert(client.host);
         }

@@ -123,10 +123,7 @@ fn broker_hosts(state: &State) -> HashSet<Name> {
 
 /// Whether readable messages show a client at work that is neither a broker nor a controller.
 fn has_readable_clients(state: &State) -> bool {
-    let is_node = |id| {
-        let id = state.names.bytes(id);
-        is_node_client_id(&id)
-    };
-    let mut clients = state.clients.all.iter().filter(|(key, _)| !key.id.is_some_and(is_node));
+    let all = state.clients.all.iter();
+    let mut clients = all.filter(|(key, _)| !is_node_client_id(key.id, &state.names));
     clients.any(|(_, client)| client.is_served || state.activity_of(client).next().is_some())
 }

@@ -33,10 +33,7 @@ pub(super) fn on_addresses(context: &Context, out: &mut Recorder) {
 
 /// Checks a failed DNS lookup of a client whose Metadata responses are encrypted.
 pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
-    let Some(name) = encrypted::unresolvable_name(context) else {
-        return;
-    };
-    let Some(contact) = context.state.encrypted.contacts.get(&context.client.host) else {
+    let Some((name, server)) = encrypted::unresolvable_name(context) else {
         return;
     };
     let text = say!(
@@ -53,7 +50,7 @@ pub(super) fn on_event(context: &EventContext, out: &mut Recorder) {
         .outcome("not resolved");
     let cause = say!(
         "{server} likely advertises {name}, which DNS cannot resolve",
-        server = contact.server_by_name,
+        server,
         name
     );
     let remedy = "Check advertised.listeners of the brokers: clients must be able to resolve each name";

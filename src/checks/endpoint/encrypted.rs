@@ -151,9 +151,9 @@ pub(super) fn has_lost_request(context: &EventContext) -> bool {
     is_this_one && request.is_some_and(|request| context.at.time - request.started_at >= HANG)
 }
 
-/// A name that a client keeps looking up in vain after its first responses. A program may look for other names, too, so
-/// the name must be like a broker's, or its client must not get to any broker.
-pub(crate) fn unresolvable_name(context: &EventContext) -> Option<Name> {
+/// A name that a client keeps looking up in vain after its first responses, and the server of those. A program may look for
+/// other names, too, so the name must be like a broker's, or its client must not get to any broker.
+pub(crate) fn unresolvable_name(context: &EventContext) -> Option<(Name, Endpoint)> {
     let NetworkEvent::UnknownHost { name, since } = *context.event else {
         return None;
     };
@@ -164,7 +164,7 @@ pub(crate) fn unresolvable_name(context: &EventContext) -> Option<Name> {
     // A resolver has tried all its search domains by then.
     let is_repeated = context.at.time - since >= LATE_RESPONSE;
     if is_repeated && (is_like_broker || !contact.has_moved_on) {
-        Some(name)
+        Some((name, contact.server_by_name))
     } else {
         None
     }

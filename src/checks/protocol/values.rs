@@ -6,6 +6,7 @@ use crate::diagnosis::finding::Finding;
 use crate::diagnosis::rule::PeerReaction::RespondsWith;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Sentence, say};
+use crate::facts::errors::NO_TOPIC_ID;
 use crate::schema::error_codes::code;
 use crate::schema::messages::{
     API_VERSIONS_REQUEST, FETCH_REQUEST, LIST_OFFSETS_REQUEST, METADATA_REQUEST, PRODUCE_REQUEST,
@@ -27,9 +28,6 @@ const UNKNOWN_TOPIC_ID: i64 = code("UNKNOWN_TOPIC_ID");
 pub(super) const INVALID_RECORD: i64 = code("INVALID_RECORD");
 /// The error for a transactional batch in a request without a transactional id.
 pub(super) const NO_TRANSACTIONAL_ID: i64 = code("TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
-
-/// The id that stands for no topic (Kafka's `Uuid.ZERO_UUID`).
-const NO_TOPIC_ID: [u8; 16] = [0; 16];
 
 /// Returns the first invalid value of a request. `message` is the id of its type.
 pub(crate) fn check(request: &CheckedPdu, message: u16, view: &StructView) -> Option<Finding> {

@@ -7,6 +7,7 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, api_name, say};
 use crate::schema::messages::*;
+use crate::state::connection::is_fetch_api;
 use crate::thresholds::SAME_EVENT;
 use crate::util::time::TimeDelta;
 
@@ -31,7 +32,7 @@ pub(super) fn on_response(context: &Context, out: &mut Recorder) {
     // The request quota applies to these, too. The response only has the longer of the two times (`KafkaApis`).
     let quota = match context.kind.key {
         key if key == PRODUCE_REQUEST.key => "producer_byte_rate or request_percentage",
-        key if key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key => "consumer_byte_rate or request_percentage",
+        key if is_fetch_api(key) => "consumer_byte_rate or request_percentage",
         key if MUTATIONS.contains(&key) => "controller_mutation_rate or request_percentage",
         _ => "request_percentage",
     };

@@ -61,9 +61,8 @@ store_endpoint(cached_endpoint *endpoint, const address *addr, guint32 port)
  * can be a new conversation with the same addresses and ports, so entries from before the newest stream are not used.
  */
 typedef struct {
-    conversation_t *conversation; /* NULL if there is none */
     guint32 connection;           /* from kraft_add_connection() */
-    gboolean is_from_first_pass;  /* whether it was looked up on the first pass */
+    gboolean is_from_first_pass;  /* whether it was looked up on the first pass; false in an empty slot */
     guint32 stream_count;         /* number of TCP streams at that time */
     cached_endpoint endpoints[2]; /* A and B, as in kraft_pdu */
 } cached_connection;
@@ -83,7 +82,7 @@ find_in_cache(packet_info *pinfo)
     const cached_connection *entry = cache_slot_of(pinfo);
     gboolean is_b = kraft_source_is_b(pinfo);
 
-    if (!entry->conversation || !entry->is_from_first_pass || PINFO_FD_VISITED(pinfo))
+    if (!entry->is_from_first_pass || PINFO_FD_VISITED(pinfo))
         return NULL;
     if (entry->stream_count != get_tcp_stream_count())
         return NULL;
@@ -95,12 +94,11 @@ find_in_cache(packet_info *pinfo)
 }
 
 static const cached_connection *
-add_to_cache(packet_info *pinfo, conversation_t *conversation, guint32 connection)
+add_to_cache(packet_info *pinfo, guint32 connection)
 {
     cached_connection *entry = cache_slot_of(pinfo);
     gboolean is_b = kraft_source_is_b(pinfo);
 
-    entry->conversation = conversation;
     entry->connection = connection;
     entry->is_from_first_pass = !PINFO_FD_VISITED(pinfo);
     entry->stream_count = get_tcp_stream_count();
@@ -147,7 +145,7 @@ connection_of(packet_info *pinfo)
         conversation_add_proto_data(conversation, proto_kraft, GUINT_TO_POINTER(connection));
         kraft_enable_postdissector();
     }
-    return add_to_cache(pinfo, conversation, connection);
+    return add_to_cache(pinfo, connection);
 }
 
 guint32

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use smallvec::{SmallVec, smallvec};
 
-use super::item::set_label;
+use super::item::{MAX_LABEL_LEN, set_label};
 use super::painter::{ITEMS_PER_FAULT, Painter};
 use crate::bytes::tape::ByteRange;
 use crate::decode::avro::{AvroDatum, AvroField, AvroName, AvroPath, AvroProblem, AvroValue};
@@ -13,8 +13,6 @@ use crate::decode::schema_registry::PREFIX_LEN;
 use crate::epan::sys;
 use crate::util::text::{truncate_utf8, write_text};
 
-/// Wireshark shows no more of a label.
-const MAX_LABEL_LEN: usize = sys::ITEM_LABEL_LENGTH as usize;
 /// Reading this many values takes about as long as adding one item.
 const VALUES_PER_ITEM: usize = 16;
 

@@ -3,6 +3,9 @@
 use crate::epan::sys;
 use crate::util::text;
 
+/// The number of bytes of a label that Wireshark shows.
+pub(super) const MAX_LABEL_LEN: usize = sys::ITEM_LABEL_LENGTH as usize;
+
 /// The start of the label of a protocol item.
 pub(super) const PROTOCOL_LABEL: &str = "Apache Kafka (KRaft), ";
 
@@ -42,12 +45,9 @@ pub(super) fn set_text(bytes: &[u8], text: &mut String) {
 /// Appends the label `Title: value` to `text`, which holds the NUL-terminated value. The label has the value escaped,
 /// and ends with NUL, too.
 pub(super) fn append_label(title: &str, text: &mut String) {
-    /// Wireshark shows no more of a label.
-    const MAX_LEN: usize = sys::ITEM_LABEL_LENGTH as usize;
-
-    let value = text::truncate_utf8(&text.as_bytes()[..text.len() - 1], MAX_LEN);
+    let value = text::truncate_utf8(&text.as_bytes()[..text.len() - 1], MAX_LABEL_LEN);
     let len = value.len();
-    let mut copy = [0; MAX_LEN];
+    let mut copy = [0; MAX_LABEL_LEN];
     copy[..len].copy_from_slice(value);
 
     text.extend([title, ": "]);

@@ -6,7 +6,7 @@
 use std::ffi::{CString, c_int};
 use std::fmt::Write;
 
-use super::item::set_generated;
+use super::item::{MAX_LABEL_LEN, set_generated};
 use crate::analysis::Analysis;
 use crate::epan::plugin::Plugin;
 use crate::epan::registry::{Registry, registry};
@@ -86,7 +86,7 @@ fn severity_of_rule(rule: &str, frame: u32, analysis: &Analysis, registry: &Regi
 fn label(text: &str) -> CString {
     /// The room for what epan puts before the text: `Expert Info (Warning/Sequence): `.
     const PREFIX_LEN: usize = 40;
-    let kept = truncate_utf8(text.as_bytes(), sys::ITEM_LABEL_LENGTH as usize - PREFIX_LEN);
+    let kept = truncate_utf8(text.as_bytes(), MAX_LABEL_LEN - PREFIX_LEN);
     let ellipsis: &[u8] = if kept.len() < text.len() { b"..." } else { b"" };
     CString::new([kept, ellipsis].concat()).unwrap_or_default()
 }

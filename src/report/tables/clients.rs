@@ -360,10 +360,7 @@ impl ClientRow {
 
     fn write_role(&self, analysis: &Analysis, out: &mut RedactableText) {
         let uses = |key| self.apis.iter().any(|usage| usage.api.request.key == key);
-        let has_node_id = self
-            .client
-            .id
-            .is_some_and(|id| is_node_client_id(&analysis.state.names.bytes(id)));
+        let has_node_id = is_node_client_id(self.client.id, &analysis.state.names);
         let is_consumer = uses(FETCH_REQUEST.key) || uses(SHARE_FETCH_REQUEST.key);
         out.text.push_str(match (uses(PRODUCE_REQUEST.key), is_consumer) {
             (false, _) if self.is_node || has_node_id || self.identity(analysis).is_node => "cluster",

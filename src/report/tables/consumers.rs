@@ -19,8 +19,8 @@ use crate::report::rows::{
 };
 use crate::report::scope::Labels;
 use crate::report::selection::TappedPdu;
-use crate::schema::messages::{FETCH_REQUEST, SHARE_FETCH_REQUEST};
 use crate::state::State;
+use crate::state::connection::is_fetch_api;
 use crate::state::partition::reader_account::ReaderAccount;
 use crate::util::name::Name;
 use crate::util::pdu::ConnectionId;
@@ -291,7 +291,7 @@ impl Table for ConsumerTable {
     }
 
     fn add_pdu(&mut self, pdu: &TappedPdu, _: &Analysis) {
-        let is_fetch = pdu.api_key() == Some(FETCH_REQUEST.key) || pdu.api_key() == Some(SHARE_FETCH_REQUEST.key);
+        let is_fetch = pdu.api_key().is_some_and(is_fetch_api);
         if !is_fetch || pdu.is_replica {
             return;
         }

@@ -116,14 +116,10 @@ pub(crate) struct OutdatedRequests {
 impl Clients {
     /// Records an accepted request of a client with an API key and a version that Kafka 4 has removed.
     pub(crate) fn record_outdated(&mut self, client: ClientKey, (key, version): (i16, i16), request: PduRef) {
-        let Some(outdated) = self.outdated.get_mut(&client) else {
-            let first = OutdatedRequests {
-                apis: vec![(key, version)],
-                requests: Occurrences::once(request),
-            };
-            self.outdated.insert(client, first);
-            return;
-        };
+        let outdated = self.outdated.get_or_insert_with(client, || OutdatedRequests {
+            apis: Vec::new(),
+            requests: Occurrences::empty_at(request),
+        });
         outdated.requests.record(request);
         if let Err(index) = outdated.apis.binary_search_by_key(&key, |(known, _)| *known) {
             outdated.apis.insert(index, (key, version));

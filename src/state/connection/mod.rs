@@ -79,7 +79,7 @@ impl ClientRole {
     pub(crate) fn of_client_id(id: Option<Name>, names: &NameTable) -> ClientRole {
         match id.map(|id| names.bytes(id)) {
             Some(id) if is_replica_fetcher(&id) => ClientRole::Follower,
-            Some(id) if is_node_client_id(&id) => ClientRole::Node,
+            _ if is_node_client_id(id, names) => ClientRole::Node,
             _ => ClientRole::Application,
         }
     }
@@ -550,7 +550,7 @@ impl Connection {
 
     /// The time for which the server may hold a request with this API key as a long poll.
     pub(crate) fn max_wait_of(&self, key: i16) -> TimeDelta {
-        if key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key {
+        if is_fetch_api(key) {
             self.fetch_config.max_wait
         } else {
             TimeDelta::ZERO
@@ -734,6 +734,11 @@ impl Default for Connections {
 /// Whether an API is neither ApiVersions nor part of SASL authentication. A server responds to those for anybody.
 pub(crate) fn is_regular_api(key: i16) -> bool {
     key != API_VERSIONS_REQUEST.key && key != SASL_HANDSHAKE_REQUEST.key && key != SASL_AUTHENTICATE_REQUEST.key
+}
+
+/// Whether an API is Fetch or ShareFetch.
+pub(crate) fn is_fetch_api(key: i16) -> bool {
+    key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key
 }
 
 /// Whether an API does more than find the brokers and authenticate. Keys outside of 0 to 127 do not count.

@@ -4,7 +4,7 @@ use crate::net::ports::{is_common_broker_port, is_common_controller_port, may_be
 use crate::state::cluster::quorum_node::QuorumNodeId;
 use crate::thresholds::{BRIEF, MAX_ACTIVE_CONTROLLER_SILENCE};
 use crate::util::bounded::BoundedMap;
-use crate::util::name::{Endpoint, Name, NameTable};
+use crate::util::name::{Endpoint, Name, NameTable, is_loopback};
 use crate::util::pdu::{FrameRef, PduId};
 use crate::util::time::Timestamp;
 
@@ -88,10 +88,9 @@ struct DualStackPort {
 
 impl DualStackPort {
     fn of(address: Endpoint, names: &NameTable) -> DualStackPort {
-        let host = names.bytes(address.host);
         DualStackPort {
             port: address.port,
-            is_loopback: host.starts_with(b"127.") || names.equals(address.host, b"::1"),
+            is_loopback: is_loopback(&names.bytes(address.host)),
         }
     }
 }

@@ -221,8 +221,7 @@ impl SendCadence {
 
 /// The absolute difference of two durations, capped so that a single hiccup does not dominate a sum.
 fn jitter(current: TimeDelta, previous: TimeDelta) -> TimeDelta {
-    let difference = (current - previous).max(previous - current);
-    difference.min(TimeDelta::from_millis(5))
+    (current - previous).abs().min(TimeDelta::from_millis(5))
 }
 
 /// The progress that one offset commit makes.

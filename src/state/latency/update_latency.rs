@@ -17,7 +17,7 @@ use crate::net::tcp::WindowScale;
 use crate::net::tcp_timing::TimedSegment;
 use crate::schema::messages::*;
 use crate::state::State;
-use crate::state::connection::{Connection, PendingRequest, is_regular_api, is_workload_api};
+use crate::state::connection::{Connection, PendingRequest, is_fetch_api, is_regular_api, is_workload_api};
 use crate::thresholds::{BUSY_PAUSE, NOTICEABLE_DELAY};
 use crate::util::pdu::{ConnectionId, PduRef};
 use crate::util::time::{TimeDelta, Timestamp};
@@ -31,10 +31,6 @@ const REPLICATED_APIS: [i16; 6] = [
     ADD_OFFSETS_TO_TXN_REQUEST.key,
     END_TXN_REQUEST.key,
 ];
-
-fn is_fetch_api(key: i16) -> bool {
-    key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key
-}
 
 /// Applies the TCP header of a segment, before the messages in the segment are read.
 pub(crate) fn on_tcp_segment(id: ConnectionId, segment: &TimedSegment, state: &mut State) {
