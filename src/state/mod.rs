@@ -67,7 +67,7 @@ use crate::state::partition::log_end::LogEnds;
 use crate::state::partition::producer_account::{Duplicates, ProducerAccounts};
 use crate::state::partition::reader_account::{ReaderAccounts, ReaderChange, ReaderKey};
 use crate::state::partition::replicas::{PartitionChange, ReplicaSets};
-use crate::state::partition::topic::{ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
+use crate::state::partition::topic::{ClusterKey, ConsumedTopics, FailingTopics, InferredTopics, TopicSizes};
 use crate::state::partition::{ConsumedPartitions, ProducedPartitions, Truncations};
 use crate::util::bounded::BoundedMap;
 use crate::util::name::{Endpoint, Name, NameKind, NameTable};
@@ -318,6 +318,22 @@ impl State {
             Some(connection) if connection.client_ids.last().flatten() == key.id => connection.role(&self.names),
             _ => ClientRole::of_client_id(key.id, &self.names),
         }
+    }
+
+    /// The cluster of a server, or else the one that its client has bootstrapped from.
+    pub(crate) fn cluster_key(&self, client: ClientKey, server: Option<Endpoint>) -> ClusterKey {
+        let of_server = server.and_then(|server| self.servers.get(server).metadata_cluster);
+        let cluster = of_server.or_else(|| self.clients.get(client)?.only_cluster());
+        if cluster == self.log_ends.cluster {
+            None
+        } else {
+            cluster
+        }
+    }
+
+    /// The cluster of a member's coordinator.
+    pub(crate) fn cluster_key_of_member(&self, member: &GroupMember) -> ClusterKey {
+        self.cluster_key(member.client, self.connection(member.connection).server())
     }
 
     /// The member of a group that has this id, if there is one.

@@ -279,17 +279,43 @@ fn a_member_without_a_partition_is_a_warning() {
     assert_eq!(rules_after(|consumer| consumer.rejoin(0).heartbeat_after(3)), NOTHING);
 }
 
+/// A scenario in which the brokers `CONTROLLER` and `CONTROLLER_2` have shown these cluster ids.
+fn with_clusters(ids: [&'static str; 2]) -> Scenario {
+    let mut scenario = Scenario::new();
+    for (client, broker, id) in [("ann", CONTROLLER, ids[0]), ("bob", CONTROLLER_2, ids[1])] {
+        scenario.client_id = client;
+        let connection = scenario.connect_to(HOST_2, broker);
+        scenario.request(connection, 9, &MetadataRequest::default());
+        scenario.respond(
+            connection,
+            &MetadataResponse::default().with_cluster_id(Some(id.into())),
+        );
+    }
+    scenario
+}
+
+#[test]
+fn the_log_start_in_another_cluster_shows_no_deletion() {
+    let rules = |clusters| {
+        let mut scenario = with_clusters(clusters);
+        let record = Produce {
+            timestamp_ms: scenario.time_ms(),
+            ..Produce::default()
+        };
+        produce_to(&mut scenario, CONTROLLER_2, record);
+        Consumer::join(&mut scenario, 1)
+            .fetch_committed_offset(None)
+            .fetch_with_log_start(1, 1, Vec::new(), 1);
+        reported_rules(&scenario)
+    };
+    assert_eq!(rules(["east", "east"]), ["(records_missed)"]);
+    assert_eq!(rules(["east", "west"]), NOTHING);
+}
+
 #[test]
 fn a_partition_in_another_cluster_is_not_unassigned() {
-    let rules = |clusters: [&'static str; 2], leader: Address| {
-        let mut scenario = Scenario::new();
-        for (client, broker, cluster) in [("ann", CONTROLLER, clusters[0]), ("bob", CONTROLLER_2, clusters[1])] {
-            scenario.client_id = client;
-            let connection = scenario.connect_to(HOST_2, broker);
-            let response = MetadataResponse::default().with_cluster_id(Some(cluster.into()));
-            scenario.request(connection, 9, &MetadataRequest::default());
-            scenario.respond(connection, &response);
-        }
+    let rules = |clusters, leader| {
+        let mut scenario = with_clusters(clusters);
         let record = Produce {
             timestamp_ms: scenario.time_ms(),
             partition: 1,

@@ -20,6 +20,7 @@ use crate::state::State;
 use crate::state::occurrences::Occurrences;
 use crate::state::partition::ProducedPartition;
 use crate::state::partition::producer_account::{Duplicates, ProducerAccount};
+use crate::state::partition::topic::ClusterKey;
 use crate::util::pdu::PduRef;
 use crate::util::time::Timestamp;
 
@@ -73,8 +74,9 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         check_dropped(key, account, out);
     }
     let starts = starts(state);
-    for (key @ (_, target), produced) in state.produced.iter() {
-        check_retention(key, produced, starts.get(&target).copied(), out);
+    for (key @ (client, target), produced) in state.produced.iter() {
+        let cluster = state.cluster_key(client, Some(produced.last.server));
+        check_retention(key, produced, starts.get(&(cluster, target)).copied(), out);
     }
 }
 
@@ -119,11 +121,11 @@ fn check_dropped((client, target): (ClientKey, TopicPartition), account: &Produc
 }
 
 /// For each partition, the consumer that has last started at its first offset, that offset, and the response.
-fn starts(state: &State) -> HashMap<TopicPartition, (ClientKey, i64, PduRef)> {
+fn starts(state: &State) -> HashMap<(ClusterKey, TopicPartition), (ClientKey, i64, PduRef)> {
     let all = state.consumed.iter().filter_map(|((client, target), reading)| {
-        reading
-            .reset_to_earliest
-            .map(|(start, seen)| (target, (client, start, seen)))
+        let (start, seen) = reading.reset_to_earliest?;
+        let leader = reading.last.and_then(|last| state.connection(last.connection).server());
+        Some(((state.cluster_key(client, leader), target), (client, start, seen)))
     });
     all.collect()
 }

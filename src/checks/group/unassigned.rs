@@ -9,14 +9,13 @@ use crate::diagnosis::episode::{Failure, Persistence};
 use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Extent, say};
-use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::schema::Direction;
 use crate::state::State;
 use crate::state::group::{Assignment, ConsumerGroup, GroupMember};
-use crate::state::partition::topic::TopicSize;
+use crate::state::partition::topic::ClusterKey;
 use crate::thresholds::{PATIENCE, STALE};
-use crate::util::name::{Endpoint, Name};
+use crate::util::name::Name;
 use crate::util::pdu::PduRef;
 use crate::util::time::Timestamp;
 
@@ -46,29 +45,6 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
     }
 }
 
-/// Tells the clusters of a capture apart. They may have topics with the same names, as with MirrorMaker. It is `None` if
-/// the capture has only one cluster, or does not show which one it is.
-type ClusterKey = Option<Name>;
-
-/// The cluster of a server, or else the one that its client has bootstrapped from.
-fn cluster_of(client: ClientKey, server: Option<Endpoint>, state: &State) -> ClusterKey {
-    if !state.log_ends.is_ambiguous {
-        return None;
-    }
-    let of_server = server.and_then(|server| state.servers.get(server).metadata_cluster);
-    of_server.or_else(|| state.clients.get(client)?.only_cluster())
-}
-
-fn cluster_of_member(member: &GroupMember, state: &State) -> ClusterKey {
-    cluster_of(member.client, state.connection(member.connection).server(), state)
-}
-
-/// The size of a topic, unless it may be that of another cluster.
-fn size_of(topic: Name, cluster: ClusterKey, state: &State) -> Option<&TopicSize> {
-    let size = state.topic_sizes.get(&topic);
-    size.filter(|size| !state.log_ends.is_ambiguous || size.cluster == cluster)
-}
-
 /// The partitions of subscribed topics that the leader of a group has given to nobody. Returns `None` if the group
 /// has no members.
 fn unassigned(
@@ -79,7 +55,7 @@ fn unassigned(
     state: &State,
 ) -> Option<Vec<(TopicPartition, Failure)>> {
     let member = group.last_active_member()?;
-    let cluster = cluster_of_member(member, state);
+    let cluster = state.cluster_key_of_member(member);
     let (_, assigned_at) = assignment.by;
     let assigned_topics: HashSet<Name> = assignment.partitions.iter().map(|target| target.topic).collect();
     let is_left_out = |(target, _): &(TopicPartition, PduRef)| !assignment.partitions.contains(target);
@@ -92,7 +68,7 @@ fn unassigned(
             .filter(is_left_out)
             .take(MAX_UNASSIGNED)
             .collect();
-        if let (true, Some(size)) = (is_topic_assigned, size_of(topic, cluster, state)) {
+        if let (true, Some(size)) = (is_topic_assigned, state.topic_sizes.get(&(cluster, topic))) {
             left_out.extend(size.partitions_from(0, topic).filter(is_left_out).take(MAX_UNASSIGNED));
         }
         for (target, known_since) in left_out {
@@ -107,7 +83,7 @@ fn unassigned(
 /// them. Returns `None` if the group has no members.
 fn added_since_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Option<Vec<(TopicPartition, Failure)>> {
     let member = group.last_active_member()?;
-    let cluster = cluster_of_member(member, state);
+    let cluster = state.cluster_key_of_member(member);
     let rebalanced = state.rebalances.series(name).map(|series| series.all.last.pdu);
     let assigned = member.assigned.map(|(_, response)| response.pdu);
     let known_since = member.first_request.max(rebalanced.max(assigned).unwrap_or_default());
@@ -117,7 +93,10 @@ fn added_since_rebalance(name: Name, group: &ConsumerGroup, state: &State) -> Op
 
     let mut failures = Vec::new();
     for topic in topics {
-        let size = size_of(topic, cluster, state).filter(|size| size.since.pdu > known_since);
+        let size = state
+            .topic_sizes
+            .get(&(cluster, topic))
+            .filter(|size| size.since.pdu > known_since);
         let Some((size, before)) = size.and_then(|size| Some((size, size.before?))) else {
             continue;
         };
@@ -172,7 +151,7 @@ impl WrittenPartitions {
             last: HashMap::default(),
         };
         for ((client, target), produced) in state.produced.iter() {
-            let key = (cluster_of(client, Some(produced.last.server), state), target);
+            let key = (state.cluster_key(client, Some(produced.last.server)), target);
             let first = written.first.entry(key).or_insert(produced.first_response);
             *first = std::cmp::min_by_key(*first, produced.first_response, |response| response.pdu);
             written.last.insert(key, (produced.last.time, client.host));
@@ -195,7 +174,7 @@ fn abandoned(name: Name, group: &ConsumerGroup, written: &WrittenPartitions, sta
     if !has_exited || group.live_members(state.now).next().is_some() {
         return None;
     }
-    let cluster = cluster_of_member(last, state);
+    let cluster = state.cluster_key_of_member(last);
     let is_still_written = |target: &TopicPartition| {
         written
             .last

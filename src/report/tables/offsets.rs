@@ -160,8 +160,15 @@ pub(super) fn partitions_of(name: Name, group: &ConsumerGroup, analysis: &Analys
     }
     // Share groups and streams groups assign partitions in other ways.
     if !matches!(group.protocol, Some("share" | "streams")) {
+        let state = &analysis.state;
+        let cluster = group
+            .last_active_member()
+            .and_then(|member| state.cluster_key_of_member(member));
         for topic in subscribed {
-            let size = analysis.state.topic_sizes.get(&topic).map_or(0, |size| size.partitions);
+            let size = state
+                .topic_sizes
+                .get(&(cluster, topic))
+                .map_or(0, |size| size.partitions);
             for index in (0..size).take(MAX_ROWS.saturating_sub(rows.len())) {
                 let target = TopicPartition {
                     topic,

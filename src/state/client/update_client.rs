@@ -115,20 +115,17 @@ fn record_cluster(facts: &Facts, state: &mut State) {
 /// Records the number of partitions of each topic in a Metadata response.
 fn record_topic_sizes(facts: &Facts, state: &mut State) {
     let since = facts.pdu_ref();
-    let cluster = state.servers.get(facts.server).metadata_cluster;
+    let cluster = state.cluster_key(facts.client, Some(facts.server));
     for (topic, partitions) in metadata::partition_counts(&facts.message, &state.names) {
-        let known = state.topic_sizes.get(&topic);
-        if known.is_some_and(|known| known.partitions == partitions) {
-            continue;
+        let before = state.topic_sizes.get(&(cluster, topic)).map(|known| known.partitions);
+        if before != Some(partitions) {
+            let size = TopicSize {
+                partitions,
+                since,
+                before,
+            };
+            state.topic_sizes.insert((cluster, topic), size);
         }
-        let of_same_cluster = known.filter(|known| known.cluster == cluster);
-        let size = TopicSize {
-            partitions,
-            since,
-            cluster,
-            before: of_same_cluster.map(|known| known.partitions),
-        };
-        state.topic_sizes.insert(topic, size);
     }
 }
 

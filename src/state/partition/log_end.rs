@@ -47,9 +47,9 @@ impl LogEnd {
 pub(crate) struct LogEnds {
     all: BoundedMap<TopicPartition, LogEnd, MAX_PARTITIONS>,
     /// The cluster id in the first Metadata response.
-    cluster: Option<Name>,
+    pub(in crate::state) cluster: Option<Name>,
     /// Whether another cluster has responded, too. It may have topics with the same names and other offsets.
-    pub(crate) is_ambiguous: bool,
+    is_ambiguous: bool,
 }
 
 impl LogEnds {

@@ -32,8 +32,12 @@ pub(crate) type ConsumedTopics = BoundedMap<Name, (), MAX_TOPICS>;
 /// For each topic and each of its [`PERSISTENT_ERRORS`]: the time and the PDU of the first response with that error.
 pub(crate) type FailingTopics = BoundedMap<(Name, i64), (Timestamp, PduId), MAX_TOPICS>;
 
-/// The size of each topic.
-pub(crate) type TopicSizes = BoundedMap<Name, TopicSize, MAX_SIZES>;
+/// Tells apart the clusters of a capture, which may have topics with the same names, as with MirrorMaker. It is the
+/// cluster id, or `None` for the first cluster in the capture and for an unknown one.
+pub(crate) type ClusterKey = Option<Name>;
+
+/// The size of each topic, by cluster and name.
+pub(crate) type TopicSizes = BoundedMap<(ClusterKey, Name), TopicSize, MAX_SIZES>;
 
 /// The size of a topic, according to Metadata responses.
 #[derive(Clone, Copy, Debug)]
@@ -42,9 +46,7 @@ pub(crate) struct TopicSize {
     pub(crate) partitions: i32,
     /// The first response with that number.
     pub(crate) since: PduRef,
-    /// The cluster id in that response.
-    pub(crate) cluster: Option<Name>,
-    /// The number before that response; `None` if there is none, or it is that of another cluster.
+    /// The number before that response.
     pub(crate) before: Option<i32>,
 }
 
