@@ -206,12 +206,14 @@ impl<'a> GroupRequest<'a> {
     pub(crate) fn leaving_members(&self) -> SmallVec<[LeavingMember<'a>; 1]> {
         const MEMBERS: u16 = LEAVE_GROUP_REQUEST.ord("Members");
         const ID: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.MemberId");
+        const INSTANCE_ID: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.GroupInstanceId");
         const REASON: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.Reason");
 
         let mut leaving = SmallVec::new();
         if self.action == MemberAction::Leave && !self.member_id.is_empty() {
             leaving.push(LeavingMember {
                 member_id: self.member_id,
+                instance_id: self.instance_id,
                 reason: None,
             });
         }
@@ -221,7 +223,11 @@ impl<'a> GroupRequest<'a> {
                 let reason = member
                     .find(REASON)
                     .and_then(|reason| Some((reason.text()?, reason.range())));
-                leaving.push(LeavingMember { member_id, reason });
+                leaving.push(LeavingMember {
+                    member_id,
+                    instance_id: member.text(INSTANCE_ID),
+                    reason,
+                });
             }
         }
         leaving
@@ -335,6 +341,8 @@ pub(crate) struct MemberAssignment<'a> {
 pub(crate) struct LeavingMember<'a> {
     /// The member id.
     pub(crate) member_id: &'a [u8],
+    /// The `group.instance.id` of a static member.
+    pub(crate) instance_id: Option<&'a [u8]>,
     /// The reason that the member gives (KIP-800), and its bytes in the PDU.
     pub(crate) reason: Option<(&'a [u8], ByteRange)>,
 }

@@ -7,13 +7,15 @@ use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, FetchRequest, FetchResponse, GroupId,
-    HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, TopicName,
+    HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, MetadataRequest,
+    TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 
 use kraft::internals::net::recognize::Side;
 
 use super::pair::Pair;
+use crate::report::tables::{first_cell, timeline};
 use crate::support::consumer::{Consumer, offset_commit};
 use crate::support::scenario::{ConnectionHandle, HOST_1, HOST_2, Scenario};
 
@@ -389,4 +391,65 @@ fn join_streams_group(scenario: &mut Scenario, status: u8) {
     scenario.respond_with(connection, &HeartbeatResponse::default(), |bytes| {
         with_body(&bytes, 9, &response)
     });
+}
+
+/// A member that has joined before the capture sends a heartbeat, and then a request to rejoin.
+fn start_to_rejoin(scenario: &mut Scenario, request: JoinGroupRequest) -> ConnectionHandle {
+    let connection = scenario.connect(HOST_1);
+    scenario.request(connection, 4, &heartbeat_request("a"));
+    scenario.respond(connection, &HeartbeatResponse::default());
+    scenario.request(connection, 5, &request.with_member_id(text("a")));
+    connection
+}
+
+/// The state of the first member, after other traffic has made the capture longer.
+fn member_state_after(scenario: &mut Scenario, seconds: i64) -> String {
+    scenario.pause(seconds * 1000);
+    let other = scenario.connect(HOST_2);
+    scenario.request(other, 9, &MetadataRequest::default());
+    first_cell(scenario, "members", "State")
+}
+
+#[test]
+fn the_session_of_a_member_lasts_while_it_waits_for_a_rebalance() {
+    let mut scenario = Scenario::new();
+    start_to_rejoin(&mut scenario, join_request().with_rebalance_timeout_ms(300_000));
+    assert_eq!(member_state_after(&mut scenario, 90), "active");
+    assert_eq!(member_state_after(&mut scenario, 300), "session expired");
+}
+
+#[test]
+fn a_member_that_rejoins_shows_its_session_timeout() {
+    let mut scenario = Scenario::new();
+    let connection = start_to_rejoin(&mut scenario, join_request().with_session_timeout_ms(180_000));
+    scenario.respond(connection, &join_response("a", 0));
+    assert_eq!(member_state_after(&mut scenario, 170), "active");
+    assert_eq!(member_state_after(&mut scenario, 20), "session expired");
+}
+
+#[test]
+fn an_admin_client_removes_a_static_member_by_its_instance_id() {
+    let leaves = |instance| {
+        let mut scenario = Scenario::new();
+        scenario.client_id = "worker";
+        let connection = start_to_rejoin(
+            &mut scenario,
+            join_request().with_group_instance_id(Some(text("pod-0"))),
+        );
+        scenario.respond(connection, &join_response("a", 0));
+
+        scenario.client_id = "admin";
+        let admin = scenario.connect(HOST_2);
+        let member = MemberIdentity::default().with_group_instance_id(Some(text(instance)));
+        let request = LeaveGroupRequest::default()
+            .with_group_id(billing())
+            .with_members(vec![member]);
+        scenario.request(admin, 3, &request);
+
+        let mut events = timeline(&scenario);
+        events.retain(|event| event.contains(" left "));
+        events
+    };
+    assert_eq!(leaves("pod-0"), ["worker left group billing"]);
+    assert_eq!(leaves("pod-1"), [""; 0]);
 }

@@ -78,6 +78,8 @@ pub(crate) struct GroupMember {
     pub(crate) last_error: Option<i64>,
     /// The member's last request.
     pub(crate) last_request: PduRef,
+    /// The time of the member's JoinGroup request, while it waits for the response.
+    joining_since: Option<Timestamp>,
     /// The connection of `last_request`.
     pub(crate) connection: ConnectionId,
     /// The number of assigned partitions, and the response with the assignment. `None` in a share group.
@@ -99,7 +101,11 @@ impl GroupMember {
 
     /// The time at which the session expires, unless the member sends another request.
     fn session_end(&self) -> Timestamp {
-        self.last_request.time + self.timeouts.session()
+        // A member sends no heartbeats while it waits for the others to rejoin, for at most the rebalance timeout.
+        let longest_wait = self
+            .joining_since
+            .map(|since| since + self.timeouts.max_poll_interval());
+        longest_wait.unwrap_or(self.last_request.time) + self.timeouts.session()
     }
 
     /// Whether the member has been in the group for at least `max.poll.interval.ms`.
@@ -123,12 +129,17 @@ impl GroupMembers {
         &self.by_id
     }
 
-    /// Adds a member, or updates the last request and the subscription of a known one. Returns whether the member is new.
+    /// Adds a member, or updates a known one with what its request shows. Returns whether the member is new.
     pub(crate) fn record(&mut self, id: MemberId, member: GroupMember) -> bool {
         if let Some(known) = self.by_id.get_mut(&id) {
             self.session_ends.remove(&(known.session_end(), id));
             known.last_request = member.last_request;
             known.connection = member.connection;
+            known.joining_since = None;
+            if member.is_join_captured {
+                known.timeouts = member.timeouts;
+                known.instance_id = member.instance_id;
+            }
             if member.subscription.is_some() {
                 known.subscription = member.subscription;
             }
@@ -141,6 +152,14 @@ impl GroupMembers {
             self.session_ends.remove(&(evicted.session_end(), evicted_id));
         }
         true
+    }
+
+    /// Records since when a known member waits for a JoinGroup response, or with `None`, that it no longer does.
+    fn set_joining(&mut self, id: MemberId, since: Option<Timestamp>) {
+        let Some(member) = self.by_id.get_mut(&id) else { return };
+        self.session_ends.remove(&(member.session_end(), id));
+        member.joining_since = since;
+        self.session_ends.insert((member.session_end(), id));
     }
 
     /// The member with this `group.instance.id` other than `except`, if it is among the most recently active.

@@ -3,8 +3,8 @@
 use super::update_rebalance;
 use super::{Assignment, GroupDescription, GroupMember, GroupState, record_state};
 use crate::facts::group::{
-    CLASSIC_PROTOCOL, DUPLICATE_INSTANCE_ERRORS, DescribedGroup, GroupRequest, GroupResponse, MemberAction, MemberId,
-    PendingGroupRequest, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
+    CLASSIC_PROTOCOL, DUPLICATE_INSTANCE_ERRORS, DescribedGroup, GroupRequest, GroupResponse, LeavingMember,
+    MemberAction, MemberId, PendingGroupRequest, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ERRORS, protocol_of,
 };
 use crate::facts::message::Facts;
 use crate::schema::error_codes::code;
@@ -94,6 +94,9 @@ fn on_join_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mu
         return;
     }
 
+    if let Some(id) = MemberId::of(request.member_id) {
+        group.members.set_joining(id, Some(facts.now));
+    }
     if group.rebalance.is_none() {
         group.subscribed = BoundedMap::default();
         group.assignment = None;
@@ -134,6 +137,7 @@ fn new_member(request: &PendingGroupRequest, facts: &Facts) -> GroupMember {
         is_join_captured: request.is_join,
         last_error: None,
         last_request: facts.pdu_ref(),
+        joining_since: None,
         connection: facts.connection,
         assigned: None,
         partitions: None,
@@ -145,7 +149,12 @@ fn new_member(request: &PendingGroupRequest, facts: &Facts) -> GroupMember {
 fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &mut State) {
     state.connection_mut(facts.connection).left_group = Some(name);
     for leaving in request.leaving_members() {
-        let member = match (state.groups.get_mut(&name), MemberId::of(leaving.member_id)) {
+        let id = MemberId::of(leaving.member_id).or_else(|| static_member_id(&leaving, name, state));
+        // An admin client does not leave by removing a member that the capture does not show.
+        if id.is_none() && leaving.instance_id.is_some() {
+            continue;
+        }
+        let member = match (state.groups.get_mut(&name), id) {
             (Some(group), Some(id)) => group.members.remove(id),
             _ => None,
         };
@@ -161,7 +170,7 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &m
         let is_poll_timeout = leaving.poll_timeout_reason().is_some();
         if let Some(membership) = state.clients.membership_mut(client) {
             membership.on_leave(unexplained_leave, is_poll_timeout, facts.now);
-            membership.left_as = MemberId::of(leaving.member_id);
+            membership.left_as = id;
         }
         if !is_poll_timeout {
             state
@@ -169,6 +178,13 @@ fn on_leave_request(facts: &Facts, request: &GroupRequest, name: Name, state: &m
                 .record(facts.id, Change::Group(name, GroupChange::Left(client)));
         }
     }
+}
+
+/// The id of a static member that an admin client removes by its `group.instance.id` alone (KIP-345).
+fn static_member_id(leaving: &LeavingMember, group: Name, state: &State) -> Option<MemberId> {
+    let instance = state.names.intern(NameKind::Id, leaving.instance_id?);
+    let (id, _) = state.groups.get(&group)?.members.static_member(instance, None)?;
+    Some(id)
 }
 
 /// Applies the coordinator's response to a member.
@@ -238,6 +254,9 @@ fn record_protocol(facts: &Facts, request: &PendingGroupRequest, response: &Grou
 
 fn on_error(facts: &Facts, request: &PendingGroupRequest, error: i64, state: &mut State) {
     let group = state.groups.entry(request.group);
+    if let Some(id) = request.member {
+        group.members.set_joining(id, None);
+    }
     if error == REBALANCE_IN_PROGRESS {
         group.record_rebalancing(facts.client, facts.pdu_ref());
     } else if UNKNOWN_MEMBER_ERRORS.contains(&error) || DUPLICATE_INSTANCE_ERRORS.contains(&error) {
