@@ -254,6 +254,17 @@ const FEATURES: &[Pair] = &[
                Upgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)",
     },
     Pair {
+        rule: "level_not_supported",
+        triggers: |scenario| register_feature_with_finalized(scenario, ("group.version", 2, 3), ("group.version", 1)),
+        does_not_trigger: |scenario| {
+            register_feature_with_finalized(scenario, ("group.version", 2, 3), ("group.version", 2))
+        },
+        field: "Features[1]",
+        evidence_frame: Some(2),
+        text: "The broker supports group.version 2-3, but the finalized level is 1. Raise the level (kafka-features.sh \
+               upgrade), or downgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)",
+    },
+    Pair {
         // Without log directories, the controller rejects the request with another error first.
         rule: "level_not_supported",
         triggers: |scenario| register_in_version(scenario, 1, 26),

@@ -77,10 +77,15 @@ pub(super) fn finalized_levels(context: &Context) -> SmallVec<[(Name, i64, PduId
         .collect()
 }
 
+const TOO_OLD: &str = "Upgrade this broker";
+const TOO_NEW: &str = "Raise the level (kafka-features.sh upgrade), or downgrade this broker";
+
 /// A finalized level that a broker does not support.
 pub(super) struct UnsupportedLevel {
     /// The level and the broker's range, in words.
     pub(super) cause: Sentence,
+    /// The remedy, which depends on whether the broker is too old or too new.
+    pub(super) remedy: &'static str,
     /// The bytes of the feature in the request. `None` if it is not listed.
     pub(super) range: Option<ByteRange>,
     /// The response that has the finalized level.
@@ -111,6 +116,7 @@ pub(super) fn unsupported_levels(registration: &Registration, context: &Context)
         if (min..=max).contains(&level) || unsupported.len() == MAX_LEVELS {
             continue;
         }
+        let remedy = if level < min { TOO_NEW } else { TOO_OLD };
         let level = if is_metadata_version {
             Argument::Level(level)
         } else {
@@ -125,33 +131,39 @@ pub(super) fn unsupported_levels(registration: &Registration, context: &Context)
         );
         unsupported.push(UnsupportedLevel {
             cause,
+            remedy,
             range,
             evidence,
             is_metadata_version,
         });
     }
 
-    if let Some(&(feature, level, evidence)) = missing.first() {
-        let more = (missing.len() > 1).then(|| {
-            say!(
-                ". It lacks {missing} finalized features in all",
-                missing = missing.len()
-            )
-        });
-        let cause = say!(
-            "The broker does not support {feature}, but level {level} is finalized{more}",
-            feature,
-            level,
-            more
-        );
-        unsupported.push(UnsupportedLevel {
-            cause,
-            range: None,
-            evidence,
-            is_metadata_version: false,
-        });
-    }
+    unsupported.extend(missing_features(&missing));
     unsupported
+}
+
+/// One result for all finalized features that a broker does not list. Each has its level, and the response with it.
+fn missing_features(missing: &[(Name, i64, PduId)]) -> Option<UnsupportedLevel> {
+    let &(feature, level, evidence) = missing.first()?;
+    let more = (missing.len() > 1).then(|| {
+        say!(
+            ". It lacks {missing} finalized features in all",
+            missing = missing.len()
+        )
+    });
+    let cause = say!(
+        "The broker does not support {feature}, but level {level} is finalized{more}",
+        feature,
+        level,
+        more
+    );
+    Some(UnsupportedLevel {
+        cause,
+        remedy: TOO_OLD,
+        range: None,
+        evidence,
+        is_metadata_version: false,
+    })
 }
 
 fn feature_range_inverted(context: &Context, out: &mut Recorder) {

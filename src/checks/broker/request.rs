@@ -236,9 +236,12 @@ fn level_not_supported(context: &Context, out: &mut Recorder) {
     for level in unsupported_levels(registration, context) {
         // The controller checks log directories first.
         let remedy = if level.is_metadata_version && too_old_for_log_dirs(context).is_some() {
-            "Upgrade this broker"
+            say!("{remedy}", remedy = level.remedy)
         } else {
-            "Upgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)"
+            say!(
+                "{remedy}: likely rejected with UNSUPPORTED_VERSION (35)",
+                remedy = level.remedy
+            )
         };
         let finding = LEVEL_NOT_SUPPORTED
             .at(level.range.unwrap_or(list), level.cause, remedy)

@@ -19,6 +19,7 @@ use crate::diagnosis::recorder::Recorder;
 use crate::diagnosis::rule::rules;
 use crate::diagnosis::sentence::{Argument, Extent, Sentence, say};
 use crate::facts::message::RequestInfo;
+use crate::facts::quorum::UNKNOWN_SERVER_ERROR;
 use crate::facts::registration::{Registration, RegistrationOrigin};
 use crate::schema::error_codes;
 use crate::schema::messages::BROKER_REGISTRATION_RESPONSE as RESPONSE;
@@ -48,7 +49,6 @@ rules! {
 const THROTTLE_TIME: u16 = RESPONSE.ord("ThrottleTimeMs");
 const EPOCH: u16 = RESPONSE.ord("BrokerEpoch");
 
-const UNKNOWN_SERVER_ERROR: i64 = error_codes::code("UNKNOWN_SERVER_ERROR");
 const NONE: i64 = error_codes::code("NONE");
 const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
 const DUPLICATE_BROKER_REGISTRATION: i64 = error_codes::code("DUPLICATE_BROKER_REGISTRATION");
@@ -166,7 +166,7 @@ fn unsupported(context: &Context) -> Finding {
         }
         if let Some(level) = unsupported_levels(registration, context).into_iter().next() {
             return UNSUPPORTED_FEATURE
-                .at(place, level.cause, "Upgrade this broker")
+                .at(place, level.cause, level.remedy)
                 .citing(level.evidence);
         }
     }
