@@ -437,7 +437,7 @@ pub struct Quorum {
     /// The nodes that have taken part in elections. Only needed while the voters are unknown.
     electors: SmallVec<[i32; 8]>,
     leaderless: Option<LeaderlessPeriod>,
-    /// The first response with UNKNOWN_SERVER_ERROR while no leader was known.
+    /// The first response with UNKNOWN_SERVER_ERROR, as long as no leader is known.
     pub(crate) first_server_error: Option<PduId>,
 }
 
@@ -458,6 +458,7 @@ impl Quorum {
         let update = self.compare_leader(leader);
         if update == LeaderUpdate::New {
             self.end_leaderless(leader.epoch);
+            self.first_server_error = None;
         }
         self.record_past_leader(leader);
         update
