@@ -39,7 +39,7 @@ pub(super) fn at_end(state: &State, out: &mut Recorder) {
         let remedy = if whose.is_some() {
             "Let this producer commit or abort it, or start it again. Otherwise it ends after its transaction.timeout.ms"
         } else {
-            "Find its producer with kafka-transactions.sh describe-producers, and restart that producer. Otherwise it ends after its transaction.timeout.ms"
+            "Find its producer with kafka-transactions.sh describe-producers, and restart that producer. If it outlasts its transaction.timeout.ms, it hangs: use find-hanging and abort of that tool"
         };
         let text = say!(
             "An open transaction{whose} holds {target} at offset {offset}: consumers with read_committed get no records after it",

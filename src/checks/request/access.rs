@@ -82,7 +82,7 @@ pub(super) fn denied(context: &Context, error: &ResponseError) -> Option<Finding
     })
 }
 
-/// The resource of an error that does not name one: the last one that the client has requested.
+/// The resource of an error that does not name one: that of its request, or else the last one that the client has requested.
 fn implied(context: &Context, rejection: &ResponseError) -> Option<Name> {
     let client = context.known_client();
     match rejection.code {
@@ -122,6 +122,9 @@ fn missing(context: &Context, rejection: &ResponseError) -> (Sentence, &'static 
             let group = rejection.group.map(|group| context.name(NameKind::Group, group));
             let right = right_for(key, GROUP_RIGHTS).unwrap_or("READ");
             (lacks(right, "group", group.or(implied)), ADD)
+        }
+        TRANSACTION if key == DESCRIBE_TRANSACTIONS_REQUEST.key => {
+            (lacks("DESCRIBE", "transactional.id", implied), ADD)
         }
         TRANSACTION => (lacks("WRITE", "transactional.id", implied), ADD),
         _ if key == INIT_PRODUCER_ID_REQUEST.key => (lacks("WRITE", "topic", implied), IDEMPOTENT),
