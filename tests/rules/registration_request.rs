@@ -257,7 +257,7 @@ const FEATURES: &[Pair] = &[
         rule: "level_not_supported",
         triggers: |scenario| register_feature_with_finalized(scenario, ("group.version", 2, 3), ("group.version", 1)),
         does_not_trigger: |scenario| {
-            register_feature_with_finalized(scenario, ("group.version", 2, 3), ("group.version", 2))
+            register_feature_with_finalized(scenario, ("group.version", 2, 3), ("group.version", 2));
         },
         field: "Features[1]",
         evidence_frame: Some(2),
