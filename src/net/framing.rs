@@ -9,7 +9,7 @@
 
 use super::recognize::{
     HEADER_TO_CLIENT_ID, RequestLikelihood, api_key_and_version, client_id_likelihood, find_produce, is_kerberos_token,
-    is_valid_so_far, request_likelihood, starts_with_produce,
+    is_valid_so_far, request_likelihood, size_prefix_offsets, starts_with_produce,
 };
 use super::sequence::{SeqRange, seq_distance};
 use crate::util::pdu::Direction;
@@ -556,8 +556,9 @@ impl ExpectedPdus<'_> {
                 return Some(offset);
             }
         }
-        let rest = (1..segment.captured.len() as u32)
-            .filter_map(|offset| segment.slice_from(offset))
+        let rest = size_prefix_offsets(segment.captured, segment.length)
+            .filter(|offset| *offset > 0)
+            .filter_map(|offset| segment.slice_from(offset as u32))
             .filter(|rest| rest.has_whole_pdu() && self.header(rest).is_some_and(|header| header.is_distinctive))
             .take(MAX_INNER_HEADERS)
             .find(Segment::ends_at_pdu_boundary)?;

@@ -420,12 +420,31 @@ pub(super) fn starts_with_produce(captured: &[u8], max_size: u32) -> bool {
 /// sends so much that its requests start in the middle of segments.
 pub(crate) fn find_produce(captured: &[u8], max_size: u32) -> Option<u32> {
     let mut tape = Tape::new();
-    for offset in 0..captured.len() {
-        if is_produce(&captured[offset..], max_size, &mut tape) {
-            return Some(offset as u32);
+    let mut offsets = size_prefix_offsets(captured, max_size);
+    let offset = offsets.find(|offset| is_produce(&captured[*offset..], max_size, &mut tape))?;
+    Some(offset as u32)
+}
+
+/// The offsets at which `bytes` have a number that can be the size of a message, up to `max_size`. A search for a message
+/// only has to look there.
+pub(super) fn size_prefix_offsets(bytes: &[u8], max_size: u32) -> impl Iterator<Item = usize> {
+    /// The smallest message is a response with nothing but its correlation id.
+    const MIN_SIZE: u32 = 4;
+
+    let mut rest = bytes;
+    std::iter::from_fn(move || {
+        // This loop runs for each byte of unreadable traffic.
+        while let [first, tail @ ..] = rest {
+            let [second, third, fourth, ..] = tail else { break };
+            let size = u32::from_be_bytes([*first, *second, *third, *fourth]);
+            let offset = bytes.len() - rest.len();
+            rest = tail;
+            if size >= MIN_SIZE && size <= max_size {
+                return Some(offset);
+            }
         }
-    }
-    None
+        None
+    })
 }
 
 /// Whether `bytes` start with a Produce request, whoever the sender is and wherever the request ends.
