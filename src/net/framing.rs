@@ -8,8 +8,8 @@
 //! message that starts with a later segment replaces the candidate. So a wrong size does not swallow what follows.
 
 use super::recognize::{
-    HEADER_TO_CLIENT_ID, RequestLikelihood, api_key_and_version, client_id_likelihood, find_produce, is_kerberos_token,
-    is_valid_so_far, request_likelihood, size_prefix_offsets, starts_with_produce,
+    CORRELATION_ID_LENGTH, HEADER_TO_CLIENT_ID, RequestLikelihood, api_key_and_version, client_id_likelihood,
+    find_produce, is_kerberos_token, is_valid_so_far, request_likelihood, size_prefix_offsets, starts_with_produce,
 };
 use super::sequence::{SeqRange, seq_distance};
 use crate::util::pdu::Direction;
@@ -20,9 +20,6 @@ pub(crate) const MAX_SIZE: u32 = 100 << 20;
 
 /// The length in bytes of the size prefix that starts every PDU.
 pub(crate) const SIZE_PREFIX_LENGTH: u32 = 4;
-
-/// The length in bytes of the correlation id that starts every response.
-const CORRELATION_ID_LENGTH: u32 = 4;
 
 /// The largest API key and version that a client's first request can have, with a margin for newer releases. Many
 /// protocols start with a length as Kafka does, but differ in the bytes after it.

@@ -17,6 +17,9 @@ use crate::schema::{Direction, MessageSpec, api, header, removed_in_kafka_4};
 /// The offset of the client id's length in a request: after the size prefix, API key, version and correlation id.
 const CLIENT_ID_OFFSET: u32 = 12;
 
+/// The length in bytes of the correlation id that starts every response.
+pub(super) const CORRELATION_ID_LENGTH: u32 = 4;
+
 /// The number of bytes before the text of the client id. With fewer bytes, a request cannot be recognized.
 pub(crate) const HEADER_TO_CLIENT_ID: u32 = 14;
 
@@ -428,9 +431,6 @@ pub(crate) fn find_produce(captured: &[u8], max_size: u32) -> Option<u32> {
 /// The offsets at which `bytes` have a number that can be the size of a message, up to `max_size`. A search for a message
 /// only has to look there.
 pub(super) fn size_prefix_offsets(bytes: &[u8], max_size: u32) -> impl Iterator<Item = usize> {
-    /// The smallest message is a response with nothing but its correlation id.
-    const MIN_SIZE: u32 = 4;
-
     let mut rest = bytes;
     std::iter::from_fn(move || {
         // This loop runs for each byte of unreadable traffic.
@@ -439,7 +439,7 @@ pub(super) fn size_prefix_offsets(bytes: &[u8], max_size: u32) -> impl Iterator<
             let size = u32::from_be_bytes([*first, *second, *third, *fourth]);
             let offset = bytes.len() - rest.len();
             rest = tail;
-            if size >= MIN_SIZE && size <= max_size {
+            if size >= CORRELATION_ID_LENGTH && size <= max_size {
                 return Some(offset);
             }
         }

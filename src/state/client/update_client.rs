@@ -65,6 +65,7 @@ pub(crate) fn on_metadata_response(facts: &Facts, state: &mut State) {
             .advertised
             .record(broker.id, broker.host, broker.port, &state.names);
     }
+    // One rack outweighs any number of responses without one, and those outweigh `None`.
     state.clients.has_racks = state.clients.has_racks.max(metadata::has_racks(&facts.message));
     count_bootstrap_attempt(facts, state);
     if facts.is_complete {
