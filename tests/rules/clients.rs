@@ -274,6 +274,16 @@ const PRODUCERS: &[Pair] = &[
         text: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise transaction.timeout.ms",
     },
     Pair {
+        // The fenced producer was initialized before the capture.
+        rule: "producer_fenced",
+        triggers: |scenario| produce_after_init_by(scenario, &["shop-b"], 47),
+        does_not_trigger: |scenario| produce_after_init_by(scenario, &["shop-b"], 0),
+        field: "Responses[0].PartitionResponses[0].ErrorCode",
+        evidence_frame: Some(4),
+        text: "Producer shop was fenced: shop-b uses transactional.id pay-1, too. Give each instance of the application a \
+               transactional.id of its own",
+    },
+    Pair {
         rule: "producer_fenced",
         triggers: |scenario| fence_after_init_of(scenario, &[Some("pay-1"), None, Some("mail-1")]),
         does_not_trigger: |scenario| fence_after_init_of(scenario, &[Some("mail-1")]),
