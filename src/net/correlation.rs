@@ -261,6 +261,7 @@ impl<F: Default> InFlightRequests<F> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schema::messages::PRODUCE_REQUEST;
 
     struct Matches {
         /// For each response, the index of its request.
@@ -281,7 +282,7 @@ mod tests {
                     id,
                     Exchange {
                         request: pdu,
-                        api: (0, 0),
+                        api: (PRODUCE_REQUEST.key, 0),
                         sent_at: time,
                         length: 0,
                         fact: (),

@@ -23,7 +23,7 @@ pub(crate) const SIZE_PREFIX_LENGTH: u32 = 4;
 
 /// The largest API key and version that a client's first request can have, with a margin for newer releases. Many
 /// protocols start with a length as Kafka does, but differ in the bytes after it.
-const MAX_API_KEY: i16 = 127;
+pub(crate) const MAX_API_KEY: i16 = 127;
 const MAX_API_VERSION: i16 = 63;
 
 /// A full-sized segment has more payload bytes than this. IPv6 requires an MTU of 1280 bytes (RFC 8200), and IPv4 has
@@ -669,6 +669,7 @@ impl SnapLength {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schema::messages::BROKER_REGISTRATION_REQUEST;
 
     /// The last `length` bytes of a 24-byte response with this correlation id.
     fn response(correlation_id: u8, length: usize) -> Vec<u8> {
@@ -695,7 +696,13 @@ mod tests {
     /// The responses while BrokerRegistration request 7 is pending.
     const RESPONSES: ExpectedPdus = ExpectedPdus {
         from_client: Some(false),
-        pending_api: &|id| if id == 7 { Some((62, 4)) } else { None },
+        pending_api: &|id| {
+            if id == 7 {
+                Some((BROKER_REGISTRATION_REQUEST.key, 4))
+            } else {
+                None
+            }
+        },
     };
 
     /// Passes bytes from the server while request 7 is pending. Returns whether they start a PDU.

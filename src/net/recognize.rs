@@ -9,9 +9,7 @@ use crate::bytes::fault::StopReason;
 use crate::bytes::reader::ByteReader;
 use crate::bytes::tape::{StructView, Tape, TapeEvent};
 use crate::decode::message::decode;
-use crate::schema::messages::{
-    FETCH_REQUEST, HEARTBEAT_REQUEST, OFFSET_COMMIT_REQUEST, PRODUCE_REQUEST, REQUEST_HEADER, RESPONSE_HEADER,
-};
+use crate::schema::messages::*;
 use crate::schema::{Direction, MessageSpec, api, header, removed_in_kafka_4};
 
 /// The offset of the client id's length in a request: after the size prefix, API key, version and correlation id.
@@ -38,8 +36,12 @@ const FULL_SEGMENT: u32 = 536;
 /// The largest size prefix that is plausible for a first request that does not end in its segment.
 const MAX_SPLIT_REQUEST_SIZE: u32 = 1 << 20;
 
-/// The API keys of a broker's first request to a controller: ApiVersions, BrokerRegistration or BrokerHeartbeat.
-const FIRST_REQUEST_KEYS: [i16; 3] = [18, 62, 63];
+/// The API keys of a broker's first request to a controller.
+const FIRST_REQUEST_KEYS: [i16; 3] = [
+    API_VERSIONS_REQUEST.key,
+    BROKER_REGISTRATION_REQUEST.key,
+    BROKER_HEARTBEAT_REQUEST.key,
+];
 
 /// The API keys that a running consumer sends.
 const CONSUMER_KEYS: [i16; 3] = [FETCH_REQUEST.key, OFFSET_COMMIT_REQUEST.key, HEARTBEAT_REQUEST.key];
@@ -450,8 +452,10 @@ pub(super) fn size_prefix_offsets(bytes: &[u8], max_size: u32) -> impl Iterator<
 /// Whether `bytes` start with a Produce request, whoever the sender is and wherever the request ends.
 #[inline]
 fn is_produce(bytes: &[u8], max_size: u32, tape: &mut Tape) -> bool {
-    // The size prefix, API key 0, and a version below 256.
-    let Some(&[s0, s1, s2, s3, 0, 0, 0, version @ (FIRST_VERSION_WITH_BATCHES..)]) = bytes.first_chunk() else {
+    const KEY: u8 = PRODUCE_REQUEST.key as u8;
+
+    // The size prefix, the API key, and a version below 256.
+    let Some(&[s0, s1, s2, s3, 0, KEY, 0, version @ (FIRST_VERSION_WITH_BATCHES..)]) = bytes.first_chunk() else {
         return false;
     };
     let size = u32::from_be_bytes([s0, s1, s2, s3]);
@@ -555,9 +559,18 @@ mod tests {
 
     #[test]
     fn only_a_request_with_a_client_id_is_strong() {
-        assert_eq!(likelihood_of(&request(62, 4, b"3")), RequestLikelihood::Strong);
-        assert_eq!(likelihood_of(&request(62, 4, b"")), RequestLikelihood::Weak);
-        assert_eq!(likelihood_of(&request(7, 0, b"")), RequestLikelihood::Weak);
+        assert_eq!(
+            likelihood_of(&request(BROKER_REGISTRATION_REQUEST.key, 4, b"3")),
+            RequestLikelihood::Strong
+        );
+        assert_eq!(
+            likelihood_of(&request(BROKER_REGISTRATION_REQUEST.key, 4, b"")),
+            RequestLikelihood::Weak
+        );
+        assert_eq!(
+            likelihood_of(&request(CONTROLLED_SHUTDOWN_REQUEST.key, 0, b"")),
+            RequestLikelihood::Weak
+        );
     }
 
     #[test]
@@ -565,13 +578,19 @@ mod tests {
         for pdu in [
             request(95, 0, b"3"),
             request(-1, 0, b"3"),
-            request(62, 7, b"3"),
-            request(62, -1, b"3"),
+            request(BROKER_REGISTRATION_REQUEST.key, 7, b"3"),
+            request(BROKER_REGISTRATION_REQUEST.key, -1, b"3"),
         ] {
             assert_eq!(likelihood_of(&pdu), RequestLikelihood::None);
         }
-        assert_eq!(likelihood_of(&request(62, 4, b"\x01\x02")), RequestLikelihood::None);
-        assert_eq!(likelihood_of(&request(62, 4, b"3")[..14]), RequestLikelihood::None);
+        assert_eq!(
+            likelihood_of(&request(BROKER_REGISTRATION_REQUEST.key, 4, b"\x01\x02")),
+            RequestLikelihood::None
+        );
+        assert_eq!(
+            likelihood_of(&request(BROKER_REGISTRATION_REQUEST.key, 4, b"3")[..14]),
+            RequestLikelihood::None
+        );
     }
 
     #[test]
@@ -600,7 +619,7 @@ mod tests {
     #[test]
     fn a_complete_or_split_request_identifies_kafka() {
         // A version newer than the schema: its body cannot be decoded.
-        let vote = with_size_prefix(request(52, 4, b"raft-client-1"));
+        let vote = with_size_prefix(request(VOTE_REQUEST.key, 4, b"raft-client-1"));
         assert!(is_kafka(&vote));
         assert!(is_kafka(&[&vote[..], &vote[..]].concat()));
         assert!(is_kafka(&[&vote[..], &vote[..2]].concat()));
@@ -615,14 +634,18 @@ mod tests {
 
     /// The start of a BrokerRegistration request with this size prefix.
     fn registration_of(size: u32) -> Vec<u8> {
-        [&size.to_be_bytes()[..], &request(62, 4, b"1")[4..]].concat()
+        [
+            &size.to_be_bytes()[..],
+            &request(BROKER_REGISTRATION_REQUEST.key, 4, b"1")[4..],
+        ]
+        .concat()
     }
 
     #[test]
     fn near_misses_are_not_kafka() {
         // A version newer than the schema: its body cannot be decoded.
-        let vote = with_size_prefix(request(52, 4, b"raft-client-1"));
-        let registration = with_size_prefix(request(62, 4, b"1"));
+        let vote = with_size_prefix(request(VOTE_REQUEST.key, 4, b"raft-client-1"));
+        let registration = with_size_prefix(request(BROKER_REGISTRATION_REQUEST.key, 4, b"1"));
         let other = b"GET / HTTP/1.1\r\n\r\n".to_vec();
         // The start of an unnamed client's Fetch, or zeros of AFP.
         let zeros = [0, 3, 104, 121, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
@@ -656,7 +679,7 @@ mod tests {
             ),
             "too short to tell"
         );
-        let unnamed = with_size_prefix(request(0, 9, b""));
+        let unnamed = with_size_prefix(request(PRODUCE_REQUEST.key, 9, b""));
         assert!(!is_kafka(&unnamed), "an unnamed client of an API without schema");
     }
 

@@ -10,6 +10,7 @@ use foldhash::HashSet;
 
 use crate::diagnosis::component::{Component, ReaderId};
 use crate::facts::client::ClientKey;
+use crate::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_REQUEST};
 use crate::util::name::{Endpoint, Name, NameKind, NameTable};
 
 /// The start of a filter that lists frames.
@@ -53,12 +54,18 @@ pub(super) fn of_component(
             .map(|(client, server)| format!("{client} and {server}")),
         Component::Broker { id, .. } => Some(or_evidence(format!("kraft.broker_id == {id}"))),
         Component::Node(id) | Component::Reader(ReaderId::Replica(id), _) => Some(or_evidence(of_replica(id))),
-        // Vote, BeginQuorumEpoch and EndQuorumEpoch.
-        Component::Quorum(_) => Some(or_evidence("kraft.api_key in {52..54}".to_owned())),
+        Component::Quorum(_) => Some(or_evidence(of_elections())),
         Component::Partition(target) if target.topic.kind() == NameKind::Id => None,
         Component::Partition(target) => of_name("kraft.topic.name", target.topic, names).map(or_evidence),
     };
     filter.unwrap_or(frames)
+}
+
+/// The filter for Vote, BeginQuorumEpoch and EndQuorumEpoch, whose API keys are consecutive.
+fn of_elections() -> String {
+    let first = VOTE_REQUEST.key;
+    let last = END_QUORUM_EPOCH_REQUEST.key;
+    format!("kraft.api_key in {{{first}..{last}}}")
 }
 
 /// The filter for the Fetch requests of a node, in any version.

@@ -493,6 +493,7 @@ mod tests {
     use crate::analysis::{Pass, Pdu};
     use crate::net::gaps::StreamGaps;
     use crate::net::recognize::Side;
+    use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_REQUEST};
     use crate::util::pdu::FrameRef;
 
     /// A connection and its statistics tree.
@@ -598,7 +599,10 @@ mod tests {
         for stats in &pdus {
             peer.count(stats);
         }
-        assert_eq!(pdus[1].response_to(), Some((63, Timestamp(1000))));
+        assert_eq!(
+            pdus[1].response_to(),
+            Some((BROKER_HEARTBEAT_REQUEST.key, Timestamp(1000)))
+        );
         assert_eq!(
             peer.rows(MESSAGES),
             [
@@ -780,7 +784,9 @@ mod tests {
     fn the_number_of_rows_is_limited() {
         let all = || i16::MIN..=i16::MAX;
         let apis: HashSet<RowLabel> = all().map(RowLabel::api).collect();
-        let versions: HashSet<RowLabel> = all().map(|version| RowLabel::version(62, version)).collect();
+        let versions: HashSet<RowLabel> = all()
+            .map(|version| RowLabel::version(BROKER_REGISTRATION_REQUEST.key, version))
+            .collect();
         let errors: HashSet<RowLabel> = all().map(RowLabel::error).collect();
         assert_eq!(
             (apis.len(), versions.len(), errors.len()),

@@ -22,17 +22,14 @@ use crate::facts::message::RequestInfo;
 use crate::facts::partitions::{PartitionEntry, PartitionKey};
 use crate::facts::versions::{ApiVersions, Release};
 use crate::net::correlation::InFlightRequests;
-use crate::net::framing::{ExpectedPdus, Framer, Segment};
+use crate::net::framing::{ExpectedPdus, Framer, MAX_API_KEY, Segment};
 use crate::net::gaps::CaptureGaps;
 use crate::net::recognize::Side;
 use crate::net::relay::MessageHash;
 use crate::net::tls::TlsReader;
 use crate::net::tls_session::{DecryptionStatus, TlsSession};
 use crate::schema::Direction;
-use crate::schema::messages::{
-    API_VERSIONS_REQUEST, FETCH_REQUEST, PRODUCE_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST,
-    SHARE_FETCH_REQUEST,
-};
+use crate::schema::messages::*;
 use crate::state::cluster::process::ProcessId;
 use crate::state::cluster::quorum_node::QuorumNodeId;
 use crate::state::connection::copies::ProxyLeg;
@@ -47,9 +44,18 @@ use crate::util::time::{TimeDelta, Timestamp};
 /// The maximum number of partitions whose fetch offset is stored per connection.
 const MAX_PARTITIONS: usize = 100_000;
 
-/// The API keys that a client uses before it produces or consumes, as a bit set: Metadata, FindCoordinator,
-/// SaslHandshake, ApiVersions, InitProducerId, SaslAuthenticate, DescribeCluster, and the two telemetry APIs.
-const BOOTSTRAP_APIS: u128 = 1 << 3 | 1 << 10 | 1 << 17 | 1 << 18 | 1 << 22 | 1 << 36 | 1 << 60 | 1 << 71 | 1 << 72;
+/// The API keys that a client uses before it produces or consumes.
+const BOOTSTRAP_APIS: [i16; 9] = [
+    METADATA_REQUEST.key,
+    FIND_COORDINATOR_REQUEST.key,
+    SASL_HANDSHAKE_REQUEST.key,
+    API_VERSIONS_REQUEST.key,
+    INIT_PRODUCER_ID_REQUEST.key,
+    SASL_AUTHENTICATE_REQUEST.key,
+    DESCRIBE_CLUSTER_REQUEST.key,
+    GET_TELEMETRY_SUBSCRIPTIONS_REQUEST.key,
+    PUSH_TELEMETRY_REQUEST.key,
+];
 
 /// The broker or quorum node that sends the requests on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -528,12 +534,27 @@ impl Connection {
 
     /// Whether a response with this API key shows that the server is a broker, and no controller.
     pub(crate) fn is_broker_response(&self, key: i16) -> bool {
-        match key {
-            // Produce, ListOffsets, Metadata, and the APIs of groups.
-            0 | 2 | 3 | 8..=16 | 68 => true,
+        const BROKER_ONLY_APIS: [i16; 13] = [
+            PRODUCE_REQUEST.key,
+            LIST_OFFSETS_REQUEST.key,
+            METADATA_REQUEST.key,
+            OFFSET_COMMIT_REQUEST.key,
+            OFFSET_FETCH_REQUEST.key,
+            FIND_COORDINATOR_REQUEST.key,
+            JOIN_GROUP_REQUEST.key,
+            HEARTBEAT_REQUEST.key,
+            LEAVE_GROUP_REQUEST.key,
+            SYNC_GROUP_REQUEST.key,
+            DESCRIBE_GROUPS_REQUEST.key,
+            LIST_GROUPS_REQUEST.key,
+            CONSUMER_GROUP_HEARTBEAT_REQUEST.key,
+        ];
+
+        if key == FETCH_REQUEST.key {
             // A node that fetches the metadata log is a requester, if its request could be read.
-            _ => key == FETCH_REQUEST.key && self.requesters.last().is_none() && !self.gaps.is_truncated,
+            return self.requesters.last().is_none() && !self.gaps.is_truncated;
         }
+        BROKER_ONLY_APIS.contains(&key)
     }
 
     /// Whether the server has handled at least one workload request.
@@ -588,7 +609,13 @@ impl Connection {
 
     /// Whether the last workload request is LeaderAndIsr, StopReplica or UpdateMetadata.
     pub(crate) fn is_from_zookeeper_controller(&self) -> bool {
-        self.activity.is_some_and(|activity| (4..=6).contains(&activity.api.0))
+        const CONTROL_APIS: [i16; 3] = [
+            LEADER_AND_ISR_REQUEST.key,
+            STOP_REPLICA_REQUEST.key,
+            UPDATE_METADATA_REQUEST.key,
+        ];
+        self.activity
+            .is_some_and(|activity| CONTROL_APIS.contains(&activity.api.0))
     }
 
     /// The client's side. Without any other hint, that is the side with the higher port.
@@ -741,7 +768,7 @@ pub(crate) fn is_fetch_api(key: i16) -> bool {
     key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key
 }
 
-/// Whether an API does more than find the brokers and authenticate. Keys outside of 0 to 127 do not count.
+/// Whether an API does more than find the brokers and authenticate. Implausible keys do not count.
 pub(crate) fn is_workload_api(key: i16) -> bool {
-    (0..128).contains(&key) && (BOOTSTRAP_APIS >> key) & 1 == 0
+    (0..=MAX_API_KEY).contains(&key) && !BOOTSTRAP_APIS.contains(&key)
 }
